@@ -1,5 +1,6 @@
 //! When a node starts to answer clients. The engines' messages are delivered one by one.
 
+use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, hand_over_one, run, settings};
 use headcount::replication::message::{Ask, Message, Question};
 use headcount::replication::{Refusal, Settings};
@@ -113,6 +114,28 @@ fn a_newcomer_answers_when_it_has_everything() {
         hand_over(&mut b, &mut a, 2, ms);
     }
     panic!("it never answers");
+}
+
+/// Two nodes have restarted without their data. What they learn from each other is not enough.
+#[test]
+fn a_newcomer_compares_itself_with_a_node_that_answers() {
+    let mut mesh = Mesh::default();
+    for node in [1, 2] {
+        let seeds = vec!["node-3:7000".to_owned()];
+        let settings = Settings { seeds, node_timeout_ms: TIMEOUT_MS, ..settings(node, node) };
+        mesh.join(Node::with(settings, MET_MS), MET_MS);
+    }
+    let mut elder = Node::new(3, 3, 1);
+    (0..KEYS).for_each(|number| elder.count(&name(number), 0));
+    elder.tick(5);
+    mesh.join(elder, MET_MS);
+    for ms in (MET_MS..MET_MS + TIMEOUT_MS).step_by(50) {
+        mesh.run(ms..ms + 50);
+        for newcomer in mesh.nodes.iter().take(2).filter(|node| is_ready(node)) {
+            assert_eq!(newcomer.value(&name(KEYS - 1), ms), "1", "it answers at {ms} ms");
+        }
+    }
+    assert!(mesh.nodes.iter().all(is_ready));
 }
 
 /// A node sends no heartbeats while it merges an answer. If that took long, its peers would close

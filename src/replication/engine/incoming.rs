@@ -12,7 +12,9 @@ use crate::replication::wire::batch::{Of, Received};
 use crate::replication::wire::message::{
     Answer, Ask, Holds, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message,
 };
-use crate::replication::wire::{Frame, Marks, Notice, Standing, VersionVector, Vitals, batch};
+use crate::replication::wire::{
+    Frame, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
+};
 use crate::store::Keyspace;
 
 impl Engine {
@@ -163,11 +165,22 @@ impl Engine {
             held.retain(|stream, _| stream.node == node);
         }
         let is_alone = !self.view.others().any(|entry| self.view.is_in_my_group(entry.node));
-        if is_alike || is_alone {
-            self.gate.open("the data was compared with another node");
+        if (is_alike || is_alone) && !self.awaits_comparison() {
+            self.gate.open("the data was compared with other nodes");
         }
         self.versions.joined(&held);
         self.peers.ack_all_soon();
+    }
+
+    /// Whether this node can reach one of its group that answers clients, and has not compared
+    /// itself with it. That node may have what the others lack: they may have just started, too.
+    #[must_use]
+    pub fn awaits_comparison(&self) -> bool {
+        let mut peers = self.peers.iter().filter(|(_, peer)| peer.is_up());
+        peers.any(|(node, peer)| {
+            let is_serving = matches!(peer.service(), Service::Since(_));
+            is_serving && self.view.is_in_my_group(*node) && peer.sync.compared_ms().is_none()
+        })
     }
 
     /// Refuses states that cannot be merged, before any of them is.

@@ -5,6 +5,7 @@ use super::oracle::Intent;
 use super::places::{PAIR_PLACES, Place, key_of};
 use super::plan::NodeIndex;
 use super::world::World;
+use headcount::replication::Engine;
 use headcount::store::AccessError;
 
 /// Applies `intent` to both keys of the pair, or to neither if it is refused for one of them.
@@ -32,14 +33,17 @@ impl Client<'_> {
 impl World<'_> {
     /// Checks that both keys of the pair are equal, because commands only write them together.
     /// Where batches may fall out of the window this is not guaranteed: nodes then compare their
-    /// keys one by one. A node that does not answer clients yet shows nothing.
+    /// keys one by one. So does a node that has answered clients alone, and then meets others. A
+    /// node that does not answer clients yet shows nothing.
     pub fn check_pair(&self, index: NodeIndex) -> Result<(), String> {
         if !self.delivers_in_order() {
             return Ok(());
         }
         let now_ms = self.now(index).wall_ms;
         let process = self.nodes[index].process.as_ref();
-        let Some(process) = process.filter(|process| process.engine.readiness().is_ready()) else {
+        let is_complete =
+            |engine: &Engine| engine.readiness().is_ready() && !engine.awaits_comparison();
+        let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
         let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, now_ms));
