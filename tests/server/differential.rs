@@ -1,6 +1,5 @@
-//! Random commands on strings, keys, sets and sorted sets, sent to Headcount and to redis-server.
-//! The replies must be equal, in RESP2 (even seeds) and in RESP3 (odd seeds), and so must the
-//! keyspace notifications.
+//! Random commands on keys of all types, sent to Headcount and to redis-server. The replies must be
+//! equal, in RESP2 (even seeds) and in RESP3 (odd seeds), and so must the keyspace notifications.
 //!
 //! `HEADCOUNT_DIFFERENTIAL_COMMANDS=50000` sets the number of commands, and
 //! `HEADCOUNT_DIFFERENTIAL_SEED` repeats a sequence. On a difference the test prints the seed and
@@ -9,6 +8,7 @@
 pub mod generate;
 mod pair;
 mod sorted_sets;
+mod streams;
 
 use crate::support::Server;
 use pair::{Listener, Pair};
@@ -25,6 +25,16 @@ const COMMANDS: u64 = 5_000;
 
 #[test]
 fn random_commands_get_the_same_replies_as_from_redis() {
+    compare(generate::session);
+}
+
+#[test]
+fn random_commands_on_streams_and_places_get_the_same_replies() {
+    compare(streams::session);
+}
+
+/// Sends both servers sessions of so many commands as `session_of` is asked for.
+fn compare(session_of: fn(&mut StdRng, usize) -> Vec<Command>) {
     let Some(redis) = Server::redis(&[]) else { return };
     // The log is on by default, so most users have one.
     let headcount = Server::headcount(&["--appendonly", "yes"]);
@@ -36,7 +46,7 @@ fn random_commands_get_the_same_replies_as_from_redis() {
     for session in 0..count.div_ceil(COMMANDS_PER_SESSION as u64) {
         let seed = first_seed.wrapping_add(session);
         pair.protocol = if seed % 2 == 0 { "2" } else { "3" };
-        let commands = generate::session(&mut StdRng::seed_from_u64(seed), COMMANDS_PER_SESSION);
+        let commands = session_of(&mut StdRng::seed_from_u64(seed), COMMANDS_PER_SESSION);
         if let Some((at, seen)) = pair.first_difference(&commands) {
             let shortest = shrink(&mut pair, commands[..=at].to_vec());
             let report = pair.report(&shortest);

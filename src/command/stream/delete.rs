@@ -1,12 +1,12 @@
 //! XDEL, XDELEX and XACKDEL.
 
-use super::ids::{parse_id, parse_ids};
+use super::ids::parse_ids;
 use super::notify;
 use super::trim::{References, drop_references, is_needed};
 use crate::base::number::parse_i64;
 use crate::command::{Args, Call, CommandError};
 use crate::crdt::PartName;
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::store::{EntryId, Missing, StreamEdit, StreamView};
 
 const NO_NUMBER: CommandError = CommandError::fixed("ERR Number of IDs must be a positive integer");
 const WRONG_NUMBER: CommandError =
@@ -19,8 +19,8 @@ const DELETED: i64 = 1;
 const NEEDED: i64 = 2;
 
 pub(super) fn xdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let ids = parse_ids(call.args.from(2).iter())?;
     let key = call.key(1);
+    let ids = ids_in(call, call.args.from(2), None)?;
     let deleted =
         call.keys.edit_stream(key, Missing::Skip, |stream| stream.delete(ids.into_iter(), true))?;
     let count = deleted.unwrap_or(0);
@@ -31,8 +31,24 @@ pub(super) fn xdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Parses `[KEEPREF | DELREF | ACKED] IDS numids id [id ...]`.
-fn parse(args: Args<'_>) -> Result<(References, Vec<EntryId>), CommandError> {
+/// Parses the ids of a request. As in Redis, invalid ones are an error only if the stream exists,
+/// and the group if one is named.
+fn ids_in(
+    call: &Call<'_, '_>,
+    words: Args<'_>,
+    group: Option<&[u8]>,
+) -> Result<Vec<EntryId>, CommandError> {
+    parse_ids(words.iter()).or_else(|error| {
+        let has_group = |stream: StreamView<'_>| group.is_none_or(|it| stream.all().has_group(it));
+        match call.keys.stream(call.key(1))?.is_some_and(has_group) {
+            true => Err(error),
+            false => Ok(vec![EntryId::MIN; words.len()]),
+        }
+    })
+}
+
+/// Parses `[KEEPREF | DELREF | ACKED] IDS numids id [id ...]`, up to the ids.
+fn parse(args: Args<'_>) -> Result<(References, Args<'_>), CommandError> {
     let given = args.get(0).and_then(References::parse);
     let args = args.from(usize::from(given.is_some()));
     if !args.get(0).is_some_and(|word| word.eq_ignore_ascii_case(b"ids")) {
@@ -44,17 +60,19 @@ fn parse(args: Args<'_>) -> Result<(References, Vec<EntryId>), CommandError> {
     if ids.len() != count {
         return Err(WRONG_NUMBER);
     }
-    Ok((given.unwrap_or_default(), ids.iter().map(|id| parse_id(id, 0)).collect::<Result<_, _>>()?))
+    Ok((given.unwrap_or_default(), ids))
 }
 
 pub(super) fn xdelex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (references, ids) = parse(call.args.from(2))?;
+    let ids = ids_in(call, ids, None)?;
     delete_each(call, &ids, |stream, id| delete(stream, id, references))
 }
 
 pub(super) fn xackdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (references, ids) = parse(call.args.from(3))?;
     let group = call.args.get(2).unwrap_or_default();
+    let ids = ids_in(call, ids, Some(group))?;
     delete_each(call, &ids, |stream, id| {
         if !stream.drop_part(PartName::Pending { group, id }) {
             return MISSING;

@@ -51,6 +51,8 @@ impl StreamPart {
             // Without history, every removal covers all writes.
             self.writes.clear();
         }
+        // One command may write a part several times, all with one tag.
+        self.writes.retain(|known| known.tag != write.tag);
         self.include(Written { tag: write.tag, body: body.into() });
     }
 

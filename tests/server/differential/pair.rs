@@ -48,8 +48,10 @@ impl Listener {
             other => panic!("no message: {other:?}"),
         });
         let events = messages.take_while(|words| words[0] != "end").map(|words| words.join(" "));
-        // Expiry is reported when a server notices it, which happens at different times.
-        events.filter(|event| !event.contains("expired")).collect::<Vec<_>>().join(" | ")
+        // Expiry is reported when a server notices it, which happens at different times. Redis 7.0
+        // creates consumers later than 7.2 does.
+        let differs = |event: &String| event.contains("expired") || event.contains("consumer");
+        events.filter(|event| !differs(event)).collect::<Vec<_>>().join(" | ")
     }
 }
 
