@@ -148,3 +148,20 @@ fn nothing_is_left_of_a_limit_once_all_has_ended() {
     assert_eq!((node.entries(0), node.tombstones_waiting()), (0, 0));
     assert!(node.close_gc_epoch(START_MS + PERIOD_MS).1.is_empty(), "nobody has to confirm it");
 }
+
+/// A busy limit has an amount for each 64th of its period, and large amounts take more bytes.
+#[test]
+fn a_busy_limit_stays_small() {
+    let node = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, START_MS);
+    let key = KeyRef::new(0, b"limit");
+    let request = LimitRequest { max: 1 << 40, period_ms: 60_000, amount: 5_000, is_forced: false };
+    for now_ms in (START_MS..START_MS + 2 * request.period_ms).step_by(100) {
+        let mut keys = node.open(key, Mode::Exclusive, now_ms);
+        let usage = keys.limit_usage(key, None).expect("a limit");
+        keys.take_from_limit(key, &request, None, &usage).expect("a limit");
+        let bytes = keys.memory_bytes(key).expect("no expired data");
+        assert!(bytes.is_some_and(|bytes| bytes <= 600), "{bytes:?} bytes at {now_ms}");
+        drop(keys);
+        node.drain(now_ms, &mut |_| {});
+    }
+}

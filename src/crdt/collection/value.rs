@@ -29,6 +29,10 @@ pub trait Value:
     /// that order.
     const IS_SEQUENCE: bool = false;
 
+    /// Whether a packed member may take more than 254 bytes. Members are searched from the first
+    /// one on, so they should be close together if there are many.
+    const PACKS_LONG_MEMBERS: bool = Self::IS_SEQUENCE;
+
     /// Whether an expired member is remembered until all peers have confirmed it. It need not be if
     /// no earlier state of the member can have a later deadline.
     const LEAVES_TOMBSTONES: bool = true;

@@ -31,8 +31,7 @@ impl Ends {
     /// The name of a replica's window.
     #[must_use]
     pub fn window_of(&self, me: Replica) -> Option<&Name> {
-        let prefix = Taker::prefix_of(me);
-        self.windows.iter().find(|name| name.starts_with(&prefix))
+        self.windows.iter().find(|name| Taker::is_window_of(name, me))
     }
 }
 

@@ -85,6 +85,7 @@ impl BucketWriter {
         BucketWriter { bytes: Vec::with_capacity(bytes), last_ms: 0 }
     }
 
+    #[inline]
     pub fn put(&mut self, bucket: Bucket) {
         put_varint(&mut self.bytes, bucket.ends_ms.saturating_sub(self.last_ms));
         put_varint(&mut self.bytes, bucket.taken << 1 | u64::from(bucket.forgotten > 0));

@@ -134,6 +134,8 @@ fn join_earliest(buckets: &[u8]) -> Vec<u8> {
 impl Value for Taken {
     const COUNTS: bool = true;
     const LEAVES_TOMBSTONES: bool = false;
+    // The window of a busy limit has 65 buckets of four bytes or more.
+    const PACKS_LONG_MEMBERS: bool = true;
 
     type Index = Ends;
     type Series = ();

@@ -2,7 +2,6 @@
 
 use crate::base::codec::{Reader, put_varint};
 use crate::base::{Name, Replica, Stamp};
-use smallvec::SmallVec;
 
 /// Who has taken something from a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +14,6 @@ pub enum Taker<'n> {
     Name(&'n [u8]),
 }
 
-const STAMP_BYTES: usize = size_of::<Stamp>();
 /// The first bytes of the members' names, which files and peers hold.
 const WINDOW: u8 = 0;
 const NAME: u8 = 1;
@@ -24,7 +22,7 @@ impl<'n> Taker<'n> {
     /// The name as the collection holds it.
     #[must_use]
     pub fn to_name(self) -> Name {
-        let mut name = Vec::new();
+        let mut name = Vec::with_capacity(size_of::<Name>());
         match self {
             Taker::Window { replica: Replica { node, epoch }, opened } => {
                 name.push(WINDOW);
@@ -57,11 +55,10 @@ impl<'n> Taker<'n> {
         }
     }
 
-    /// What the names of a replica's windows begin with.
+    /// Whether this is the name of a window of the replica.
     #[must_use]
-    pub fn prefix_of(replica: Replica) -> SmallVec<[u8; 16]> {
-        let name = Taker::Window { replica, opened: Stamp::NEVER }.to_name();
-        SmallVec::from_slice(name.strip_suffix(&[0; STAMP_BYTES]).unwrap_or_default())
+    pub fn is_window_of(name: &[u8], me: Replica) -> bool {
+        matches!(Taker::of(name), Some(Taker::Window { replica, .. }) if replica == me)
     }
 }
 

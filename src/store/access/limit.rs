@@ -1,8 +1,8 @@
 //! Access to limits.
 
 use super::members::{Edit, Missing, Target, View};
+use crate::base::Name;
 use crate::base::limit::{Answer, LimitRequest, Portion, Usage};
-use crate::base::{Name, Replica};
 use crate::crdt::{MemberDeadline, Taken, Taker, Write};
 use crate::store::forms::AccessError;
 use crate::store::key::KeyRef;
@@ -136,17 +136,19 @@ impl LimitView<'_> {
         }
     }
 
-    /// The name of a replica's window, and its buckets.
-    fn window_of(&self, me: Replica) -> Option<(Name, Vec<u8>)> {
+    /// The name of a replica's window, and what [`Taken::added`] makes of it.
+    fn add_to_window(&self, portion: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
+        let added = |buckets: &[u8]| Taken::added(buckets, portion, write.now_ms);
         match self.either() {
             Left(packed) => {
-                let prefix = Taker::prefix_of(me);
-                let (name, taken) = packed.values().find(|(name, _)| name.starts_with(&prefix))?;
-                Some((Name::from_slice(name), Taken::packed_buckets(taken).to_vec()))
+                let mut takers = packed.values();
+                let (name, taken) =
+                    takers.find(|(name, _)| Taker::is_window_of(name, write.replica()))?;
+                Some((Name::from_slice(name), added(Taken::packed_buckets(taken))))
             }
             Right(full) => {
-                let name = full.index().window_of(me)?;
-                Some((name.clone(), full.get(name)?.buckets().to_vec()))
+                let name = full.index().window_of(write.replica())?;
+                Some((name.clone(), added(full.get(name)?.buckets())))
             }
         }
     }
@@ -156,11 +158,11 @@ impl LimitEdit<'_> {
     /// Adds what a request without a name has taken.
     fn add(&mut self, portion: Portion) {
         let Write { now_ms, tag, .. } = self.write;
-        let (name, window) = self.view().window_of(tag.replica).unwrap_or_else(|| {
+        let known = self.view().add_to_window(portion, &self.write);
+        let (name, (bytes, ends_ms)) = known.unwrap_or_else(|| {
             let taker = Taker::Window { replica: tag.replica, opened: tag.stamp };
-            (taker.to_name(), Vec::new())
+            (taker.to_name(), Taken::added(&[], portion, now_ms))
         });
-        let (bytes, ends_ms) = Taken::added(&window, portion, now_ms);
         let deadline = MemberDeadline::Set(Some(ends_ms));
         let edit = |taken: &mut Taken| taken.add(tag, portion, now_ms);
         self.changed = true;

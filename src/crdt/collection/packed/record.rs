@@ -34,8 +34,7 @@ const HAS_BASELINE: u8 = 1 << 5;
 /// Only in the first dot: the kind of the value, in the two highest bits.
 const KIND_SHIFT: u32 = 6;
 
-/// The first byte of a record whose length takes four more. Only sequences have them: all others
-/// are searched from the first member on, which should be close together.
+/// The first byte of a record whose length takes four more ([`Value::PACKS_LONG_MEMBERS`]).
 const LONG: u8 = u8::MAX;
 /// Maximum length of a long record.
 const LONG_MAX: usize = 15 << 20;
@@ -347,7 +346,7 @@ fn finish<V: Value>(out: &mut Vec<u8>, begin: usize) -> Option<()> {
     let short = u8::try_from(len).ok().filter(|len| *len != LONG);
     out[begin] = short.unwrap_or(LONG);
     if short.is_none() {
-        let long = u32::try_from(len).ok().filter(|_| V::IS_SEQUENCE && len <= LONG_MAX)?;
+        let long = u32::try_from(len).ok().filter(|_| V::PACKS_LONG_MEMBERS && len <= LONG_MAX)?;
         out.splice(begin + 1..begin + 1, long.to_le_bytes());
     }
     Some(())
