@@ -6,7 +6,7 @@
 const PARTS: u64 = 64;
 
 /// An amount that counts until a time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Portion {
     /// Unix milliseconds.
     pub ends_ms: u64,
@@ -90,10 +90,11 @@ impl Usage {
     pub fn of(portions: impl Iterator<Item = Portion>, own: Portion, now_ms: u64) -> Usage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
         let mut usage = Usage { own, ..Usage::default() };
-        for portion in others(portions, own, now_ms) {
+        // `for_each` compiles nested iterators to nested loops, which a `for` loop does not.
+        others(portions, own, now_ms).for_each(|portion| {
             usage.others += u128::from(portion.amount);
             usage.others_end_ms = usage.others_end_ms.max(portion.ends_ms);
-        }
+        });
         usage
     }
 

@@ -32,6 +32,7 @@ pub mod replica_index;
 mod slim;
 pub mod stamp;
 mod strtod;
+pub mod throttle;
 
 pub use entry_id::EntryId;
 pub use key_slot::{FIRST_GROUP, KEY_SLOTS, key_slot};

@@ -59,6 +59,14 @@ impl Operation {
                 within::run(&add.map(LongDouble::from_bits), state, now_ms)
             }
             Operation::Take { request, name } => limit::take(request, name.as_ref(), state, now_ms),
+            Operation::Reserve { request, name } => {
+                limit::reserve(request, name.as_ref(), state, now_ms)
+            }
+            Operation::Assign { reserved, name } => limit::assign(*reserved, name, state, now_ms),
+            Operation::Release { request, name, ends_ms } => {
+                limit::release(request, name.as_ref(), *ends_ms, state, now_ms)
+            }
+            Operation::Throttle(request) => limit::throttle(request, state, now_ms),
             Operation::Append { value } => append(state, value, now_ms),
             Operation::Del => delete(state, now_ms),
             Operation::DelIf(comparison) if comparison.holds(state.value.as_deref()) => {

@@ -1,4 +1,4 @@
-//! LIMIT on a register.
+//! LIMIT, the steps of MLIMIT, and CL.THROTTLE on a register.
 //!
 //! Every linearizable key is a string, so a limit is one, too. It begins with [`MARK`]. Then come
 //! the portions, each with its end, its amount, and its holder: 0, or 1 and the name. The key
@@ -9,6 +9,8 @@ use super::operation::{Deadline, Error, Reply};
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use crate::base::codec::{Malformed, Reader, put_bytes, put_varint};
 use crate::base::limit::{Answer, LimitRequest, Portion, Usage};
+use crate::base::number::parse_i64;
+use crate::base::throttle::{Bucket, ThrottleRequest};
 
 /// No text that people write begins with this.
 const MARK: &[u8] = b"\xffLIMIT\x01";
@@ -18,58 +20,163 @@ struct Held<'v> {
     name: Option<&'v [u8]>,
 }
 
+/// What is held of a limit at a time.
+struct Limit<'v> {
+    held: Vec<Held<'v>>,
+    now_ms: u64,
+}
+
 pub(super) fn take(
     request: &LimitRequest,
     name: Option<&Value>,
     state: &mut State,
     now_ms: u64,
 ) -> Reply {
+    let (stored, name) = (state.value.clone(), name.map(|name| &**name));
+    run(stored.as_deref(), now_ms, |mut limit| {
+        let usage = limit.usage(name);
+        if request.amount == 0 && name.is_none() {
+            return Ok(integers(limit.refuse(request, &usage, 1).numbers()));
+        }
+        if !request.passes(&usage) {
+            return Ok(integers(limit.refuse(request, &usage, request.amount).numbers()));
+        }
+        limit.hold(Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount }, name);
+        limit.store(state)?;
+        Ok(integers(usage.granted(request, now_ms).numbers()))
+    })
+}
+
+pub(super) fn reserve(
+    request: &LimitRequest,
+    name: Option<&Value>,
+    state: &mut State,
+    now_ms: u64,
+) -> Reply {
     let stored = state.value.clone();
-    let name = name.map(|name| &**name);
-    let Ok(mut held) = stored.as_deref().map_or(Ok(Vec::new()), read) else {
+    run(stored.as_deref(), now_ms, |mut limit| {
+        let usage = limit.usage(name.map(|name| &**name));
+        let reply = |answer: Answer, ends_ms: u64| {
+            integers(answer.numbers().into_iter().chain([ends_ms.cast_signed()]))
+        };
+        if !request.passes(&usage) {
+            return Ok(reply(limit.refuse(request, &usage, request.amount), 0));
+        }
+        let ends_ms = request.ends_ms(now_ms);
+        limit.hold(Portion { ends_ms, amount: request.amount }, None);
+        limit.store(state)?;
+        Ok(reply(usage.granted(request, now_ms), ends_ms))
+    })
+}
+
+pub(super) fn assign(reserved: Portion, name: &Value, state: &mut State, now_ms: u64) -> Reply {
+    let stored = state.value.clone();
+    run(stored.as_deref(), now_ms, |mut limit| {
+        let portion = limit.give_back(reserved);
+        limit.hold(portion, Some(name));
+        limit.store(state).map(|()| Reply::Ok)
+    })
+}
+
+pub(super) fn release(
+    request: &LimitRequest,
+    name: Option<&Value>,
+    ends_ms: u64,
+    state: &mut State,
+    now_ms: u64,
+) -> Reply {
+    let stored = state.value.clone();
+    run(stored.as_deref(), now_ms, |mut limit| {
+        limit.give_back(Portion { ends_ms, amount: request.amount });
+        let usage = limit.usage(name.map(|name| &**name));
+        limit.store(state)?;
+        Ok(integers(usage.refused(request, now_ms, Some(0)).numbers()))
+    })
+}
+
+pub(super) fn throttle(request: &ThrottleRequest, state: &mut State, now_ms: u64) -> Reply {
+    let known = match state.value.as_deref().map(parse_i64) {
+        Some(None) => return Reply::Error(Error::NotInteger),
+        known => known.flatten(),
+    };
+    let Some(verdict) = request.judge(known, now_ms) else { return Reply::Error(Error::Overflow) };
+    if let Some(Bucket { full_at_ns, ends_ms, .. }) = verdict.bucket {
+        write(state, full_at_ns.to_string().into_bytes().into(), Deadline::At(ends_ms), now_ms);
+    }
+    integers(verdict.numbers)
+}
+
+/// Runs an operation on the limit that a register's value holds.
+fn run<'v>(
+    stored: Option<&'v [u8]>,
+    now_ms: u64,
+    operation: impl FnOnce(Limit<'v>) -> Result<Reply, Error>,
+) -> Reply {
+    let Ok(mut held) = stored.map_or(Ok(Vec::new()), read) else {
         return Reply::Error(Error::WrongType);
     };
     held.retain(|held| held.portion.is_live(now_ms));
-    let own = held.iter().find(|held| name.is_some() && held.name == name);
-    let own = own.map(|held| held.portion).unwrap_or_default();
-    let portions = || held.iter().map(|held| held.portion);
-    let usage = Usage::of(portions(), own, now_ms);
-    let wait_ms = |amount| usage.wait_ms(portions(), amount, request.max, now_ms);
-    if request.amount == 0 && name.is_none() {
-        return reply(usage.refused(request, now_ms, wait_ms(1)));
-    }
-    if !request.passes(&usage) {
-        return reply(usage.refused(request, now_ms, wait_ms(request.amount)));
-    }
-    let portion = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
-    let is_same = |held: &&mut Held<'_>| {
-        held.name.is_none() && name.is_none() && held.portion.ends_ms == portion.ends_ms
-    };
-    match held.iter_mut().find(is_same) {
-        Some(same) => {
-            same.portion.amount = same.portion.amount.saturating_add(portion.amount);
-        }
-        None => {
-            held.retain(|held| name.is_none() || held.name != name);
-            held.push(Held { portion, name });
-        }
-    }
-    held.retain(|held| held.portion.amount > 0);
-    match held.iter().map(|held| held.portion.ends_ms).max() {
-        None => _ = delete(state, now_ms),
-        Some(ends_ms) => {
-            let value = encode(&held);
-            if value.len() > VALUE_BYTES_MAX {
-                return Reply::Error(Error::TooLong);
-            }
-            write(state, value.into(), Deadline::At(ends_ms), now_ms);
-        }
-    }
-    reply(usage.granted(request, now_ms))
+    operation(Limit { held, now_ms }).unwrap_or_else(Reply::Error)
 }
 
-fn reply(answer: Answer) -> Reply {
-    let numbers = answer.numbers().map(|number| number.to_string());
+impl<'v> Limit<'v> {
+    fn portions(&self) -> impl Iterator<Item = Portion> {
+        self.held.iter().map(|held| held.portion)
+    }
+
+    fn usage(&self, name: Option<&[u8]>) -> Usage {
+        let own = self.held.iter().find(|held| name.is_some() && held.name == name);
+        Usage::of(self.portions(), own.map(|held| held.portion).unwrap_or_default(), self.now_ms)
+    }
+
+    /// The reply to a request that takes nothing. It says when `amount` can be taken.
+    fn refuse(&self, request: &LimitRequest, usage: &Usage, amount: u64) -> Answer {
+        let wait_ms = usage.wait_ms(self.portions(), amount, request.max, self.now_ms);
+        usage.refused(request, self.now_ms, wait_ms)
+    }
+
+    /// What was taken without a name until this time.
+    fn unnamed(&mut self, ends_ms: u64) -> Option<&mut Portion> {
+        let unnamed = self.held.iter_mut().filter(|held| held.name.is_none());
+        unnamed.map(|held| &mut held.portion).find(|portion| portion.ends_ms == ends_ms)
+    }
+
+    /// Adds a portion without a name, or replaces what a name holds.
+    fn hold(&mut self, portion: Portion, name: Option<&'v [u8]>) {
+        match self.unnamed(portion.ends_ms).filter(|_| name.is_none()) {
+            Some(same) => same.amount = same.amount.saturating_add(portion.amount),
+            None => {
+                self.held.retain(|held| name.is_none() || held.name != name);
+                self.held.push(Held { portion, name });
+            }
+        }
+    }
+
+    /// Removes a portion that was taken without a name, and returns as much of it as was left.
+    fn give_back(&mut self, portion: Portion) -> Portion {
+        let Some(same) = self.unnamed(portion.ends_ms) else { return Portion::default() };
+        let amount = same.amount.min(portion.amount);
+        same.amount -= amount;
+        Portion { amount, ..portion }
+    }
+
+    fn store(mut self, state: &mut State) -> Result<(), Error> {
+        self.held.retain(|held| held.portion.amount > 0);
+        let Some(ends_ms) = self.portions().map(|portion| portion.ends_ms).max() else {
+            delete(state, self.now_ms);
+            return Ok(());
+        };
+        let value = encode(&self.held);
+        if value.len() > VALUE_BYTES_MAX {
+            return Err(Error::TooLong);
+        }
+        write(state, value.into(), Deadline::At(ends_ms), self.now_ms);
+        Ok(())
+    }
+}
+
+fn integers(numbers: impl IntoIterator<Item = i64>) -> Reply {
+    let numbers: Vec<String> = numbers.into_iter().map(|number| number.to_string()).collect();
     Reply::Text(numbers.join(" ").into_bytes().into())
 }
 
@@ -104,7 +211,11 @@ mod tests {
     fn ask(state: &mut State, now_ms: u64, max: u64, amount: u64, name: &str) -> String {
         let request = LimitRequest { max, period_ms: 1_000, amount, is_forced: false };
         let name = (!name.is_empty()).then(|| Value::from(name.as_bytes()));
-        match take(&request, name.as_ref(), state, now_ms) {
+        text(take(&request, name.as_ref(), state, now_ms))
+    }
+
+    fn text(reply: Reply) -> String {
+        match reply {
             Reply::Text(text) => String::from_utf8_lossy(&text).into_owned(),
             other => format!("{other:?}"),
         }
@@ -131,6 +242,35 @@ mod tests {
         assert_eq!(ask(state, NOW_MS + 2, 2, 2, "two"), "0 1 999 999");
         assert_eq!(ask(state, NOW_MS + 2, 2, 0, "one"), "0 2 0 0");
         assert_eq!(state.value, None, "nobody holds anything");
+    }
+
+    #[test]
+    fn a_name_keeps_what_it_holds_until_a_reservation_is_assigned() {
+        let (state, name) = (&mut State::default(), Value::from(&b"one"[..]));
+        assert_eq!(ask(state, NOW_MS, 5, 3, "one"), "3 2 0 1000");
+        let request = LimitRequest { max: 5, period_ms: 1_000, amount: 1, is_forced: false };
+        let ends_ms = NOW_MS + 1_100;
+        let reserved = text(reserve(&request, Some(&name), state, NOW_MS + 100));
+        assert_eq!(reserved, format!("1 4 0 1000 {ends_ms}"));
+        assert_eq!(ask(state, NOW_MS + 100, 5, 2, ""), "0 1 900 1000", "both amounts count");
+
+        let released = &mut state.clone();
+        let reply = release(&request, Some(&name), ends_ms, released, NOW_MS + 200);
+        assert_eq!(text(reply), "0 2 0 800");
+
+        let reserved = Portion { ends_ms, amount: 1 };
+        assert_eq!(assign(reserved, &name, state, NOW_MS + 200), Reply::Ok);
+        assert_eq!(ask(state, NOW_MS + 200, 5, 0, ""), "0 4 0 900");
+        assert_eq!(ask(state, NOW_MS + 200, 5, 0, "one"), "0 5 0 0");
+    }
+
+    /// Others may have taken the amount since.
+    #[test]
+    fn a_reservation_that_has_ended_is_not_assigned() {
+        let (state, name) = (&mut State::default(), Value::from(&b"one"[..]));
+        assert_eq!(ask(state, NOW_MS + 1_000, 1, 1, ""), "1 0 0 1000");
+        assign(Portion { ends_ms: NOW_MS + 1_000, amount: 1 }, &name, state, NOW_MS + 1_000);
+        assert_eq!(ask(state, NOW_MS + 1_000, 2, 0, ""), "0 1 0 1000");
     }
 
     #[test]

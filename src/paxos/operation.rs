@@ -3,7 +3,8 @@
 use super::register::Value;
 use super::tokens::Token;
 use crate::base::comparison::Comparison;
-use crate::base::limit::LimitRequest;
+use crate::base::limit::{LimitRequest, Portion};
+use crate::base::throttle::ThrottleRequest;
 
 /// Condition of SET.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -80,6 +81,28 @@ pub enum Operation {
         /// Who holds the amount from now on.
         name: Option<Value>,
     },
+    /// The first step of MLIMIT. Decides as [`Take`](Operation::Take) does, but takes the amount
+    /// without a name, so the name keeps what it holds. A fifth number in the reply says when the
+    /// amount ends; it is 0 if the request was refused.
+    Reserve {
+        request: LimitRequest,
+        name: Option<Value>,
+    },
+    /// The second step of MLIMIT, if all limits have passed: the name holds the reserved portion
+    /// from now on. Replies with `OK`.
+    Assign {
+        reserved: Portion,
+        name: Value,
+    },
+    /// The second step of MLIMIT, if another limit has refused: gives back what was reserved until
+    /// `ends_ms`. Replies as [`Take`](Operation::Take) does, for a request that has taken nothing.
+    Release {
+        request: LimitRequest,
+        name: Option<Value>,
+        ends_ms: u64,
+    },
+    /// CL.THROTTLE. Replies with its five numbers, separated by spaces.
+    Throttle(ThrottleRequest),
     /// Replies with the new length.
     Append {
         value: Value,

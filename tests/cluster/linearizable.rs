@@ -3,6 +3,7 @@
 mod changes;
 mod clients;
 mod figures;
+mod limits;
 mod quotas;
 mod refusals;
 mod repairs;
@@ -241,22 +242,4 @@ fn histories_under_faults_are_linearizable() {
     }
     let history = recorders.end();
     history.assert_linearizable();
-}
-
-/// Clients of all nodes take as fast as they can, and still no more than the maximum passes.
-#[test]
-fn a_limit_holds_over_all_nodes() {
-    const MAX: usize = 100;
-    let voters = Voters::start(3, &[]);
-    let take_all = |node| {
-        let mut client = voters.connect(node);
-        let request = format!("LIMIT exact:rate {MAX} 1000");
-        let takes = || ask::<[u64; 4]>(&mut client, &request)[0] > 0;
-        std::iter::repeat_with(takes).take_while(|passes| *passes).count()
-    };
-    let passed: usize = scope(|scope| {
-        let clients: Vec<_> = (0..3).map(|node| scope.spawn(move || take_all(node))).collect();
-        clients.into_iter().map(|client| client.join().expect("a count")).sum()
-    });
-    assert_eq!(passed, MAX);
 }

@@ -2,6 +2,7 @@
 //! batch.
 
 use super::*;
+use crate::command::request::key_positions::nested_command;
 use crate::command::shared::known_types::check_type;
 use crate::command::table::Group;
 use crate::store::Kind;
@@ -17,7 +18,10 @@ impl Batch<'_, '_> {
     /// on keys of other groups, because it cannot join them.
     pub fn must_wait(&self, planned: Planned, session: &Session, args: Args<'_>) -> bool {
         let joins = |entry: &'static Entry| match session.after {
-            After::AwaitLinearizable => self.is_linearizable(&ResolvedRequest::new(entry, args)),
+            After::AwaitLinearizable => {
+                session.linearizable.is_open()
+                    && self.is_linearizable(&ResolvedRequest::new(entry, args))
+            }
             After::AwaitPassedOn => self.joins_passed_on(entry, args, session),
             _ => true,
         };
@@ -41,7 +45,8 @@ impl Batch<'_, '_> {
         let now_ms =
             self.node.consensus.as_ref().map_or(self.now_ms, |consensus| consensus.unix_ms());
         // Another node may have to run the command.
-        let is_known = match entry.command.group {
+        let run = nested_command(entry.command, args).unwrap_or(entry);
+        let is_known = match run.command.group {
             Group::Limit => check_type(self.node, Kind::Limit),
             _ => Ok(()),
         };

@@ -38,6 +38,7 @@ pub const ROWS: &[Command] = &[
         complexity: "O(N) where N is the number of limits.",
         syntax: "numkeys key maximum seconds amount [key maximum seconds amount ...] [ID name] \
                  [FORCE]",
+        linearizable: Some(take::linearizable_mlimit),
         run: take::mlimit,
         ..BASE
     },
@@ -50,6 +51,7 @@ pub const ROWS: &[Command] = &[
                   redis-cell does.",
         complexity: "O(1)",
         syntax: "key max-burst count period [quantity]",
+        linearizable: Some(throttle::linearizable),
         run: throttle::throttle,
         ..BASE
     },

@@ -5,9 +5,19 @@ use crate::base::limit::LimitRequest;
 use crate::base::number::parse_u64;
 use crate::command::shared::time_unit::invalid_expire_time;
 use crate::command::{Args, CommandError};
+use smallvec::SmallVec;
 
 /// Maximum period, in milliseconds: a hundred years.
 const PERIOD_MAX_MS: f64 = 100.0 * 366.0 * 24.0 * 3600.0 * 1000.0;
+
+const NO_LIMITS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
+const TWICE: CommandError = CommandError::fixed("ERR each limit needs a key of its own");
+
+/// Number of arguments for each limit of MLIMIT.
+const STEP: usize = 4;
+
+/// The requests of MLIMIT, each with the position of its key among the arguments.
+pub type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
 
 /// What applies to all limits of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,14 +68,38 @@ impl<'a> Options<'a> {
     }
 }
 
+/// Parses the arguments of MLIMIT.
+pub fn parse_limits(args: Args<'_>) -> Result<(Options<'_>, LimitRequests), CommandError> {
+    let count = usize::try_from(number(&args[1])?).unwrap_or(usize::MAX);
+    if count == 0 {
+        return Err(NO_LIMITS);
+    }
+    let end = count.checked_mul(STEP).and_then(|words| words.checked_add(2));
+    let end = end.filter(|end| *end <= args.len()).ok_or(CommandError::SYNTAX)?;
+    let options = Options::parse(args.from(end), false)?;
+    let mut requests = LimitRequests::new();
+    for at in (2..end).step_by(STEP) {
+        let request = options.request(args, at + 1, "mlimit")?;
+        requests.push((at, LimitRequest { amount: number(&args[at + 3])?, ..request }));
+    }
+    let mut keys: SmallVec<[&[u8]; 4]> = requests.iter().map(|(at, _)| &args[*at]).collect();
+    keys.sort_unstable();
+    if keys.windows(2).any(|pair| pair[0] == pair[1]) {
+        return Err(TWICE);
+    }
+    Ok((options, requests))
+}
+
 /// Parses a maximum or an amount. It has 63 bits, as the integers in replies do.
-pub fn number(word: &[u8]) -> Result<u64, CommandError> {
+fn number(word: &[u8]) -> Result<u64, CommandError> {
     parse_u64(word).filter(|number| i64::try_from(*number).is_ok()).ok_or(CommandError::NOT_INTEGER)
 }
 
 /// Parses a number of seconds, which may have decimals. It is rounded up to milliseconds.
 fn period_ms(word: &[u8], command: &str) -> Result<u64, CommandError> {
-    let ms = (parse_f64(word).ok_or(CommandError::NOT_FLOAT)? * 1000.0).ceil();
+    let ms = parse_f64(word).ok_or(CommandError::NOT_FLOAT)? * 1000.0;
+    // The product may be a little too large: 2.007 seconds are not more than 2,007 ms.
+    let ms = ms.next_down().ceil();
     match ms > 0.0 && ms <= PERIOD_MAX_MS {
         true => Ok(ms as u64),
         false => Err(invalid_expire_time(command)),
@@ -105,8 +139,8 @@ mod tests {
     fn periods_are_rounded_up_to_milliseconds() {
         let period = |word: &str| period_ms(word.as_bytes(), "limit").ok();
         assert_eq!(
-            ["60", "0.5", "0.0001", "1e3"].map(period),
-            [60_000, 500, 1, 1_000_000].map(Some)
+            ["60", "0.5", "0.0001", "1e3", "2.007"].map(period),
+            [60_000, 500, 1, 1_000_000, 2_007].map(Some)
         );
         assert_eq!(["0", "-1", "inf", "nan", "1e300", "", "1s"].map(period), [None; 7]);
     }

@@ -1,6 +1,7 @@
 //! LIMIT and MLIMIT.
 
-use super::options::{Options, number};
+use super::options::{Options, parse_limits};
+use crate::base::Name;
 use crate::base::limit::{Answer, LimitRequest, Usage};
 use crate::command::request::refusal::OUT_OF_MEMORY;
 use crate::command::shared::known_types::check_type;
@@ -12,12 +13,6 @@ use crate::paxos::operation::Operation;
 use crate::resp::ReplyWriter;
 use crate::store::{EventClasses, KeyRef, Kind};
 use smallvec::SmallVec;
-
-const NO_LIMITS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
-const TWICE: CommandError = CommandError::fixed("ERR each limit needs a key of its own");
-
-/// Number of arguments for each limit of MLIMIT.
-const STEP: usize = 4;
 
 /// Implements `LIMIT key maximum seconds [BY amount] [ID name] [FORCE]`.
 pub fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -48,21 +43,10 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 
 /// Implements `MLIMIT numkeys key maximum seconds amount … [ID name] [FORCE]`.
 pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let count = usize::try_from(number(&call.args[1])?).unwrap_or(usize::MAX);
-    if count == 0 {
-        return Err(NO_LIMITS);
-    }
-    let end = count.checked_mul(STEP).map(|words| words + 2);
-    let end = end.filter(|end| *end <= call.args.len()).ok_or(CommandError::SYNTAX)?;
-    let options = Options::parse(call.args.from(end), false)?;
+    let (options, requests) = parse_limits(call.args)?;
     let mut limits: SmallVec<[(KeyRef<'_>, LimitRequest, Usage); 4]> = SmallVec::new();
-    for at in (2..end).step_by(STEP) {
-        let request = options.request(call.args, at + 1, "mlimit")?;
-        let request = LimitRequest { amount: number(&call.args[at + 3])?, ..request };
+    for (at, request) in requests {
         let key = call.key(at);
-        if limits.iter().any(|(known, ..)| known.name == key.name) {
-            return Err(TWICE);
-        }
         limits.push((key, request, call.keys.limit_usage(key, options.name)?));
     }
     let pass = limits.iter().all(|(_, request, usage)| request.passes(usage));
@@ -81,6 +65,18 @@ pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(answers.len());
     answers.iter().for_each(|answer| write(&mut call.reply, answer));
     Ok(())
+}
+
+/// MLIMIT on linearizable keys.
+pub fn linearizable_mlimit(request: &LinearizableRequest<'_>) -> Translated {
+    let args = request.args;
+    let (options, requests) = parse_limits(args)?;
+    let name = options.name.map(value);
+    let reserve = |(at, request): (usize, LimitRequest)| {
+        (Name::from_slice(&args[at]), Operation::Reserve { request, name: name.clone() })
+    };
+    let operations = requests.into_iter().map(reserve).collect();
+    Ok(LinearizableCommand { operations, shape: Shape::Limits, token: None })
 }
 
 /// Whether a request that may pass changes anything. Without a name, an amount of 0 only asks.

@@ -4,6 +4,7 @@
 use crate::base::Name;
 use crate::command::registry::Entry;
 use crate::command::request::key_positions::nested_command;
+use crate::command::request::reservations::{self, Reservations};
 use crate::command::session::Session;
 use crate::command::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape,
@@ -21,6 +22,8 @@ const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
 pub struct PendingRequests {
     pub requests: Vec<(Name, Request)>,
     replies: Vec<Awaited>,
+    /// The last of the requests, if they are those of MLIMIT.
+    reservations: Option<Reservations>,
 }
 
 enum Awaited {
@@ -39,8 +42,33 @@ impl PendingRequests {
         }
     }
 
+    /// Whether a further command can join. After MLIMIT none can, as it would come between the two
+    /// rounds.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.reservations.is_none()
+    }
+
+    /// The requests that have to follow, given the outcomes of all so far.
+    #[must_use]
+    pub fn second_round(&self, outcomes: &[Outcome]) -> Vec<(Name, Request)> {
+        let Some(reservations) = &self.reservations else { return Vec::new() };
+        reservations.second_round(&outcomes[self.first_reservation(outcomes)..])
+    }
+
+    /// Updates the outcomes by those of the second round.
+    pub fn conclude(&self, outcomes: &mut [Outcome], second: Vec<Outcome>) {
+        let first = self.first_reservation(outcomes);
+        reservations::conclude(&mut outcomes[first..], second);
+    }
+
+    fn first_reservation(&self, outcomes: &[Outcome]) -> usize {
+        outcomes.len().saturating_sub(self.reservations.as_ref().map_or(0, |it| it.0.len()))
+    }
+
     fn ask(&mut self, asked: LinearizableCommand, silent: bool) {
         let LinearizableCommand { operations, shape, token } = asked;
+        self.reservations = (shape == Shape::Limits).then(|| Reservations(operations.clone()));
         self.replies.push(Awaited::Outcomes { count: operations.len(), shape, silent });
         let requests = operations.into_iter();
         self.requests.extend(

@@ -7,6 +7,7 @@ pub mod permission;
 pub mod queue;
 pub mod redaction;
 pub mod refusal;
+mod reservations;
 pub mod resolved;
 pub mod script_request;
 pub mod users;

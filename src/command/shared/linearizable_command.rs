@@ -18,6 +18,9 @@ const UNKNOWN: &str =
     "UNKNOWN the command may or may not take effect. With a ONCE token it is safe to repeat it";
 const NO_QUORUM: &str = "NOQUORUM not enough voters can be reached; nothing was done";
 
+/// Number of integers in the reply of LIMIT.
+pub const LIMIT_NUMBERS: usize = 4;
+
 /// A request on linearizable keys.
 #[derive(Clone, Copy)]
 pub struct LinearizableRequest<'a> {
@@ -62,6 +65,9 @@ pub enum Shape {
     AllOk,
     /// An array of the integers in a text.
     Integers,
+    /// An array with the reply of LIMIT for each key. The operations are reservations, which a
+    /// second round has to follow.
+    Limits,
 }
 
 impl LinearizableCommand {
@@ -100,6 +106,10 @@ impl Shape {
                 reply.array(outcomes.len());
                 done.for_each(|it| plain(it, reply));
             }
+            Shape::Limits => {
+                reply.array(outcomes.len());
+                done.for_each(|it| write_integers(integers(it).take(LIMIT_NUMBERS), reply));
+            }
             _ => {
                 if let Some(first) = done.next() {
                     self.one(first, reply);
@@ -122,17 +132,19 @@ impl Shape {
                 let left_ms = integer(done);
                 reply.integer(u64::try_from(left_ms).map_or(left_ms, |ms| unit.of_ms(ms)));
             }
-            Shape::Integers => match done {
-                Reply::Text(text) => integers(text, reply),
-                other => plain(other, reply),
-            },
+            Shape::Integers => write_integers(integers(done), reply),
             _ => plain(done, reply),
         }
     }
 }
 
-fn integers(text: &[u8], reply: &mut ReplyWriter<'_>) {
-    let numbers = text.split(|byte| *byte == b' ').filter_map(parse_i64);
+/// The numbers in a reply that is a text of integers.
+pub fn integers(done: &Reply) -> impl Iterator<Item = i64> + Clone {
+    let text = if let Reply::Text(text) = done { &**text } else { &[] };
+    text.split(|byte| *byte == b' ').filter_map(parse_i64)
+}
+
+fn write_integers(numbers: impl Iterator<Item = i64> + Clone, reply: &mut ReplyWriter<'_>) {
     reply.array(numbers.clone().count());
     numbers.for_each(|number| reply.integer(number));
 }

@@ -3,7 +3,8 @@
 use super::{Coded, fields, variants};
 use crate::base::codec::{Malformed, Reader};
 use crate::base::comparison::{Comparison, Relation};
-use crate::base::limit::LimitRequest;
+use crate::base::limit::{LimitRequest, Portion};
+use crate::base::throttle::ThrottleRequest;
 use crate::paxos::Outcome;
 use crate::paxos::envelope::{Envelope, Hello};
 use crate::paxos::operation::{AddWithin, Deadline, ExpireIf, Operation, Request, SetIf};
@@ -14,6 +15,8 @@ fields!(Request { operation, token });
 fields!(AddWithin { by, lower, upper, saturates, deadline, only_without_deadline });
 fields!(AddWithin<u128> { by, lower, upper, saturates, deadline, only_without_deadline });
 fields!(LimitRequest { max, period_ms, amount, is_forced });
+fields!(Portion { ends_ms, amount });
+fields!(ThrottleRequest { burst, interval_ns, quantity });
 fields!(Comparison<Value> { relation, expected });
 
 variants!(Envelope {
@@ -46,6 +49,10 @@ variants!(Operation {
     13 => AddFloatWithin(add),
     14 => DelIf(comparison),
     15 => Take { request, name },
+    16 => Reserve { request, name },
+    17 => Assign { reserved, name },
+    18 => Release { request, name, ends_ms },
+    19 => Throttle(request),
 });
 
 variants!(SetIf {

@@ -1,10 +1,12 @@
 //! Waits for the outcomes of commands on linearizable keys and of changes of voters.
 
 use super::{Connection, End};
+use crate::base::Name;
 use crate::node::Asked;
 use crate::node::clients::flag;
 use crate::paxos::Outcome;
 use crate::paxos::change::ChangeError;
+use crate::paxos::operation::Request;
 use crate::paxos::router::MembershipChangeError;
 use crate::resp::ReplyWriter;
 use std::time::Duration;
@@ -15,8 +17,23 @@ impl Connection<'_> {
     /// replies.
     pub(super) async fn await_linearizable(&mut self) -> Result<(), End> {
         let mut run = std::mem::take(&mut self.session.linearizable);
+        let mut outcomes = self.agree_on(std::mem::take(&mut run.requests)).await?;
+        let second = self.agree_on(run.second_round(&outcomes)).await?;
+        run.conclude(&mut outcomes, second);
+        {
+            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
+            let mut reply = ReplyWriter::new(replies, self.session.protocol);
+            run.write(&outcomes, &self.shared.node, &mut reply);
+        }
+        self.send().await
+    }
+
+    /// Submits requests to the consensus thread, and waits for their outcomes.
+    async fn agree_on(&mut self, requests: Vec<(Name, Request)>) -> Result<Vec<Outcome>, End> {
+        if requests.is_empty() {
+            return Ok(Vec::new());
+        }
         let timeout_ms = self.shared.with_config(|config| config.linearizable.timeout_ms);
-        let requests = std::mem::take(&mut run.requests);
         let (count, timeout) = (requests.len(), Duration::from_millis(timeout_ms.into()));
         let (done, outcomes) = oneshot::channel();
         let consensus = self.shared.node.consensus.as_ref();
@@ -26,13 +43,7 @@ impl Connection<'_> {
         // There are no outcomes if the thread refused the batch, or ended after it had taken it. In
         // the latter case the operations may have been executed.
         let lost = if is_taken { Outcome::Unknown } else { Outcome::NoQuorum };
-        let outcomes = outcomes.unwrap_or_else(|_| vec![lost; count]);
-        {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            run.write(&outcomes, &self.shared.node, &mut reply);
-        }
-        self.send().await
+        Ok(outcomes.unwrap_or_else(|_| vec![lost; count]))
     }
 
     /// Waits for a change of voters and sends the reply.

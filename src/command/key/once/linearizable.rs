@@ -1,13 +1,18 @@
 //! ONCE on linearizable keys.
 
 use super::resolved;
-use crate::command::shared::linearizable_command::{LinearizableCommand, LinearizableRequest};
+use crate::command::shared::linearizable_command::{
+    LinearizableCommand, LinearizableRequest, Shape,
+};
 use crate::command::{Args, CommandError, ResolvedRequest, request::permission};
 use crate::paxos::tokens::{TOKEN_BYTES_MAX, Token};
 use xxhash_rust::xxh3::Xxh3Default;
 
 const TOKEN_TOO_LONG: CommandError =
     CommandError::fixed("ERR a token for a linearizable key has at most 128 bytes");
+/// A retry would repeat the second round of MLIMIT, and so give back what others have taken.
+const HAS_TWO_ROUNDS: CommandError =
+    CommandError::fixed("ERR MLIMIT on linearizable keys takes no token. Use its option ID");
 
 pub fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
     let (token, account) = (&request.args[1], request.account);
@@ -23,6 +28,9 @@ pub fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, Co
     }
     let translate = entry.command.linearizable.ok_or(CommandError::SYNTAX)?;
     let command = translate(&LinearizableRequest { args, ..*request })?;
+    if command.shape == Shape::Limits {
+        return Err(HAS_TWO_ROUNDS);
+    }
     let token = Token { name: token.into(), command_hash: hash_of(args) };
     Ok(LinearizableCommand { token: Some(token), ..command })
 }

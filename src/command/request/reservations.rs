@@ -1,0 +1,86 @@
+//! MLIMIT on linearizable keys. Consensus is per key, so the command takes up to two rounds.
+//!
+//! The first one reserves the amount in each limit. If a limit refuses, the second round gives back
+//! what the others have reserved. If all pass and the request has a name, it assigns the amounts to
+//! that name. A reservation that no second round follows ends with its period, so no failure lets
+//! more than the maximum pass.
+
+use crate::base::Name;
+use crate::base::limit::Portion;
+use crate::command::shared::linearizable_command::{LIMIT_NUMBERS, integers};
+use crate::paxos::Outcome;
+use crate::paxos::operation::{Operation, Reply, Request};
+
+/// The requests of the first round.
+#[derive(Debug)]
+pub struct Reservations(pub Vec<(Name, Operation)>);
+
+impl Reservations {
+    /// The requests of the second round, given the outcomes of the first.
+    #[must_use]
+    pub fn second_round(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
+        let have_passed = first.iter().all(|outcome| reserved_until_ms(outcome).is_some());
+        let next = |((key, reserve), outcome): (&(Name, Operation), &Outcome)| {
+            let Operation::Reserve { request, name } = reserve.clone() else { return None };
+            let ends_ms = reserved_until_ms(outcome)?;
+            let reserved = Portion { ends_ms, amount: request.amount };
+            let operation = match have_passed {
+                true => Operation::Assign { reserved, name: name? },
+                false => Operation::Release { request, name, ends_ms },
+            };
+            Some((key.clone(), Request { operation, token: None }))
+        };
+        self.0.iter().zip(first).filter_map(next).collect()
+    }
+}
+
+/// Turns the outcomes of the first round into those of the command.
+pub fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
+    let reserved = first.iter_mut().filter(|outcome| reserved_until_ms(outcome).is_some());
+    for (outcome, next) in reserved.zip(second) {
+        match next {
+            Outcome::Done(Reply::Ok) => {}
+            Outcome::Done(_) => *outcome = next,
+            Outcome::NoQuorum | Outcome::Unknown => *outcome = Outcome::Unknown,
+        }
+    }
+    // Any other error would tell the client that nothing was done.
+    if first.contains(&Outcome::Unknown) {
+        first.fill(Outcome::Unknown);
+    }
+}
+
+/// When a reserved amount ends; `None` if nothing is known to be reserved.
+fn reserved_until_ms(outcome: &Outcome) -> Option<u64> {
+    let Outcome::Done(reply) = outcome else { return None };
+    let ends_ms = integers(reply).nth(LIMIT_NUMBERS)?;
+    u64::try_from(ends_ms).ok().filter(|ends_ms| *ends_ms > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::limit::LimitRequest;
+
+    fn done(text: &str) -> Outcome {
+        Outcome::Done(Reply::Text(text.as_bytes().into()))
+    }
+
+    #[test]
+    fn a_reservation_that_cannot_be_given_back_makes_the_outcome_unknown() {
+        let request = LimitRequest { max: 5, period_ms: 1_000, amount: 2, is_forced: false };
+        let reserve = |key| (Name::from_slice(key), Operation::Reserve { request, name: None });
+        let reservations = Reservations(vec![reserve(b"a"), reserve(b"b")]);
+        let first = [Outcome::NoQuorum, done("2 3 0 1000 77")];
+        let release = Operation::Release { request, name: None, ends_ms: 77 };
+        let expected = (Name::from_slice(b"b"), Request { operation: release, token: None });
+        assert_eq!(reservations.second_round(&first), [expected]);
+
+        let mut outcomes = first.clone();
+        conclude(&mut outcomes, vec![done("0 5 0 0")]);
+        assert_eq!(outcomes, [Outcome::NoQuorum, done("0 5 0 0")]);
+        let mut outcomes = first;
+        conclude(&mut outcomes, vec![Outcome::NoQuorum]);
+        assert_eq!(outcomes, [Outcome::Unknown, Outcome::Unknown]);
+    }
+}
