@@ -1,9 +1,14 @@
 //! Keys can be written while they move to another group of nodes, and nothing is lost or counted
 //! twice.
 
+#[cfg(debug_assertions)]
 use crate::planted::assert_found;
-use crate::simulator::profiles::MOVES;
-use crate::simulator::runner::explore;
+use crate::simulator::plan::{Action, Command, Fault};
+use crate::simulator::profiles::{
+    MOVES, MOVES_AND_AWAY, MOVES_AND_LOSSES, MOVES_OF_THREE, MOVES_OF_THREE_AND_AWAY,
+};
+use crate::simulator::runner::{explore, replay};
+#[cfg(debug_assertions)]
 use headcount::base::planted::Bug;
 
 #[test]
@@ -12,10 +17,72 @@ fn keys_move_while_they_are_written() {
 }
 
 #[test]
+fn keys_move_between_three_groups() {
+    explore("between_three_groups", &MOVES_OF_THREE);
+}
+
+#[test]
+fn keys_move_while_nodes_lose_data() {
+    explore("while_nodes_lose_data", &MOVES_AND_LOSSES);
+}
+
+#[test]
+fn keys_move_while_nodes_are_forgotten() {
+    explore("while_nodes_are_forgotten", &MOVES_AND_AWAY);
+}
+
+#[test]
+fn keys_move_while_whole_groups_are_forgotten() {
+    explore("whole_groups", &MOVES_OF_THREE_AND_AWAY);
+}
+
+fn count(node: usize, place: usize) -> Action {
+    Action::Command(node, Command::Count { place, down: false })
+}
+
+/// Nodes of the other group have received the batch, but not the key in it.
+#[test]
+fn a_forgotten_node_writes_again_what_its_own_group_lacks() {
+    let steps = [
+        (1_880, Action::Fault(Fault::Cut { from: 0, to: 2 })),
+        (2_985, count(0, 4)),
+        (3_035, Action::Fault(Fault::Forget { on: 3, node: 0 })),
+    ];
+    replay(&MOVES_AND_AWAY, 7, &steps);
+}
+
+/// All members had confirmed the batch before the other node of the group became one.
+#[test]
+fn a_forgotten_node_writes_again_what_only_other_groups_had_confirmed() {
+    let steps = [
+        (723, Action::Fault(Fault::Cut { from: 2, to: 0 })),
+        (906, count(0, 13)),
+        (2_600, Action::Fault(Fault::Heal)),
+        (2_829, Action::Fault(Fault::Forget { on: 1, node: 0 })),
+    ];
+    replay(&MOVES_AND_AWAY, 2_077, &steps);
+}
+
+/// A node has just joined the group, and has not fetched the keys that had moved there.
+#[test]
+fn a_forgotten_node_keeps_what_a_newcomer_lacks() {
+    let steps = [
+        (2_444, count(0, 12)),
+        (2_574, Action::Fault(Fault::Assign { on: 1, units: 13_166, to: 1 })),
+        (6_309, Action::Fault(Fault::Start { node: 4 })),
+        (6_340, Action::Fault(Fault::Split { side: 2 })),
+        (13_390, Action::Fault(Fault::Heal)),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 1_666, &steps);
+}
+
+#[cfg(debug_assertions)]
+#[test]
 fn a_move_that_some_have_not_joined_is_found() {
     assert_found(Bug::MovedWithoutConsent, &MOVES, 0);
 }
 
+#[cfg(debug_assertions)]
 #[test]
 fn collecting_while_keys_move_is_found() {
     assert_found(Bug::CollectsDuringMoves, &MOVES, 32);

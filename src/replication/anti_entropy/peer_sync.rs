@@ -172,6 +172,17 @@ impl PeerSync {
         self.extend_wait(now);
     }
 
+    /// Has keys pulled whole, as misfits are.
+    pub fn fetch(&mut self, keys: impl Iterator<Item = NamedKey>) {
+        self.misfits.extend(keys);
+    }
+
+    /// Whether keys have yet to be pulled whole.
+    #[must_use]
+    pub fn is_fetching(&self) -> bool {
+        !self.misfits.is_empty() || !self.requested.is_empty()
+    }
+
     /// Forgets the keys that would have to be pulled whole.
     pub fn forget_misfits(&mut self) {
         self.misfits.clear();

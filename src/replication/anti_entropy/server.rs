@@ -199,10 +199,12 @@ impl SyncServer {
         Found::States(FoundStates { deltas: answer.deltas, of: Of::Tombstones { next } })
     }
 
+    /// Sends keys whether or not the asking node keeps them: a node that was forgotten compares
+    /// what it had written with the states of other groups.
     fn named(&self, keys: &[(u16, Vec<u8>)], known: Known<'_>) -> Found {
         let named = keys.iter().map(|(db, name)| Some((*db, &name[..])));
         let push = |deltas: &mut Deltas, db, name: &[u8]| {
-            if known.keyspace.has_database(db) && known.is_needed(db, key_slot(name)) {
+            if known.keyspace.has_database(db) {
                 whole(known.keyspace)(deltas, db, name);
             }
         };

@@ -44,7 +44,7 @@ impl Engine {
             holds: self.versions.holds().clone(),
             sealed: (sealed.clone(), swept_ms),
             announced: Announced {
-                me: self.identity.is_open().then_some(self.me()),
+                me: self.identity.is_open().then_some((self.me(), self.settings().incarnation)),
                 members: self.view.members().map(|entry| entry.node).collect(),
             },
         };
@@ -96,7 +96,8 @@ impl Engine {
     }
 
     fn is_announced(&self) -> bool {
-        self.journal.as_ref().is_none_or(|journal| journal.is_announced(self.me()))
+        let (me, incarnation) = (self.me(), self.settings().incarnation);
+        self.journal.as_ref().is_none_or(|journal| journal.is_announced(me, incarnation))
     }
 
     /// Whether this node may send to a peer: only once the log durably names the peer as a member.
@@ -194,6 +195,7 @@ impl Engine {
             may: self.versions.may().clone(),
             inbound: self.versions.inbound().clone(),
             view: self.view.entries(),
+            keepers: self.view.keepers().clone(),
             slot_map: self.view.slot_map().clone(),
             ends: self.versions.ends().clone(),
             quorum: self.view.quorum().to_vec(),
@@ -233,6 +235,7 @@ impl Engine {
             replica_state.ends,
         );
         engine.view.restore_quorum(replica_state.quorum);
+        engine.view.restore_keepers(replica_state.keepers);
         engine.rejoining = Rejoining::restored(replica_state.unreplicated);
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =

@@ -8,7 +8,7 @@ use crate::replication::identity::Decision;
 use crate::replication::journal::Anew;
 use crate::replication::members::{FailureDetector, View};
 use crate::replication::outbound::SharedPrefix;
-use crate::replication::rejoin::{OwnStreams, Repeated};
+use crate::replication::rejoin::{OwnStreams, Repeated, Return};
 use crate::replication::versions::{VersionReports, Versions};
 use crate::replication::wire::{Away, Forgotten, KnownStream};
 use crate::store::Keyspace;
@@ -88,18 +88,45 @@ impl Engine {
         let Engine { identity, versions, view, peers, outbound, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         let (present, known) = (outbound.stream(), &refusal.streams[..]);
-        let own = OwnStreams { identity, versions, present, known };
-        if self.rejoining.may_rejoin(own, reports, address, refusal, away) {
-            tracing::warn!(
-                "The cluster had forgotten this node, which was away for too long. The node rejoins: \
-                 it fetches the others' data, and adds what only it had written"
-            );
-            let node = self.settings().node;
-            let latest = now.wall_ms.max(refusal.latest.saturating_add(1));
-            self.gate.close(false, now);
-            self.start_anew(keyspace, node, known, Repeated::All, latest, now);
-            refusal.members.iter().for_each(|entry| self.admit(entry, now));
+        let is_divided = view.slot_map().is_divided();
+        let own = OwnStreams { identity, versions, present, known, is_divided };
+        let Some(how) = self.rejoining.may_rejoin(own, reports, address, refusal, away) else {
+            return;
+        };
+        let (node, slot_map) = (self.settings().node, self.view.slot_map().clone());
+        let latest = now.wall_ms.max(refusal.latest.saturating_add(1));
+        match how {
+            Return::Anew => {
+                tracing::warn!(
+                    "The cluster had forgotten this node, which was away for too long. The node \
+                     rejoins: it fetches the others' data, and adds what only it had written"
+                );
+                self.gate.close(false, now);
+                self.start_anew(keyspace, node, known, Repeated::All, latest, now);
+            }
+            Return::WithData => {
+                tracing::warn!(
+                    "The cluster had forgotten this node and the rest of its group. The node rejoins \
+                     with its keys, because no other node may have them. Those that were \
+                     deleted meanwhile may come back"
+                );
+                self.drop_copies(keyspace, now);
+                self.identity.renew_incarnation(latest);
+                self.forget_members();
+                // No member has these keys before the next exchange.
+                self.view.restore_keepers(Some(Vec::new()));
+            }
         }
+        self.learn_slot_map(keyspace, &slot_map);
+        refusal.members.iter().for_each(|entry| self.admit(entry, now));
+    }
+
+    /// Continues without knowing any other node.
+    fn forget_members(&mut self) {
+        self.peers.start_anew();
+        self.view = View::new(self.identity.entry(), &self.settings().group);
+        self.begin_anew();
+        self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());
     }
 
     /// Continues as a new incarnation, under a new epoch as `node`, that knows no other node. Of
@@ -123,17 +150,15 @@ impl Engine {
         };
         let new = Replica { node, epoch: draw_epoch() };
         let (identity, versions) = (&self.identity, &self.versions);
-        let own = OwnStreams { identity, versions, present: self.outbound.stream(), known };
+        let (present, is_divided) = (self.outbound.stream(), self.division.is_some());
+        let own = OwnStreams { identity, versions, present, known, is_divided };
         let again = self.rejoining.change_replica(keyspace, own, new, what, draw_epoch, now);
         self.identity.renew(new, latest);
         self.gate.release();
         self.outbound.restart(0, SharedPrefix::default());
         self.versions = Versions::default();
         self.collector.start_anew();
-        self.peers.start_anew();
-        self.view = View::new(self.identity.entry(), &self.settings().group);
-        self.begin_anew();
-        self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());
+        self.forget_members();
         self.ticks.put_off_housekeeping(now);
         let (replica_state, count) = (self.replica_state(), again.count());
         if let Some(journal) = &mut self.journal {

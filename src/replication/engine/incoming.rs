@@ -263,7 +263,7 @@ impl Engine {
     fn receive_report(&mut self, node: u32, report: Holds, now: Now) {
         // The peer may lose what it remembers of ended streams in a crash.
         for (stream, held) in &report.ends {
-            if !self.view.is_member(stream.node) {
+            if !self.view.is_member(stream.node) && self.view.are_in_one_group(node, stream.node) {
                 self.versions.learn_end(*stream, *held);
             }
         }

@@ -313,10 +313,11 @@ impl Engine {
     /// Writes again what the members turn out to lack of what this node wrote before it was
     /// forgotten.
     fn write_unreplicated(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.identity.is_asking() {
+        let (holds, seq) = (self.versions.holds(), self.outbound.stream().last() + 1);
+        let is_due = !self.identity.is_asking() && self.rejoining.unreplicated().are_due(holds);
+        if !is_due || !self.rejoining.fetch_abroad(&self.view, &mut self.peers) {
             return;
         }
-        let (holds, seq) = (self.versions.holds(), self.outbound.stream().last() + 1);
         if let Some(deltas) = self.rejoining.write_due(keyspace, holds, seq, now) {
             let (me, progress) = (self.me(), &*self.progress);
             let extent = Extent::Whole;

@@ -141,7 +141,9 @@ impl Engine {
             self.peers.ack_all_soon();
         }
         self.settle(now);
-        if self.moves.progress == MoveProgress::Delivered && self.has_exchanged() {
+        // Other nodes must not drop keys that this node has yet to compare with its own writes.
+        let has_doubts = self.rejoining.unreplicated().count_waiting() > 0;
+        if self.moves.progress == MoveProgress::Delivered && !has_doubts && self.has_exchanged() {
             self.moves.progress = MoveProgress::Exchanged;
             self.moves.compared_with = Some(self.view.hash_of_members());
             self.collector.unseal();
@@ -152,6 +154,9 @@ impl Engine {
         #[cfg(debug_assertions)]
         let has_consent = has_consent || planted::is(Bug::MovedWithoutConsent);
         let is_over = self.moves.progress == MoveProgress::Exchanged && has_consent;
+        if is_over {
+            self.view.note_exchanged();
+        }
         if is_over && self.groups_without_nodes().next().is_some() {
             // Nobody would have the keys once the old group has dropped them.
         } else if is_over && self.view.slot_map().is_moving() {
@@ -256,9 +261,6 @@ impl Engine {
     /// some are left.
     fn drop_foreign(&mut self, keyspace: &Keyspace) -> bool {
         let Some(division) = &self.division else { return true };
-        if self.rejoining.unreplicated().count_waiting() > 0 {
-            return false;
-        }
         let (kept, foreign) = (division.kept(), division.kept().others());
         let is_unchanged = self.moves.dropped_all_but.as_ref() == Some(kept);
         if is_unchanged && !keyspace.has_keys_in(&foreign) {
@@ -270,6 +272,20 @@ impl Engine {
         let has_dropped_all = keyspace.drop_slots(&foreign);
         self.moves.dropped_all_but = has_dropped_all.then(|| kept.clone());
         has_dropped_all
+    }
+
+    /// Drops the keys for which this node's group has not begun to answer, or no longer does. The
+    /// group that has them may have deleted some while this node was forgotten.
+    pub(super) fn drop_copies(&mut self, keyspace: &Keyspace, now: Now) {
+        let group = &*self.settings().group;
+        let is_copy = |home: &Home| match home.phase() {
+            Phase::HandingOver => !home.is_kept_by(group),
+            Phase::Copying | Phase::Done => home.owner() != group,
+        };
+        let copies = self.view.slot_map().slots(is_copy);
+        self.drain(keyspace, now);
+        self.journal.iter_mut().for_each(|journal| journal.dropped_slots(&copies));
+        keyspace.drop_slots(&copies);
     }
 
     /// How far this node has come with the step that the present view stands for.

@@ -285,6 +285,15 @@ impl Identity {
         !std::mem::replace(&mut self.is_outdated, true)
     }
 
+    /// Continues as a new incarnation, which is later than `latest`, with the same data and stream.
+    pub fn renew_incarnation(&mut self, latest: u64) {
+        match self.is_outdated {
+            // The node writes in a fresh epoch already, and must never return to an earlier one.
+            true => self.renew(self.replica(), latest),
+            false => self.settings.incarnation = (self.settings.incarnation + 1).max(latest),
+        }
+    }
+
     /// Continues as a new incarnation, which is later than `latest`, and writes as `replica`.
     pub fn renew(&mut self, replica: Replica, latest: u64) {
         (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);

@@ -148,11 +148,11 @@ pub struct Anew {
     pub states: Vec<u8>,
 }
 
-/// The contacts of this node that the journal has recorded: the replica as which it may connect,
-/// and the members with which it may.
+/// The contacts of this node that the journal has recorded: the replica and the incarnation as
+/// which it may connect, and the members with which it may.
 #[derive(Clone, Debug, Default)]
 pub struct Announced {
-    pub me: Option<Replica>,
+    pub me: Option<(Replica, u64)>,
     pub members: Vec<u32>,
 }
 
@@ -317,10 +317,11 @@ impl Journal {
         self.total_kept
     }
 
-    /// Whether it is durably recorded that this node connects with peers as the replica `me`.
+    /// Whether it is durably recorded that this node connects with peers as this replica and
+    /// incarnation.
     #[must_use]
-    pub fn is_announced(&self, me: Replica) -> bool {
-        self.announced.me == Some(me)
+    pub fn is_announced(&self, me: Replica, incarnation: u64) -> bool {
+        self.announced.me == Some((me, incarnation))
     }
 
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all

@@ -7,6 +7,7 @@ use crate::base::planted;
 use crate::base::{Replica, Stamp};
 use crate::replication::groups::SlotMap;
 use crate::replication::identity::Epochs;
+use crate::replication::members::Keepers;
 use crate::replication::rejoin::UnreplicatedKeys;
 use crate::replication::versions::Inbound;
 use crate::replication::wire::{Entry, VersionVector, vector};
@@ -32,7 +33,10 @@ pub struct ReplicaState {
     pub(in crate::replication) epochs: Epochs,
     /// Number of groups of journal records, including the one that contains this state.
     pub(in crate::replication) groups: u64,
-    /// Which group has which keys. It follows the other fields in a record of its own kind.
+    /// This and the slot map follow the other fields, in a record of its own kind.
+    #[serde(skip)]
+    pub(in crate::replication) keepers: Keepers,
+    /// Which group has which keys.
     #[serde(skip)]
     pub(in crate::replication) slot_map: SlotMap,
     /// When the state was that of the files on disk (Unix ms), if the node keeps no log and did not
@@ -70,6 +74,7 @@ impl ReplicaState {
         if !self.slot_map.is_divided() {
             return Record { kind: REPLICA_STATE, payload };
         }
+        payload.extend(postcard::to_stdvec(&self.keepers).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
         Record { kind: DIVIDED_STATE, payload }
     }
@@ -77,8 +82,9 @@ impl ReplicaState {
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
     #[must_use]
     pub(in crate::replication) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
-        let (state, slot_map) = postcard::take_from_bytes::<ReplicaState>(payload).ok()?;
-        Some(ReplicaState { slot_map: SlotMap::read(slot_map)?, ..state })
+        let ((state, keepers), slot_map): ((ReplicaState, Keepers), _) =
+            postcard::take_from_bytes(payload).ok()?;
+        Some(ReplicaState { keepers, slot_map: SlotMap::read(slot_map)?, ..state })
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
@@ -93,6 +99,7 @@ impl ReplicaState {
         (self.node, self.incarnation) == (later.node, later.incarnation)
             && self.view == later.view
             && self.slot_map == later.slot_map
+            && self.keepers == later.keepers
             && self.quorum == later.quorum
             && self.epochs.are_like(&later.epochs)
     }
@@ -116,7 +123,7 @@ impl ReplicaState {
         self.reserved = self.reserved.max(later.reserved);
         (self.node, self.incarnation) = (later.node, later.incarnation);
         (self.view, self.quorum) = (later.view, later.quorum);
-        self.slot_map = later.slot_map;
+        (self.keepers, self.slot_map) = (later.keepers, later.slot_map);
         (self.epochs, self.groups) = (later.epochs, later.groups);
     }
 

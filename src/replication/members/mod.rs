@@ -6,4 +6,4 @@ mod detector;
 mod view;
 
 pub use detector::FailureDetector;
-pub use view::View;
+pub use view::{Keepers, View};

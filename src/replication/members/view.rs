@@ -23,7 +23,13 @@ pub struct View {
     /// have data of it that nobody else has.
     former: BTreeMap<u32, u64>,
     slot_map: SlotMap,
+    keepers: Keepers,
 }
+
+/// The other nodes of this node's group, each with its incarnation, as of when all members had last
+/// exchanged their keys; `None` if they never have. Nodes that have joined since may lack keys that
+/// had moved to the group before.
+pub type Keepers = Option<Vec<(u32, u64)>>;
 
 impl View {
     /// The view of a node that knows only itself, and is in this group.
@@ -48,7 +54,43 @@ impl View {
     /// Whether a node is in the same group as this one, so that both keep the same keys.
     #[must_use]
     pub fn is_in_my_group(&self, node: u32) -> bool {
-        self.slot_map.group_of(node) == self.slot_map.group_of(self.me)
+        self.are_in_one_group(node, self.me)
+    }
+
+    #[must_use]
+    pub fn are_in_one_group(&self, one: u32, other: u32) -> bool {
+        self.slot_map.group_of(one) == self.slot_map.group_of(other)
+    }
+
+    #[must_use]
+    pub fn keepers(&self) -> &Keepers {
+        &self.keepers
+    }
+
+    /// Records that all members have exchanged their keys.
+    pub fn note_exchanged(&mut self) {
+        self.keepers = Some(self.alike().collect());
+    }
+
+    /// Whether an incarnation of another node has the keys that this node has got from others.
+    #[must_use]
+    pub fn is_keeper(&self, entry: &Entry) -> bool {
+        let it = (entry.node, entry.incarnation);
+        match &self.keepers {
+            Some(keepers) => keepers.contains(&it),
+            // A node that has lost its data since this one heard of it may not have got them again.
+            None => self.alike().any(|known| known == it) && !self.former.contains_key(&entry.node),
+        }
+    }
+
+    fn alike(&self) -> impl Iterator<Item = (u32, u64)> {
+        let alike = self.others().filter(|entry| self.is_in_my_group(entry.node));
+        alike.map(|entry| (entry.node, entry.incarnation))
+    }
+
+    /// Takes over the keepers of an earlier run or incarnation.
+    pub fn restore_keepers(&mut self, keepers: Keepers) {
+        self.keepers = keepers;
     }
 
     /// The incarnations of other nodes that are members here, or were.

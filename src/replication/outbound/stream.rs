@@ -63,7 +63,13 @@ impl SharedPrefix {
     /// it, as far as is known.
     #[must_use]
     pub fn upto(&self, held: u64) -> Stamp {
-        if held >= self.seq { self.upto } else { Stamp::NEVER }
+        if self.is_within(held) { self.upto } else { Stamp::NEVER }
+    }
+
+    /// Whether a peer that has acknowledged batch `held` has all of this prefix.
+    #[must_use]
+    pub fn is_within(&self, held: u64) -> bool {
+        held >= self.seq
     }
 }
 

@@ -14,15 +14,19 @@ mod unreplicated;
 
 use super::caller::Now;
 use super::identity::Identity;
+use super::members::View;
 use super::outbound::Stream;
+use super::peers::Peers;
 use super::versions::Versions;
 use super::wire::batch::Deltas;
-use super::wire::{KnownStream, VersionVector};
+use super::wire::{KnownStream, Run, VersionVector};
 use crate::base::Replica;
 use crate::store::Keyspace;
+use std::collections::BTreeMap;
 use unreplicated::StreamTail;
 
 pub use refusal::check;
+pub use refused::Return;
 pub use unreplicated::{Repeated, UnreplicatedKeys};
 
 /// What a node that was forgotten still has to do.
@@ -32,6 +36,8 @@ pub struct Rejoining {
     unreplicated: UnreplicatedKeys,
     /// The members that have to be back before this node can rejoin.
     awaited: Vec<u32>,
+    /// The members of other groups that were asked for the keys in doubt, each with its run.
+    asked: BTreeMap<u32, Run>,
 }
 
 /// The streams that this node has written, which it gives up.
@@ -43,13 +49,15 @@ pub struct OwnStreams<'a> {
     pub present: &'a Stream,
     /// What other nodes have of the streams.
     pub known: &'a [KnownStream],
+    /// Whether the cluster has several groups.
+    pub is_divided: bool,
 }
 
 impl Rejoining {
     /// The rejoining that an earlier run has begun.
     #[must_use]
     pub fn restored(unreplicated: UnreplicatedKeys) -> Rejoining {
-        Rejoining { unreplicated, awaited: Vec::new() }
+        Rejoining { unreplicated, ..Rejoining::default() }
     }
 
     /// The keys that may have to be written again.
@@ -81,7 +89,8 @@ impl Rejoining {
         // since.
         let again = Replica { epoch: draw_epoch(), ..me };
         let known = known_stream(old.known, me.epoch);
-        let mut tails = vec![StreamTail::of_present_run(old.present, me, again, known)];
+        let present = StreamTail::of_present_run(old.present, me, again, known, old.is_divided);
+        let mut tails = vec![present];
         if what == Repeated::All {
             tails.extend(old.earlier_tails(draw_epoch));
         }
@@ -102,7 +111,23 @@ impl Rejoining {
             again
         });
         self.awaited.clear();
+        self.asked.clear();
         first
+    }
+
+    /// Asks the members of other groups for the keys in doubt, and returns whether all have
+    /// answered. A key may have moved there, and rounds bring only the keys that this node keeps.
+    pub fn fetch_abroad(&mut self, view: &View, peers: &mut Peers) -> bool {
+        let mut has_all = true;
+        for entry in view.others().filter(|entry| !view.is_in_my_group(entry.node)) {
+            let Some(peer) = peers.get_mut(&entry.node) else { return false };
+            if self.asked.insert(entry.node, peer.run()) != Some(peer.run()) {
+                peer.sync.fetch(self.unreplicated.waiting());
+                peer.request_misfits();
+            }
+            has_all &= !peer.sync.is_fetching();
+        }
+        has_all
     }
 
     /// Writes again what the members turn out to lack, once everything that they have has arrived.
@@ -114,9 +139,9 @@ impl Rejoining {
         seq: u64,
         now: Now,
     ) -> Option<Deltas> {
-        let is_due = self.unreplicated.are_due(holds);
-        let deltas = is_due.then(|| self.unreplicated.write_due(keyspace, holds, seq, now));
-        deltas.filter(|deltas| deltas.count() > 0)
+        self.asked.clear();
+        let deltas = self.unreplicated.write_due(keyspace, holds, seq, now);
+        Some(deltas).filter(|deltas| deltas.count() > 0)
     }
 
     /// Forgets the writes that were repeated in batches up to `held`, which all members have.

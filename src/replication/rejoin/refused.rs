@@ -2,13 +2,23 @@
 
 use super::{OwnStreams, Rejoining};
 use crate::base::Replica;
+use crate::replication::members::View;
 use crate::replication::peers::Peers;
 use crate::replication::versions::VersionReports;
 use crate::replication::wire::{Away, Forgotten};
 
+/// How a node that was forgotten becomes a member again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Return {
+    /// It fetches the members' data, and writes again what only it had written.
+    Anew,
+    /// It keeps its data, because no member is known to have it: its group may have no other node.
+    WithData,
+}
+
 impl Rejoining {
-    /// Decides whether this node may rejoin now. A peer at `address` has refused it as forgotten;
-    /// `away` are the members that the others cannot reach. Logs what is in the way.
+    /// Decides whether this node may rejoin now, and how. A peer at `address` has refused it as
+    /// forgotten; `away` are the members that the others cannot reach. Logs what is in the way.
     pub fn may_rejoin(
         &mut self,
         own: OwnStreams<'_>,
@@ -16,11 +26,15 @@ impl Rejoining {
         address: &str,
         refusal: &Forgotten,
         away: &[Away],
-    ) -> bool {
+    ) -> Option<Return> {
         let has_no_more = |away: &Away| knows_end_at(reports.peers, away) || own.are_all_known();
-        if !refusal.settled || !away.iter().all(has_no_more) {
+        let keepers = keepers(reports.view, refusal);
+        let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
+        // Keepers that are away may yet be forgotten, and then nobody else has this node's keys.
+        let are_all_away = own.is_divided && !keepers.is_empty() && keepers.iter().all(is_away);
+        if !refusal.settled || !away.iter().all(has_no_more) || are_all_away {
             self.wait_for(away);
-            return false;
+            return None;
         }
         let by = refusal.members.iter().find(|entry| entry.node == refusal.by);
         let is_mutual = by.is_some_and(|by| {
@@ -32,8 +46,10 @@ impl Rejoining {
                 "This node and the one at {address} have forgotten each other, and stay apart. Choose \
                  one to give up, and run FLUSHALL and CLUSTER RESET there"
             );
+            return None;
         }
-        !is_mutual
+        self.awaited.clear();
+        Some(if own.is_divided && keepers.is_empty() { Return::WithData } else { Return::Anew })
     }
 
     /// Records that this node, which is forgotten, cannot rejoin before these members are back.
@@ -52,6 +68,12 @@ impl Rejoining {
         );
         self.awaited = nodes;
     }
+}
+
+/// The members that are known to have this node's keys, in a cluster with several groups.
+fn keepers(view: &View, refusal: &Forgotten) -> Vec<u32> {
+    let members = refusal.members.iter().filter(|entry| entry.is_member());
+    members.filter(|entry| view.is_keeper(entry)).map(|entry| entry.node).collect()
 }
 
 /// Whether a member that is away can have no more of this node's streams than it had reported: this

@@ -106,6 +106,12 @@ impl UnreplicatedKeys {
         self.0.retain(|key| key.rewritten_in.is_none_or(|seq| seq > held));
     }
 
+    /// The databases and names of the keys that are not written again yet.
+    pub fn waiting(&self) -> impl Iterator<Item = (u16, Vec<u8>)> {
+        let waiting = self.0.iter().filter(|key| key.rewritten_in.is_none());
+        waiting.map(|key| (key.db, key.name.to_vec()))
+    }
+
     /// Number of keys that are not written again yet.
     #[must_use]
     pub fn count_waiting(&self) -> usize {
@@ -148,13 +154,14 @@ impl StreamTail {
     }
 
     /// The tail of the stream `me`, which the node writes in its present run. `known` is what other
-    /// nodes have of it.
+    /// nodes have of it, and `is_divided` whether the cluster has several groups.
     #[must_use]
     pub fn of_present_run(
         stream: &Stream,
         me: Replica,
         again: Replica,
         known: KnownStream,
+        is_divided: bool,
     ) -> StreamTail {
         let mut tail = StreamTail::new(me, again, known.upto);
         // Where baselines are missing, all that this node has contributed to any key is in doubt.
@@ -167,8 +174,9 @@ impl StreamTail {
             }
         }
         tail.unnoted = (complete_until < u64::MAX).then_some(Stamp::NEVER);
-        if known.held < stream.before() {
-            // The stream began before this run, and the baselines do not reach back that far.
+        if known.held < stream.before() || is_divided && !stream.shared().is_within(known.held) {
+            // The baselines do not reach back that far. Either the stream began before this run, or
+            // the members that have confirmed these batches were all of other groups.
             tail.doubt_all(stream.shared().upto(known.held));
         }
         tail

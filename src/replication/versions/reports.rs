@@ -124,10 +124,15 @@ impl<'a> VersionReports<'a> {
 
     /// Returns the batch up to which some member held a stream when it ended, before its gaps were
     /// closed. Returns `None` if that is no longer known, because the stream's node has rejoined
-    /// since.
+    /// since. Members of other groups count as holding nothing: they get batches without the keys.
     pub fn held_at_end(&self, stream: Replica) -> Option<u64> {
-        let reported = self.arrived().map(|report| &report.ends);
-        reported.chain([self.versions.ends()]).filter_map(|ends| ends.get(&stream).copied()).max()
+        let reported = self.others().filter_map(|node| Some((node, &self.of(node)?.ends)));
+        let own = (self.identity.settings().node, self.versions.ends());
+        let held = |(node, ends): (u32, &VersionVector)| {
+            let held = *ends.get(&stream)?;
+            Some(if self.view.are_in_one_group(node, stream.node) { held } else { 0 })
+        };
+        reported.chain([own]).filter_map(held).max()
     }
 
     /// Whether a stream has ended, because its node is no member or writes in another epoch. Only

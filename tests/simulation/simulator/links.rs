@@ -179,9 +179,11 @@ impl World<'_> {
         let Some(process) = &mut self.nodes[index].process else { return };
         let (number, closings) = (process.number, process.engine.take_closings());
         let incarnation = process.engine.settings().incarnation;
-        if std::mem::replace(&mut process.incarnation, incarnation) != incarnation {
+        let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
+        let replica = process.engine.me();
+        // A node that continues its stream has kept its data.
+        if std::mem::replace(&mut process.replica, replica) != replica && is_renewed {
             // The node was forgotten and rejoins, keeping only what it had contributed itself.
-            self.survival.lost(index, self.now_ms);
             self.come_back(number);
             self.note(|| format!("node {index} comes back as memory {incarnation}"));
         }

@@ -49,6 +49,8 @@ pub struct Process {
     pub number: usize,
     /// The node incarnation that the engine had at the last look.
     pub incarnation: u64,
+    /// The replica as which it wrote then.
+    pub replica: Replica,
     pub wake_ms: u64,
     pub expired_ms: u64,
     pub last_stamp: u64,
@@ -144,12 +146,13 @@ impl Node {
             false => engine.suspend_journal(now.wall_ms),
         }
         keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
-        let incarnation = engine.settings().incarnation;
+        let (incarnation, replica) = (engine.settings().incarnation, engine.me());
         let mut process = Process {
             engine,
             keyspace,
             number,
             incarnation,
+            replica,
             wake_ms: now_ms,
             expired_ms: now_ms,
             last_stamp: self.disk.as_ref().map_or(0, |disk| disk.last_stamp),

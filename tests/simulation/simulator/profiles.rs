@@ -198,3 +198,25 @@ pub const MOVES: Profile = Profile {
     groups: 2,
     ..Profile::ALL
 };
+
+/// Three groups, so that a key may be given to two of them at the same time. Two have a single node,
+/// so no node is killed: it might have the only copy of a key.
+pub const MOVES_OF_THREE: Profile =
+    Profile { groups: 3, trouble: Troubles { halt: 0, ..MOVES.trouble }, ..MOVES };
+
+/// Moves while nodes lose their data, return to older copies of it, join, and have wrong clocks.
+pub const MOVES_AND_LOSSES: Profile =
+    Profile { trouble: Troubles { crash: 6, back: 3, join: 3, jump: 3, ..MOVES.trouble }, ..MOVES };
+
+/// Moves while nodes are forgotten, and come back.
+pub const MOVES_AND_AWAY: Profile =
+    Profile { trouble: Troubles { away: 10, forget: 4, ..MOVES.trouble }, ..MOVES };
+
+/// The same with three groups, so that whole groups are forgotten. Deleted data may then return, so
+/// nothing is deleted.
+pub const MOVES_OF_THREE_AND_AWAY: Profile = Profile {
+    mix: AWAY_FOR_LONG.mix,
+    ttl_max_ms: 0,
+    trouble: Troubles { halt: 0, ..MOVES_AND_AWAY.trouble },
+    ..MOVES_OF_THREE
+};

@@ -10,7 +10,7 @@ use super::oracle::{EventId, KeyContents};
 use super::places::is_typed;
 use super::plan::NodeIndex;
 use super::types::witnessed;
-use super::world::World;
+use super::world::{Run, World};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -23,6 +23,8 @@ pub type Holder = (usize, u64);
 pub struct Survival {
     /// The times at which nodes lost their data, and which nodes.
     losses: Vec<(u64, NodeIndex)>,
+    /// Those of the losses in which a forgotten node has dropped what its group has.
+    returns: Vec<(u64, NodeIndex)>,
     /// The processes that were seen to have an event of a process that has since ended.
     witnesses: BTreeMap<EventId, BTreeSet<Holder>>,
     /// The drain of each process at which it first had a connection to each other one. Of what it
@@ -100,7 +102,9 @@ impl World<'_> {
     /// Notes that the node of a process run rejoins after it was forgotten. It writes again what it
     /// had not replicated, including the writes of earlier runs with the same data.
     pub fn come_back(&mut self, run: usize) {
-        let memory = self.runs[run].memory;
+        let Run { memory, node, .. } = self.runs[run];
+        self.survival.lost(node, self.now_ms);
+        self.survival.returns.push((self.now_ms, node));
         self.runs[run].first_event = self.history.len();
         for other in 0..self.runs.len() {
             if self.runs[other].memory == memory {
@@ -161,14 +165,20 @@ impl World<'_> {
     /// Whether more nodes have confirmed the event than have lost data since, as WAIT promises.
     fn is_confirmed(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
-        self.runs[origin.process].progress.kept_by(origin.drain) > self.losses_since(id)
+        let run = &self.runs[origin.process];
+        // A node that has rejoined may lose its data before it has written all of it again.
+        let is_cut_short = self.history.has_returned(id) && self.memories[run.memory - 1].is_lost;
+        !is_cut_short && run.progress.kept_by(origin.drain) > self.losses_since(id)
     }
 
     /// Number of times that other nodes have lost data since an event.
     fn losses_since(&self, id: EventId) -> usize {
         let node = self.runs[self.history.event(id).origin.process].node;
         let since_ms = self.survival.acknowledged_ms.get(id).copied().unwrap_or_default();
-        let lost = self.survival.losses.iter();
+        let is_return_abroad = |loss: &&(u64, NodeIndex)| {
+            self.survival.returns.contains(loss) && self.group_of(loss.1) != self.group_of(node)
+        };
+        let lost = self.survival.losses.iter().filter(|loss| !is_return_abroad(loss));
         lost.filter(|(at_ms, other)| *at_ms >= since_ms && *other != node).count()
     }
 }
