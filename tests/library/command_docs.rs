@@ -135,7 +135,7 @@ fn arguments_come_in_the_order_of_the_synopsis() {
 /// COMMAND DOCS asserts in builds with debug assertions that it understands each synopsis.
 #[test]
 fn every_synopsis_is_understood() {
-    let with_arguments = registry::commands().filter(|entry| !arguments(entry).is_empty());
+    let with_arguments = registry::all().iter().filter(|entry| !arguments(entry).is_empty());
     assert!(with_arguments.count() > 200);
 }
 

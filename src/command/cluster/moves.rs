@@ -19,8 +19,8 @@ pub const MIGRATESLOTS: Command = Command {
     since: "9.0.0",
     summary: "Moves slots to the group of a node.",
     complexity: "O(N) where N is the total number of slots",
-    syntax: "SLOTSRANGE start end [start end ...] NODE node-id [SLOTSRANGE start end [start end ...] \
-             NODE node-id ...]",
+    syntax: "<SLOTSRANGE start end [start end ...] NODE node-id [SLOTSRANGE start end [start end ...] \
+             NODE node-id ...]>",
     run: migrate,
     ..BASE
 };
