@@ -1,4 +1,4 @@
-//! Writes all keys of a running server to a backup: `headcount dump` to standard output.
+//! Writes all keys of a running server or cluster to a backup: `headcount dump` to standard output.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
@@ -10,7 +10,7 @@ use crate::client::Reply;
 use crate::log::{Header, Identity, Totals};
 use crate::node::clock::unix_ms;
 use crate::rdb::state_in;
-use crate::remote::{self, KeyPage, Link, Pages, Progress, RemoteError, grouped};
+use crate::remote::{self, AllKeys, KeyPage, Link, Progress, RemoteError, grouped};
 use crate::resp::{Protocol, ReplyWriter};
 
 /// Number of keys that are requested at once.
@@ -25,10 +25,10 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
     if io::stdout().is_terminal() {
         return Err(BackupError::OutputIsTerminal);
     }
-    let mut client = remote::connect(login)?;
+    let mut all = AllKeys::connect(login)?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let (begun, mut progress) = (Instant::now(), Progress::begin(0));
-    let result = write_backup(&mut client, out, |bytes, keys| progress.show(bytes, keys));
+    let result = write_backup(&mut all, out, |bytes, keys| progress.show(bytes, keys));
     progress.end();
     let (totals, bytes) = result?;
     let (megabytes, seconds) = (bytes as f64 / 1e6, begun.elapsed().as_secs_f64());
@@ -43,48 +43,41 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
 /// # Errors
 /// Fails if the server or `out` ended the backup, which then lacks its footer.
 pub fn write_backup<W: Write>(
-    link: &mut dyn Link,
+    all: &mut AllKeys,
     out: W,
     progress: impl FnMut(u64, u64),
 ) -> Result<(Totals, u64), BackupError> {
     let header = Header {
-        identity: Identity { node: node_id(link)?, incarnation: 0 },
+        identity: Identity { node: node_id(all.link())?, incarnation: 0 },
         number: unix_ms(),
         salt: rand::random(),
     };
-    let mut dump = Dump { link, writer: BackupWriter::begin(out, &header)?, progress, keys: 0 };
-    dump.everything()?;
+    let mut dump = Dump { writer: BackupWriter::begin(out, &header)?, progress, keys: 0 };
+    while let Some((KeyPage { db, names }, link)) = all.next_page()? {
+        for names in names.chunks(AT_ONCE) {
+            dump.keys(link, db, names)?;
+        }
+    }
     let bytes = dump.writer.bytes();
     Ok((dump.writer.finish()?, bytes))
 }
 
-struct Dump<'l, W: Write, P> {
-    link: &'l mut dyn Link,
+struct Dump<W: Write, P> {
     writer: BackupWriter<W>,
     progress: P,
     keys: u64,
 }
 
-impl<W: Write, P: FnMut(u64, u64)> Dump<'_, W, P> {
-    fn everything(&mut self) -> Result<(), BackupError> {
-        let mut pages = Pages::of(self.link)?;
-        while let Some(KeyPage { db, names }) = pages.next(self.link)? {
-            for names in names.chunks(AT_ONCE) {
-                self.keys(db, names)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn keys(&mut self, db: u64, names: &[Vec<u8>]) -> Result<(), BackupError> {
+impl<W: Write, P: FnMut(u64, u64)> Dump<W, P> {
+    fn keys(&mut self, link: &mut dyn Link, db: u64, names: &[Vec<u8>]) -> Result<(), BackupError> {
         let mut commands = Vec::new();
         let mut writer = ReplyWriter::new(&mut commands, Protocol::Resp2);
         for name in names {
             writer.request(&[b"DUMP", name]);
         }
-        self.link.send(&commands).map_err(RemoteError::Broken)?;
+        link.send(&commands).map_err(RemoteError::Broken)?;
         for name in names {
-            match self.link.receive().map_err(RemoteError::Broken)? {
+            match link.receive().map_err(RemoteError::Broken)? {
                 Reply::Bulk(payload) => {
                     // Earlier releases return only the state.
                     let payload = state_in(&payload).unwrap_or(payload);

@@ -13,7 +13,7 @@ use super::error::BackupError;
 use crate::config::Backups;
 use crate::node::Node;
 use crate::node::clock::unix_ms;
-use crate::remote::{self, Local, RemoteError};
+use crate::remote::{self, AllKeys, Local, RemoteError};
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
@@ -140,8 +140,8 @@ fn write(node: &Arc<Node>, folder: &Path) -> Result<PathBuf, BackupError> {
 fn write_file(node: &Arc<Node>, path: &Path) -> Result<(), BackupError> {
     let file = File::create(path).map_err(BackupError::Write)?;
     let on_disk = file.try_clone().map_err(BackupError::Write)?;
-    let mut link = Local::running(node.clone());
-    write_backup(&mut link, BufWriter::with_capacity(1 << 20, file), |_, _| {})?;
+    let mut all = AllKeys::of(Local::running(node.clone()));
+    write_backup(&mut all, BufWriter::with_capacity(1 << 20, file), |_, _| {})?;
     on_disk.sync_all().map_err(BackupError::Write)
 }
 

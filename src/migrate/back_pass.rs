@@ -34,6 +34,9 @@ pub struct Servers<'o> {
 impl<'o> Servers<'o> {
     pub fn connect(options: &'o MigrateOptions) -> Result<Servers<'o>, MigrateError> {
         let mut headcount = remote::connect(&options.target)?;
+        if !remote::has_all_keys(&mut headcount)? {
+            return Err(MigrateError::Divided(options.target.target.clone()));
+        }
         // Reading all keys must not change which ones are evicted.
         ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
         let mut redis = RedisWriter::connect(&options.source)?;

@@ -5,7 +5,7 @@ use super::error::MigrateError;
 use super::position::KEY_PREFIX;
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::client::{Client, Reply};
-use crate::remote::{self, KeyPage, Pages, call, grouped, keys, shown};
+use crate::remote::{self, AllKeys, KeyPage, Pages, call, grouped, keys, shown};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::panic::resume_unwind;
@@ -54,7 +54,7 @@ pub fn compare(options: &MigrateOptions) -> Result<(), MigrateError> {
         {
             comparison.look(db, &names, &mut suspects)?;
         }
-        comparison.look_for_extra(&mut suspects)?;
+        comparison.look_for_extra(AllKeys::connect(&options.target)?, &mut suspects)?;
         if suspects.len() >= DIFFERENCES_MAX {
             let found = grouped(suspects.len() as u64);
             eprintln!("Stopped after {found} differences; the other keys are not compared");
@@ -144,10 +144,13 @@ impl Comparison<'_> {
     }
 
     /// Looks for keys that only the target has, in the databases that belong to the source.
-    fn look_for_extra(&mut self, suspects: &mut Suspects) -> Result<(), MigrateError> {
-        let mut pages = Pages::of(&mut self.target)?;
+    fn look_for_extra(
+        &mut self,
+        mut all: AllKeys,
+        suspects: &mut Suspects,
+    ) -> Result<(), MigrateError> {
         while suspects.len() < DIFFERENCES_MAX
-            && let Some(KeyPage { db: to, names }) = pages.next(&mut self.target)?
+            && let Some((KeyPage { db: to, names }, _)) = all.next_page()?
         {
             let Some(db) = self.map.source_database(to) else { continue };
             let is_copied = |name: &&Vec<u8>| !name.starts_with(KEY_PREFIX.as_bytes());

@@ -20,6 +20,11 @@ pub enum MigrateError {
          server"
     )]
     NotHeadcount(Target),
+    #[error(
+        "The cluster of {0} divides its keys over groups of nodes, and `headcount follow` needs a node that has all of \
+         them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
+    )]
+    Divided(Target),
     #[error("Cannot load the other server's data: {0}")]
     Import(#[from] ImportError),
     #[error(

@@ -9,7 +9,7 @@ use crate::client::Reply;
 use crate::node::Node;
 use crate::rdb::{self, value_and_state};
 use crate::remote::{
-    self, KeyPage, Link, Local, Pages, Progress, RemoteError, grouped, keys, libraries, unexpected,
+    AllKeys, KeyPage, Link, Local, Progress, RemoteError, grouped, keys, libraries, unexpected,
 };
 use crate::replication::Payload;
 use crate::store::{Kind, Value};
@@ -35,11 +35,11 @@ pub fn export(options: &ExportOptions) -> Result<(), MigrateError> {
     if io::stdout().is_terminal() {
         return Err(MigrateError::Terminal);
     }
-    let mut client = remote::connect(&options.login)?;
+    let mut all = AllKeys::connect(&options.login)?;
     let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let mut progress = Progress::begin(0);
     let show = |bytes, keys| progress.show(bytes, keys);
-    let written = write_rdb(&mut client, out, options.field_deadlines, show);
+    let written = write_rdb(&mut all, out, options.field_deadlines, show);
     progress.end();
     // The file is complete even if standard error is closed.
     let _ = io::stderr().write_all(written?.as_bytes());
@@ -57,7 +57,7 @@ pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
         let file = File::create(&temporary).map_err(MigrateError::Write)?;
         let on_disk = file.try_clone().map_err(MigrateError::Write)?;
         let out = BufWriter::with_capacity(1 << 20, file);
-        write_rdb(&mut Local::running(node.clone()), out, false, |_, _| {})?;
+        write_rdb(&mut AllKeys::of(Local::running(node.clone())), out, false, |_, _| {})?;
         let named = on_disk.sync_all().and_then(|()| fs::rename(&temporary, path));
         named.map_err(MigrateError::Write)
     };
@@ -71,12 +71,12 @@ pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
 /// Writes everything to `out`, and returns a summary for the user. `progress` gets the bytes and
 /// keys so far.
 fn write_rdb<W: Write>(
-    link: &mut dyn Link,
+    all: &mut AllKeys,
     out: W,
     field_deadlines: bool,
     progress: impl FnMut(u64, u64),
 ) -> Result<String, MigrateError> {
-    let libraries = libraries(link)?;
+    let libraries = libraries(all.link())?;
     let version = match (field_deadlines, libraries.is_empty()) {
         (true, _) => Version::WithFieldDeadlines,
         (false, false) => Version::WithFunctionsOrStreams,
@@ -84,7 +84,7 @@ fn write_rdb<W: Write>(
     };
     let writer = RdbWriter::begin(out, version).map_err(MigrateError::Write)?;
     let mut export = Export { writer, version, keys: 0, kept_for_ever: 0, limits: 0 };
-    export.everything(link, &libraries, progress)?;
+    export.everything(all, &libraries, progress)?;
     let summary = summary(&export, libraries.len() as u64);
     export.writer.finish().map_err(MigrateError::Write)?;
     Ok(summary)
@@ -132,7 +132,7 @@ struct Export<W> {
 impl<W: Write> Export<W> {
     fn everything(
         &mut self,
-        client: &mut dyn Link,
+        all: &mut AllKeys,
         libraries: &[Vec<u8>],
         mut progress: impl FnMut(u64, u64),
     ) -> Result<(), MigrateError> {
@@ -140,8 +140,7 @@ impl<W: Write> Export<W> {
             self.writer.library(code).map_err(MigrateError::Write)?;
         }
         let mut selected = None;
-        let mut pages = Pages::of(client)?;
-        while let Some(KeyPage { db, names }) = pages.next(client)? {
+        while let Some((KeyPage { db, names }, client)) = all.next_page()? {
             if selected.replace(db) != Some(db) {
                 self.writer.select(db).map_err(MigrateError::Write)?;
             }

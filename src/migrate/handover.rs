@@ -71,6 +71,9 @@ impl<'o> Handover<'o> {
         if matches!(&info, Reply::Bulk(text) if find(text, b"headcount_version").is_none()) {
             return Err(MigrateError::NotHeadcount(options.target.target.clone()));
         }
+        if !remote::has_all_keys(&mut client)? {
+            return Err(MigrateError::Divided(options.target.target.clone()));
+        }
         let key = position::key_of(&options.source.target, &options.map);
         let stored = position::watch(&mut client, &key)?;
         let (databases, refused) = (BTreeMap::new(), BTreeSet::new());

@@ -36,6 +36,18 @@ pub enum RemoteError {
         reason(error)
     )]
     NoAnswer { target: Target, error: io::Error },
+    #[error(
+        "The keys are divided over groups of nodes, and one group has no node that answers. INFO replication shows which"
+    )]
+    GroupAway,
+    #[error(
+        "The keys are divided over groups of nodes, and those of one group cannot be read. {0}"
+    )]
+    OfGroup(Box<RemoteError>),
+    #[error(
+        "Slots have moved to another group meanwhile, so keys may be missing. Run this again once all keys have moved"
+    )]
+    KeysMoved,
     #[error("The server says: {0}")]
     Refused(String),
     /// The connection broke. A server that closes a connection does not say why.

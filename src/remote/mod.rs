@@ -1,6 +1,7 @@
 //! Shared parts of what works on a running server: the connection to another process or to the node
 //! of this one, progress output and SCAN.
 
+mod all_keys;
 mod connect;
 mod error;
 mod link;
@@ -8,6 +9,7 @@ mod local;
 mod progress;
 mod scan;
 
+pub use all_keys::{AllKeys, has_all_keys};
 pub use connect::{connect, ping};
 pub use error::RemoteError;
 pub use link::{Link, ask, call};

@@ -2,17 +2,22 @@
 //! meanwhile.
 
 use std::fs::File;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use crate::clients::ask;
+use crate::groups;
 use crate::nodes::Cluster;
 use crate::support::{Server, eventually, program};
 
-fn run(server: &Server, subcommand: &str, input: Stdio, out: Stdio) {
+fn try_run(server: &Server, words: &[&str], input: Stdio, out: Stdio) -> Output {
     let mut command = Command::new(program());
-    command.args([subcommand, "--port", &server.port.to_string()]).env_remove("REDISCLI_AUTH");
+    command.args(words).args(["--port", &server.port.to_string()]).env_remove("REDISCLI_AUTH");
     command.stdin(input).stdout(out).stderr(Stdio::piped());
-    let output = command.output().expect("the program to run");
+    command.output().expect("the program to run")
+}
+
+fn run(server: &Server, subcommand: &str, input: Stdio, out: Stdio) {
+    let output = try_run(server, &[subcommand], input, out);
     let texts = [&output.stdout[..], &output.stderr].map(String::from_utf8_lossy);
     assert!(output.status.success(), "{subcommand}: {}", texts.concat());
 }
@@ -58,4 +63,44 @@ fn a_lost_cluster_is_restored_into_an_empty_one() {
         eventually("all is there", || sum(&cluster, node) == 500 * 6 + counted);
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "SCARD online"), 2);
     }
+}
+
+/// Starts two groups that divide 100 counters.
+fn divided() -> Cluster {
+    let cluster = groups::start(&["main", "b"]);
+    (0..100).for_each(|key| _ = ask::<i64>(&mut cluster.connect(0), &format!("INCRBY k{key} 7")));
+    groups::give(&cluster, (0, 8_191), 1);
+    cluster
+}
+
+#[test]
+fn backups_and_exports_have_the_keys_of_all_groups() {
+    let (cluster, folder) = (divided(), tempfile::TempDir::new().expect("a folder"));
+    for (save, load) in [("dump", "restore"), ("export", "import")] {
+        let path = folder.path().join(save);
+        run(cluster.server(0), save, Stdio::null(), File::create(&path).expect("a file").into());
+        let other = groups::start(&["main", "b"]);
+        groups::give(&other, (4_000, 9_999), 1);
+        let words = [load, path.to_str().expect("UTF-8")];
+        let output = try_run(other.server(1), &words, Stdio::null(), Stdio::piped());
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(groups::keys(&other, 0) + groups::keys(&other, 1), 100, "{save}");
+        assert_eq!(ask::<Vec<i64>>(&mut other.connect(0), "MGET k0 k1 k2 k99"), [7; 4]);
+    }
+}
+
+#[test]
+fn what_would_miss_the_keys_of_a_group_is_refused() {
+    let mut cluster = divided();
+    let refusal = |cluster: &Cluster, words: &[&str]| {
+        let output = try_run(cluster.server(0), words, Stdio::null(), Stdio::piped());
+        assert!(!output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+    let source = format!("redis://{}", cluster.server(1).address());
+    for words in [&["follow", &source][..], &["follow", "--back", &source]] {
+        assert!(refusal(&cluster, words).contains("needs a node that has all of them"));
+    }
+    cluster.kill(1);
+    assert!(refusal(&cluster, &["dump"]).starts_with("The keys are divided over groups"));
 }

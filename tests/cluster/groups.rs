@@ -13,7 +13,7 @@ use crate::proxy::Way;
 use crate::support::eventually;
 
 /// Starts nodes in these groups.
-fn start(groups: &[&str]) -> Cluster {
+pub fn start(groups: &[&str]) -> Cluster {
     let mut cluster = Cluster::planned(&[]);
     let first = cluster.network.address(0).to_string();
     for (node, group) in groups.iter().enumerate() {
@@ -28,7 +28,7 @@ fn id_of(cluster: &Cluster, node: usize) -> String {
 }
 
 /// Moves slots to the group of a node, and waits until that is over.
-fn give(cluster: &Cluster, slots: (u16, u16), node: usize) {
+pub fn give(cluster: &Cluster, slots: (u16, u16), node: usize) {
     let (first, last) = slots;
     let request =
         format!("CLUSTER MIGRATESLOTS SLOTSRANGE {first} {last} NODE {}", id_of(cluster, node));
@@ -41,7 +41,7 @@ fn give(cluster: &Cluster, slots: (u16, u16), node: usize) {
     });
 }
 
-fn keys(cluster: &Cluster, node: usize) -> usize {
+pub fn keys(cluster: &Cluster, node: usize) -> usize {
     ask(&mut cluster.connect(node), "DBSIZE")
 }
 
