@@ -46,6 +46,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.address }}"
           description: "Both sides keep counting and merge later. After node-forget-after, the node is removed from the cluster."
+      - alert: HeadcountGroupDown
+        expr: headcount_cluster_slots_down > 0
+        for: 30s
+        annotations:
+          summary: "{{ $labels.instance }} reaches no node of the groups that have {{ $value }} key slots"
+          description: "Commands on their keys fail with CLUSTERDOWN. /problems names the groups."
       - alert: HeadcountPeerLags
         expr: headcount_peer_lag_seconds > 10 and headcount_peer_connected == 1
         for: 1m

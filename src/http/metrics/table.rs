@@ -107,6 +107,7 @@ pub const TABLE: &[Metric] = &[
     gauge("view_agreed", "headcount_cluster_view_agreed", "1 when all members agree on who is a member."),
     gauge("groups", "headcount_cluster_groups", "Groups of nodes that divide the keys."),
     gauge("slots", "headcount_cluster_slots", "Key slots that the node's group has."),
+    gauge("slots_down", "headcount_cluster_slots_down", "Key slots of groups of which no node can be reached."),
     gauge("slots_moving", "headcount_cluster_slots_moving", "Key slots that are moving to another group."),
     counter("stream_batches", "headcount_cluster_batches_total", "Batches of changes that this node has sent."),
     gauge("window_bytes", "headcount_cluster_window_bytes", "Batches that are kept for peers that lag."),

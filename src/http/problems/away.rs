@@ -5,9 +5,10 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{listed, names};
 use super::{Problem, Severity};
+use crate::base::KEY_SLOTS;
 use crate::replication::{Health, PeerStatus, Service};
 
-pub const CHECKS: &[Check] = &[silent, refused, replaced, stopped];
+pub const CHECKS: &[Check] = &[group_down, silent, refused, replaced, stopped];
 /// Checks for problems that the other nodes cannot see themselves.
 pub const OWN_CHECKS: &[Check] = &[link];
 
@@ -90,6 +91,25 @@ impl Absent<'_> {
             .command(format!("nc -zvw3 {} {port}", host.trim_matches(['[', ']'])))
             .docs("cluster.md#nodes-that-stop-or-fail")
     }
+}
+
+fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let groups = facts.cluster.as_ref()?.groups_down();
+    let names: Vec<String> = groups.iter().map(|group| format!("'{}'", group.name)).collect();
+    let title = match &names[..] {
+        [] => return None,
+        [name] => format!("No node of group {name} can be reached"),
+        _ => format!("No node of the groups {} can be reached", names.join(", ")),
+    };
+    let percent = (100 * groups.iter().map(|group| group.slots).sum::<usize>()).div_ceil(KEY_SLOTS);
+    let problem = Problem::new(Severity::Critical, "group-down", title)
+        .effect(format!("Commands on {percent} % of the key slots fail with CLUSTERDOWN."))
+        .advice(
+            "Start a node of that group, with its data. If all of it is lost, start an empty one, \
+             and restore a backup.",
+        )
+        .docs("cluster.md#groups");
+    Some(problem.after(RECONNECT_MS))
 }
 
 fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -183,6 +203,19 @@ mod tests {
                 .effect
                 .ends_with(" These are 10.0.0.1:8001 (00000001), 10.0.0.3:8001 (00000003).")
         );
+    }
+
+    #[test]
+    fn a_group_is_down_once_all_of_its_nodes_are() {
+        let first = |peers| {
+            let mut facts = facts(peers);
+            facts.cluster.as_mut().expect("a cluster").group = "b".to_owned();
+            found(&facts).remove(0)
+        };
+        assert_eq!(first(vec![peer(1), down(2)]).kind, "peer-away");
+        let problem = first(vec![down(1), down(2)]);
+        assert_eq!(problem.title, "No node of group 'main' can be reached");
+        assert_eq!(problem.effect, "Commands on 100 % of the key slots fail with CLUSTERDOWN.");
     }
 
     #[test]

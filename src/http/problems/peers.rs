@@ -249,7 +249,8 @@ pub(super) mod tests {
     }
 
     pub fn facts(peers: Vec<PeerStatus>) -> Facts {
-        let status = Status { peers, view_agreed: true, ..Status::default() };
+        let status =
+            Status { group: "main".to_owned(), peers, view_agreed: true, ..Status::default() };
         Facts { now_ms: 100_000, cluster: Some(status), ..Facts::healthy() }
     }
 

@@ -39,6 +39,17 @@ impl Status {
         names.into_iter().map(group).collect()
     }
 
+    /// The groups that have slots, and with no node of which this one is connected.
+    #[must_use]
+    pub fn groups_down(&self) -> Vec<GroupStatus<'_>> {
+        let is_reached = |name: &str| {
+            self.group == name || self.peers.iter().any(|peer| peer.group == name && peer.out_up())
+        };
+        let mut groups = self.groups();
+        groups.retain(|group| group.slots > 0 && !is_reached(group.name));
+        groups
+    }
+
     /// Number of slots that are moving to another group.
     #[must_use]
     pub fn slots_moving(&self) -> usize {

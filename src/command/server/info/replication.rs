@@ -68,6 +68,7 @@ fn write_groups(status: &Status, report: &mut Report) {
     let mine = groups.iter().find(|group| group.name == status.group);
     report.field("group", &status.group);
     report.field("slots", mine.map_or(0, |group| group.slots));
+    report.field("slots_down", status.groups_down().iter().map(|it| it.slots).sum::<usize>());
     report.field("slots_moving", status.slots_moving());
     report.field("moves_wait_for", status.moves_wait_for.join(", "));
     report.field("groups", groups.len());
