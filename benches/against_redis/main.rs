@@ -6,13 +6,14 @@
 //! separated like the directories in PATH; without it, that is the redis-server in PATH. With
 //! `-- --quick` the benchmark only checks that it works. `-- "INCR key:# 100k"` measures only the
 //! rows that begin with this text, `-- online` only the count of online users, and
-//! `-- transactions` only the cost of MULTI. `-- speed`, `-- memory` and `-- stalls` measure one
-//! part and store its results.
+//! `-- transactions` only the cost of MULTI. `-- speed`, `-- limits`, `-- memory` and `-- stalls`
+//! measure one part and store its results.
 //!
 //! All servers run all the time and take turns with the same load. This process generates the load,
 //! and its own processor time is not counted.
 
 mod floor;
+mod limits;
 mod memory;
 mod online;
 mod plot;
@@ -50,8 +51,12 @@ const QUICK: Extent = Extent {
 
 /// Parts of the document, each with the function that measures it.
 type Part = (&'static str, fn(&Sides, &Extent) -> Result<String, Box<dyn Error>>);
-const PARTS: [Part; 3] =
-    [("speed", measure_speed), ("memory", measure_memory), ("stalls", measure_stalls)];
+const PARTS: [Part; 4] = [
+    ("speed", measure_speed),
+    ("limits", measure_limits),
+    ("memory", measure_memory),
+    ("stalls", measure_stalls),
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let words: Vec<String> = std::env::args().skip(1).collect();
@@ -122,6 +127,17 @@ fn measure_speed(sides: &Sides, extent: &Extent) -> Result<String, Box<dyn Error
         introduction("Processor time per request", "speed", sides)?,
         load::CONNECTIONS,
         extent.effort.rounds,
+    ))
+}
+
+fn measure_limits(sides: &Sides, extent: &Extent) -> Result<String, Box<dyn Error>> {
+    Ok(format!(
+        "{}Processor time per decision on a limit for a minute, with a pipeline of 16: LIMIT in Headcount, and in the \
+         others a script that keeps a sliding window in a sorted set. Medians of {} turns; the ratio is that to the \
+         better peer. INCR is Headcount's, on as many keys.\n\n{}",
+        introduction("Limits", "limits", sides)?,
+        extent.effort.rounds,
+        limits::compare(sides, &extent.effort)?,
     ))
 }
 

@@ -70,9 +70,17 @@ impl Group {
     /// # Errors
     /// Fails if a node does not start or the nodes do not connect.
     pub fn nodes(count: usize, flags: &[&str]) -> io::Result<Group> {
+        Group::nodes_with(&vec![flags; count])
+    }
+
+    /// Starts one node with each of these lists of flags.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Group::nodes`].
+    pub fn nodes_with(each: &[&[&str]]) -> io::Result<Group> {
         let mut group = Group { kind: Kind::Nodes, servers: Vec::new(), proxies: Vec::new() };
         let mut first = None;
-        for _ in 0..count {
+        for flags in each {
             let port = free_port()?;
             let seed = *first.get_or_insert(port);
             let seeds = if seed == port { vec![] } else { vec![seed] };

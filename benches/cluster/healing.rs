@@ -47,7 +47,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     for (name, window) in [("the window holds them", "64mb"), ("the window is too small", "1mb")] {
         group.call_all(&["CONFIG", "SET", "cluster-window", window])?;
         let mut heals = Vec::new();
-        for _ in 0..extent.heals {
+        for _ in 0..extent.repeats {
             values.once += 1;
             values.rewritten += 1 + REWRITES;
             heals.push(heal(&group, &request, extent.keys, &values)?);
@@ -55,7 +55,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
         let differing = short(extent.keys / ONE_IN);
         rows.push(row(&format!("{differing} keys differ, {name}"), &heals));
     }
-    let joined = (0..extent.heals).map(|_| join(&mut group, extent.keys));
+    let joined = (0..extent.repeats).map(|_| join(&mut group, extent.keys));
     rows.push(row("an empty node joins", &joined.collect::<io::Result<Vec<_>>>()?));
     Ok(format!(
         "## Healing\n\n{NODES} nodes with {} keys are cut from each other, all from all; each then writes \
@@ -66,7 +66,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
          joins is timed from its start. {} times each: the median \
          (least–most).\n\n{}",
         short(extent.keys),
-        extent.heals,
+        extent.repeats,
         table(&["", "linked, s", "equal, s", "MiB", "keys pulled, k"], &rows)
     ))
 }

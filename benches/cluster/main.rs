@@ -1,5 +1,6 @@
 //! Measures a cluster of three nodes that all accept writes: its cost, its replication lag, its
-//! memory and its recovery from partitions.
+//! memory and its recovery from partitions. It also measures nodes that divide the keys among them,
+//! and how keys move between these.
 //!
 //! `cargo bench --bench cluster` takes about ten minutes and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
@@ -8,11 +9,13 @@
 //! All nodes run on this machine, as does the load generator, whose processor time is not counted.
 
 mod cost;
+mod divided;
 mod group;
 mod healing;
 mod keys;
 mod lag;
 mod memory;
+mod moves;
 mod poll;
 mod proxy;
 #[path = "../support/mod.rs"]
@@ -29,24 +32,27 @@ pub struct Extent {
     turn_ms: usize,
     /// Number of writes whose lag is measured.
     lags: usize,
-    /// Number of keys in the recovery test. One in a hundred of them differs.
+    /// Number of keys. In the recovery test, one in a hundred of them differs.
     keys: usize,
-    heals: usize,
+    /// Number of times that a recovery or a move is measured.
+    repeats: usize,
     /// Time for which one peer is down, in seconds.
     dead_s: u64,
 }
 
 const FULL: Extent =
-    Extent { turns: 5, turn_ms: 1_500, lags: 400, keys: 1_000_000, heals: 3, dead_s: 90 };
+    Extent { turns: 5, turn_ms: 1_500, lags: 400, keys: 1_000_000, repeats: 3, dead_s: 90 };
 const QUICK: Extent =
-    Extent { turns: 2, turn_ms: 100, lags: 40, keys: 30_000, heals: 1, dead_s: 10 };
+    Extent { turns: 2, turn_ms: 100, lags: 40, keys: 30_000, repeats: 1, dead_s: 10 };
 
-const PARTS: [Part<Extent>; 5] = [
+const PARTS: [Part<Extent>; 7] = [
     ("cost", cost::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("keys", keys::measure),
     ("memory", memory::measure),
+    ("groups", divided::compare),
+    ("moves", moves::compare),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -17,6 +17,11 @@ pub const CONNECTIONS: usize = 50;
 /// Placeholder in an encoded request that is replaced by a number with as many digits.
 const NUMBER: &str = "############";
 
+/// Returns a word as requests have it, with `number` in the place of `#`.
+pub fn numbered(word: &str, number: usize) -> String {
+    word.replace('#', &format!("{number:0width$}", width = NUMBER.len()))
+}
+
 /// One or more commands in which the number within a key or member varies.
 #[derive(Clone)]
 pub struct Request {
@@ -24,6 +29,8 @@ pub struct Request {
     commands: usize,
     /// Positions of the placeholders in `bytes`.
     numbers_at: Vec<usize>,
+    /// The numbers that stand for 0, 1, 2 and so on; `None` if each stands for itself.
+    chosen: Option<Rc<[usize]>>,
     /// Whether each pipeline is wrapped in MULTI and EXEC.
     in_transactions: bool,
 }
@@ -35,7 +42,13 @@ impl Request {
         let bulk = |word: &String| format!("${}\r\n{word}\r\n", word.len());
         let text = format!("*{}\r\n{}", words.len(), words.iter().map(bulk).collect::<String>());
         let numbers_at = text.match_indices(NUMBER).map(|(at, _)| at).collect();
-        Request { bytes: text.into_bytes(), commands: 1, numbers_at, in_transactions: false }
+        let bytes = text.into_bytes();
+        Request { bytes, commands: 1, numbers_at, chosen: None, in_transactions: false }
+    }
+
+    /// Makes the numbers of a load positions in this list.
+    pub fn among(self, numbers: &[usize]) -> Request {
+        Request { chosen: Some(numbers.into()), ..self }
     }
 
     /// Appends a command that is sent after the others each time, with the same number.
@@ -53,6 +66,7 @@ impl Request {
     }
 
     pub fn write(&self, number: usize, out: &mut Vec<u8>) {
+        let number = self.chosen.as_ref().map_or(number, |chosen| chosen[number]);
         let start = out.len();
         out.extend_from_slice(&self.bytes);
         for at in &self.numbers_at {

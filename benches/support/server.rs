@@ -101,6 +101,21 @@ impl Server {
         redis_programs().iter().map(|path| Server::start(path, &flags)).collect()
     }
 
+    /// Starts the first of these programs that is Valkey 9 or later; `None` if there is none.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Server::redis`].
+    pub fn valkey_with(flags: &[&str]) -> io::Result<Option<Server>> {
+        for path in redis_programs() {
+            let version = Server::start(&path, &NO_PERSISTENCE)?.info("valkey_version");
+            let major = version.ok().and_then(|it| it.split('.').next()?.parse::<u32>().ok());
+            if major >= Some(9) {
+                return Server::start(&path, &[&NO_PERSISTENCE[..], flags].concat()).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
     /// Starts a server in an existing directory, which outlives the server. Only the port and
     /// `flags` are set.
     ///

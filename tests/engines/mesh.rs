@@ -4,6 +4,8 @@ use super::{Node, at, deliver, dial};
 use headcount::replication::{LinkId, Refusal, SealedFrame};
 use std::collections::VecDeque;
 
+const NODES_MAX: usize = 1_000;
+
 /// All nodes in the order in which they joined.
 #[derive(Default)]
 pub struct Mesh {
@@ -68,7 +70,7 @@ impl Mesh {
     /// Delivers the frames that were held back, and returns their number.
     pub fn speed_up(&mut self, ms: u64) -> usize {
         let Some(slow) = self.slow.take() else { return 0 };
-        let to = &mut self.nodes[slow.link as usize % 10];
+        let to = &mut self.nodes[slow.link as usize % NODES_MAX];
         slow.on_its_way.iter().for_each(|frame| deliver(frame, to, slow.link, ms));
         slow.on_its_way.len()
     }
@@ -79,9 +81,26 @@ impl Mesh {
             self.nodes.iter_mut().for_each(|node| node.tick(ms));
             while self.exchange(ms) > 0 {}
             if let Some(slow) = self.slow.as_ref().filter(|slow| !slow.on_its_way.is_empty()) {
-                self.nodes[slow.link as usize % 10].engine.transferred(slow.link, 1, at(ms));
+                self.nodes[slow.link as usize % NODES_MAX].engine.transferred(slow.link, 1, at(ms));
             }
         }
+    }
+
+    /// Ticks all nodes once, and delivers what they have to send by then, but not yet the replies.
+    /// Returns the number of bytes.
+    pub fn step(&mut self, ms: u64) -> usize {
+        let mut sent = Vec::new();
+        for node in &mut self.nodes {
+            node.tick(ms);
+            for (_, link) in node.engine.links_to() {
+                let frames = std::iter::from_fn(|| node.engine.next_frame(link));
+                sent.extend(frames.map(|frame| (link, frame)));
+            }
+        }
+        for (link, frame) in &sent {
+            deliver(frame, &mut self.nodes[*link as usize % NODES_MAX], *link, ms);
+        }
+        sent.iter().map(|(_, frame)| frame.encode(0).len()).sum()
     }
 
     /// Delivers everything that the nodes have to send, and returns the number of frames.
@@ -108,7 +127,7 @@ impl Mesh {
 
 /// The number of the link on which `from` dials `to`.
 fn link(from: usize, to: usize) -> LinkId {
-    (10 * (from + 1) + to) as LinkId
+    (NODES_MAX * (from + 1) + to) as LinkId
 }
 
 fn pair(nodes: &mut [Node], one: usize, other: usize) -> (&mut Node, &mut Node) {

@@ -27,6 +27,7 @@ mod deadlines;
 mod deletions;
 mod healing;
 mod heartbeats;
+mod many_groups;
 mod members;
 mod moves;
 mod oracle_itself;
