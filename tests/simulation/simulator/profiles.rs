@@ -199,8 +199,8 @@ pub const MOVES: Profile = Profile {
     ..Profile::ALL
 };
 
-/// Three groups, so that a key may be given to two of them at the same time. Two have a single node,
-/// so no node is killed: it might have the only copy of a key.
+/// Three groups, so that a key may be given to two of them at the same time. Two have a single
+/// node, so no node is killed: it might have the only copy of a key.
 pub const MOVES_OF_THREE: Profile =
     Profile { groups: 3, trouble: Troubles { halt: 0, ..MOVES.trouble }, ..MOVES };
 
