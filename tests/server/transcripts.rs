@@ -13,7 +13,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::support::{Kind, PATIENCE, Server, print, show, words};
+use crate::support::{Kind, PATIENCE, Server, eventually, print, show, words};
 use file::{Block, Rules, Step};
 use headcount::client::{Client, Reply};
 use headcount::command::registry;
@@ -113,7 +113,13 @@ struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     fn new(server: &'a Server, name: &'a str, update: bool) -> Replay<'a> {
-        server.connect().call(&["FLUSHALL"]).expect("FLUSHALL");
+        let mut client = server.connect();
+        // Clients of the last file may be subscribed or blocked until the server notices their end.
+        eventually("the clients of the last file are gone", || {
+            let list = client.call(&["CLIENT", "LIST"]).expect("CLIENT LIST");
+            print::text(&list).lines().count() == 1
+        });
+        client.call(&["FLUSHALL"]).expect("FLUSHALL");
         // Headcount runs every step, whatever Redis version it reports.
         let version = if server.kind == Kind::Redis { server.version() } else { (0, 0) };
         let connections = HashMap::new();
