@@ -164,7 +164,10 @@ impl Pair {
             .run(&[from.address()])?;
         sleep(CALM);
         let mut counter = Counter { client: Client::connect(from.address())?, sent: 0 };
-        let (calm_ms, ()) = counter.slowest_during(|| Ok(sleep(CALM)))?;
+        let (calm_ms, ()) = counter.slowest_during(|| {
+            sleep(CALM);
+            Ok(())
+        })?;
         let before = self.wire_bytes()?;
         let (slowest_ms, (seconds, bytes)) = counter.slowest_during(|| {
             let begun = Instant::now();
