@@ -123,13 +123,13 @@ fn report(extent: &Extent, rows: &[Vec<String>], sides: &[Side]) -> io::Result<S
     let speed: Vec<Vec<String>> = rows.iter().map(|row| row[..9].to_vec()).collect();
     let wire = rows.iter().map(|row| [&row[..2], &row[9..]].concat()).collect::<Vec<_>>();
     let idle = sides.iter().map(|side| vec![side.name.to_owned(), spread(&side.idle_percent)]);
-    let mut text = String::new();
+    let (mut text, redis) = (String::new(), sides[REDIS].group.servers[0].version()?);
     let write = || -> std::fmt::Result {
         writeln!(text, "## Processor time per acknowledged INCR\n")?;
         writeln!(
             text,
             "User and system time of all server processes of a side, in µs per INCR, until all of \
-             them have all of it, over {CONNECTIONS} connections: to the master of redis-server and \
+             them have all of it, over {CONNECTIONS} connections: to the master of {redis} and \
              two replicas (`--appendonly no --save ''`), evenly to all of three nodes, to a node \
              alone without and with a cluster-port. The sides took turns {} times. Times are \
              medians; a ratio is that of each turn: the median (least–most).\n",

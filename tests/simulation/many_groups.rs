@@ -70,11 +70,12 @@ fn move_a_key(groups: u32) -> (u64, u64) {
     (known_ms, ended_ms)
 }
 
+/// The nodes that get a slot compare themselves with all others, one after the other.
 #[test]
-fn a_move_takes_little_longer_with_more_groups() {
+fn all_hear_of_a_move_at_once_and_it_ends_in_linear_time() {
     fix_hash_seed();
     let groups = std::env::var("HEADCOUNT_GROUPS").map_or(6, |it| it.parse().expect("a number"));
     let (few, many) = (move_a_key(2), move_a_key(groups));
     assert_eq!([few.0, many.0], [STEP_MS; 2], "each node hears of a move from the first one");
-    assert!(many.1 <= few.1 * u64::from(groups.ilog2() + 1), "{few:?}, then {many:?}");
+    assert!(many.1 <= few.1 * u64::from(groups) / 2, "{few:?}, then {many:?}");
 }
