@@ -106,9 +106,9 @@ impl Engine {
             }
             Return::WithData => {
                 tracing::warn!(
-                    "The cluster had forgotten this node and the rest of its group. The node rejoins \
-                     with its keys, because no other node may have them. Those that were \
-                     deleted meanwhile may come back"
+                    "The cluster had forgotten this node, and no member is known to have the keys of \
+                     its group. The node rejoins and keeps its keys. Those that were deleted \
+                     meanwhile may come back"
                 );
                 self.drop_copies(keyspace, now);
                 self.identity.renew_incarnation(latest);
