@@ -68,6 +68,32 @@ pub struct Troubles {
 }
 
 impl Troubles {
+    /// The weights in the order in which [`Drawn::trouble`] numbers the faults.
+    fn weights(&self) -> [u32; 20] {
+        [
+            self.cut,
+            self.split,
+            self.reset,
+            self.slow,
+            self.loss,
+            self.mangle,
+            self.crash,
+            self.halt,
+            self.join,
+            self.leave,
+            self.abandon,
+            self.forget,
+            self.away,
+            self.jump,
+            self.leap,
+            self.back,
+            self.hour,
+            self.roll,
+            self.pause,
+            self.assign,
+        ]
+    }
+
     /// Faults of the network.
     pub const NETWORK: Troubles = Troubles {
         cut: 6,
@@ -143,6 +169,7 @@ impl Profile {
             groups: self.groups,
             joined: 0,
             crashes: 0,
+            emptied: Vec::new(),
             has_forgotten: false,
         };
         for _ in 0..drawn.random.between(self.troubles.0, self.troubles.1) {
@@ -197,6 +224,8 @@ struct Drawn {
     groups: usize,
     joined: usize,
     crashes: u32,
+    /// The nodes that may lose data, in a cluster with several groups.
+    emptied: Vec<NodeIndex>,
     /// Whether an operator has made a node forget another one.
     has_forgotten: bool,
 }
@@ -210,32 +239,11 @@ const HOUR_MS: i64 = 3_600_000;
 
 impl Drawn {
     fn trouble(&mut self, troubles: &Troubles) {
-        let weights = [
-            troubles.cut,
-            troubles.split,
-            troubles.reset,
-            troubles.slow,
-            troubles.loss,
-            troubles.mangle,
-            troubles.crash,
-            troubles.halt,
-            troubles.join,
-            troubles.leave,
-            troubles.abandon,
-            troubles.forget,
-            troubles.away,
-            troubles.jump,
-            troubles.leap,
-            troubles.back,
-            troubles.hour,
-            troubles.roll,
-            troubles.pause,
-            troubles.assign,
-        ];
         let (node, other) = self.two_nodes();
         let from_ms = 100 + self.random.below(self.span_ms);
         let to_ms = from_ms + self.random.between(50, 2_000);
-        match self.random.weighted(&weights) {
+        let keeps_logs = self.setting.durable && !self.setting.snapshots_only;
+        match self.random.weighted(&troubles.weights()) {
             0 => self.cut(node, other, from_ms, to_ms),
             1 => self.split(from_ms, to_ms),
             2 => self.fault(from_ms, Fault::Reset { a: node, b: other }),
@@ -250,6 +258,8 @@ impl Drawn {
                 self.fault(from_ms, Fault::Reorder { permille });
                 self.fault(to_ms, Fault::Reorder { permille: 0 });
             }
+            6 | 15 if !self.may_empty(node) => {}
+            7 if !keeps_logs && !self.may_empty(node) => {}
             6 => self.crash(node, from_ms, to_ms),
             7 => {
                 self.fault(from_ms, Fault::Kill { node });
@@ -278,6 +288,16 @@ impl Drawn {
                 self.fault(from_ms, Fault::Assign { on: node, units, to });
             }
         }
+    }
+
+    /// Whether a node may lose data. Only one node of each group may, because no other group has a
+    /// copy of what has moved there.
+    fn may_empty(&mut self, node: NodeIndex) -> bool {
+        let groups = &self.setting.groups;
+        let is_alike = |other: &NodeIndex| *other != node && groups[*other] == groups[node];
+        let may = self.groups == 1 || !self.emptied.iter().any(is_alike);
+        self.emptied.extend(may.then_some(node));
+        may
     }
 
     fn fault(&mut self, at_ms: u64, fault: Fault) {
