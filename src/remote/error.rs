@@ -37,7 +37,8 @@ pub enum RemoteError {
     )]
     NoAnswer { target: Target, error: io::Error },
     #[error(
-        "The keys are divided over groups of nodes, and one group has no node that answers. INFO replication shows which"
+        "The keys are divided over groups of nodes, and one group has no node that answers, so its keys would be missing. \
+         INFO replication shows which group it is. Start one of its nodes, and run this again"
     )]
     GroupAway,
     #[error(
