@@ -33,7 +33,7 @@ fn random_commands_on_streams_and_places_get_the_same_replies() {
     compare(streams::session);
 }
 
-/// Sends both servers sessions of so many commands as `session_of` is asked for.
+/// Sends both servers the sessions that `session_of` generates, and compares their replies.
 fn compare(session_of: fn(&mut StdRng, usize) -> Vec<Command>) {
     let Some(redis) = Server::redis(&[]) else { return };
     // The log is on by default, so most users have one.

@@ -36,7 +36,7 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
     Ok(LinearizableCommand::one(request.args, operation, Shape::Integers))
 }
 
-/// Replaces the time that is `known`.
+/// Stores the time at which the bucket is full. `known` is the time that the key holds now.
 fn store(call: &mut Call<'_, '_>, known: Option<i64>, bucket: Bucket) -> Result<(), CommandError> {
     let (node, key) = (call.node, call.key(1));
     if node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes()) {

@@ -172,12 +172,12 @@ impl PeerSync {
         self.extend_wait(now);
     }
 
-    /// Has keys pulled whole, as misfits are.
+    /// Queues keys whose whole states are to be pulled from the peer.
     pub fn fetch(&mut self, keys: impl Iterator<Item = NamedKey>) {
         self.misfits.extend(keys);
     }
 
-    /// Whether keys have yet to be pulled whole.
+    /// Whether the whole state of any key is still queued or requested.
     #[must_use]
     pub fn is_fetching(&self) -> bool {
         !self.misfits.is_empty() || !self.requested.is_empty()

@@ -72,7 +72,7 @@ impl View {
         self.keepers = Some(self.alike().collect());
     }
 
-    /// Whether an incarnation of another node has the keys that this node has got from others.
+    /// Whether this incarnation of another node is known to have the keys of this node's group.
     #[must_use]
     pub fn is_keeper(&self, entry: &Entry) -> bool {
         let it = (entry.node, entry.incarnation);

@@ -39,7 +39,7 @@ impl Status {
         names.into_iter().map(group).collect()
     }
 
-    /// The groups that have slots, and with no node of which this one is connected.
+    /// The groups that have slots but no node that this node can reach.
     #[must_use]
     pub fn groups_down(&self) -> Vec<GroupStatus<'_>> {
         let is_reached = |name: &str| {

@@ -136,7 +136,7 @@ impl LimitView<'_> {
         }
     }
 
-    /// The name of a replica's window, and what [`Taken::added`] makes of it.
+    /// The name of the writer's window, and its buckets and deadline once `portion` is added.
     fn add_to_window(&self, portion: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
         let added = |buckets: &[u8]| Taken::added(buckets, portion, write.now_ms);
         match self.either() {
