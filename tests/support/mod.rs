@@ -14,6 +14,7 @@ pub use ports::free_port;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
@@ -47,6 +48,8 @@ pub struct Server {
     /// Whether the server may have to load data from its peers or its disk before it answers
     /// clients.
     loads: bool,
+    /// The command that has started the process.
+    command: Command,
     child: Child,
     directory: TempDir,
 }
@@ -128,15 +131,16 @@ impl Server {
         // Headcount gets several serving threads on every machine, so that they contend for locks.
         // Redis's I/O threads only read and write, and would spin.
         let threads: &[&str] = match kind {
-            Kind::Headcount => &["--io-threads", "3"],
-            Kind::Redis => &[],
+            Kind::Headcount if !arguments.contains(&"--io-threads") => &["--io-threads", "3"],
+            _ => &[],
         };
         let own: Vec<&str> = OWN_FLAGS
             .into_iter()
             .filter(|[name, _]| kind == Kind::Headcount && !arguments.contains(name))
             .flatten()
             .collect();
-        let child = Command::new(program)
+        let mut command = Command::new(program);
+        let child = command
             .args(arguments)
             .args(["--port", &port.to_string(), "--enable-debug-command", "yes"])
             .args(threads)
@@ -148,7 +152,7 @@ impl Server {
             .unwrap_or_else(|error| panic!("{program}: {error}"));
         let loads = arguments.contains(&"--cluster-port")
             || arguments.windows(2).any(|flag| flag == ["--appendonly", "yes"]);
-        Server { kind, port, loads, child, directory }
+        Server { kind, port, loads, command, child, directory }
     }
 
     /// Waits until the process answers. Returns false if it has ended or another process answers on
@@ -218,13 +222,28 @@ impl Server {
 
     /// Sends a signal and waits for the process to end.
     pub fn signal(self, signal: Signal) -> ExitStatus {
+        self.send_signal(signal);
+        self.end()
+    }
+
+    pub fn send_signal(&self, signal: Signal) {
         let pid = i32::try_from(self.pid()).ok().and_then(Pid::from_raw).expect("a process id");
         kill_process(pid, signal).expect("a process to signal");
-        self.end()
+    }
+
+    /// Waits for the process to end, and starts it again with the same ports and directory.
+    pub fn start_again(&mut self) {
+        self.wait_for_end();
+        self.child = self.command.spawn().expect("the program that has run before");
+        assert!(self.is_up(), "the server did not start again");
     }
 
     /// Waits for the process to end by itself.
     pub fn end(mut self) -> ExitStatus {
+        self.wait_for_end()
+    }
+
+    fn wait_for_end(&mut self) -> ExitStatus {
         let start = Instant::now();
         while start.elapsed() < PATIENCE {
             if let Some(status) = self.child.try_wait().expect("a child to ask about") {
@@ -266,10 +285,10 @@ impl Drop for Running {
 }
 
 /// Path of the program under test: the one built with the tests, or `HEADCOUNT_TESTS_PROGRAM`
-/// (relative to the package's root) for tests that need an optimised build.
+/// (absolute, or relative to the package's root) for tests that need an optimised build.
 pub fn program() -> String {
     match std::env::var("HEADCOUNT_TESTS_PROGRAM") {
-        Ok(path) => format!("{}/{path}", env!("CARGO_MANIFEST_DIR")),
+        Ok(path) => Path::new(env!("CARGO_MANIFEST_DIR")).join(path).display().to_string(),
         Err(_) => env!("CARGO_BIN_EXE_headcount").to_owned(),
     }
 }
