@@ -1,62 +1,102 @@
-//! Random commands on keys of all types, sent to Headcount and to redis-server. The replies must be
-//! equal, in RESP2 (even seeds) and in RESP3 (odd seeds), and so must the keyspace notifications.
+//! Random commands on keys of all types, sent to Headcount on each topology and to redis-server.
 //!
-//! `HEADCOUNT_DIFFERENTIAL_COMMANDS=50000` sets the number of commands, and
-//! `HEADCOUNT_DIFFERENTIAL_SEED` repeats a sequence. On a difference the test prints the seed and
-//! the shortest sequence found that still shows it.
+//! A seed gives a session: `generate` or `streams` chooses the commands, and `steps` divides them
+//! among clients and pipelines. `history` runs the steps on Headcount and records the replies.
+//! `checks` derives from these what Redis has to execute and reply, and `oracle` asks Redis.
+//! The data at the end must be equal, too. On a difference the test prints the seed and the
+//! shortest session found that still shows it. CONTRIBUTING.md lists the variables.
 
+mod checks;
+mod contents;
 pub mod generate;
-mod pair;
+mod history;
+mod notifications;
+mod oracle;
+mod replies;
 mod sorted_sets;
+mod steps;
 mod streams;
 
+use std::cell::RefCell;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::shrinking;
 use crate::support::Server;
-use pair::{Listener, Pair};
-use rand::SeedableRng;
-use rand::rngs::StdRng;
+use crate::topology::moves::{Mover, Moving};
+use crate::topology::{Cluster, NEAR, Topology, exceptions};
+use history::{Clients, History};
+use notifications::Listener;
+use oracle::Oracle;
+use steps::Step;
 
 pub type Command = Vec<Vec<u8>>;
 
 /// Number of commands in a session, which starts with empty databases. Longer sessions reach more
 /// states, but take longer to shrink.
 const COMMANDS_PER_SESSION: usize = 500;
-/// Number of commands in all sessions together, by default.
-const COMMANDS: u64 = 5_000;
+/// Number of commands in all sessions on a topology, by default. They meet each kind of fault.
+const COMMANDS: u64 = 10_000;
+/// The time after which a failed session is reported as short as it has become.
+const SHRINKING_TIME: Duration = Duration::from_secs(30);
 
 #[test]
-fn random_commands_get_the_same_replies_as_from_redis() {
-    compare(generate::session);
+fn on_one_node() {
+    compare(Topology::OneNode);
 }
 
 #[test]
-fn random_commands_on_streams_and_places_get_the_same_replies() {
-    compare(streams::session);
+fn on_three_nodes() {
+    compare(Topology::ThreeNodes);
 }
 
-/// Sends both servers the sessions that `session_of` generates, and compares their replies.
-fn compare(session_of: fn(&mut StdRng, usize) -> Vec<Command>) {
-    let Some(redis) = Server::redis(&[]) else { return };
-    // The log is on by default, so most users have one.
-    let headcount = Server::headcount(&["--appendonly", "yes"]);
+#[test]
+fn through_another_group() {
+    compare(Topology::TwoGroups);
+}
+
+#[test]
+fn while_slots_move() {
+    compare(Topology::MovingSlots);
+}
+
+#[test]
+fn while_the_far_node_fails() {
+    compare(Topology::FailingNode);
+}
+
+/// Runs the sessions in lanes, each of which has servers of its own.
+fn compare(topology: Topology) {
     let count = from_env("HEADCOUNT_DIFFERENTIAL_COMMANDS").unwrap_or(COMMANDS);
     let first_seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);
-    let (ours, theirs) = (headcount.connect(), redis.connect());
-    let listeners = [&headcount, &redis].map(Listener::new);
-    let mut pair = Pair { headcount: ours, redis: theirs, listeners, protocol: "2", queued: None };
-    for session in 0..count.div_ceil(COMMANDS_PER_SESSION as u64) {
-        let seed = first_seed.wrapping_add(session);
-        pair.protocol = if seed % 2 == 0 { "2" } else { "3" };
-        let commands = session_of(&mut StdRng::seed_from_u64(seed), COMMANDS_PER_SESSION);
-        if let Some((at, seen)) = pair.first_difference(&commands) {
-            let shortest = shrink(&mut pair, commands[..=at].to_vec());
-            let report = pair.report(&shortest);
-            panic!(
-                "the replies differ, HEADCOUNT_DIFFERENTIAL_SEED={seed}:\n{report}\n\
-                 First seen after {at} commands:\n{seen}"
-            );
+    let sessions = count.div_ceil(COMMANDS_PER_SESSION as u64);
+    let next = AtomicU64::new(0);
+    let run_lane = || {
+        let Some(mut lane) = Lane::start(topology) else { return };
+        let mut tally = history::Tally::default();
+        let numbers = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
+        for number in numbers.take_while(|number| *number < sessions) {
+            let seed = first_seed.wrapping_add(number);
+            let steps = steps::session(topology, seed, COMMANDS_PER_SESSION);
+            match lane.run(&steps) {
+                Ok(history) => tally.add(&history),
+                Err(seen) => {
+                    next.store(sessions, Relaxed);
+                    let seed = format!("{topology:?}, HEADCOUNT_DIFFERENTIAL_SEED={seed}");
+                    println!("{seed}, first seen:\n{}", last_lines(&seen));
+                    panic!("{seed}:\n{}", lane.shrink(steps, seen));
+                }
+            }
         }
-    }
-    println!("{count} commands from seed {first_seed} without a difference");
+        let moves = lane.moving.take().map_or(0, Moving::stop);
+        println!("{topology:?} from seed {first_seed}: {tally:?}, {moves} moves");
+    };
+    thread::scope(|scope| {
+        for _ in 0..from_env("HEADCOUNT_DIFFERENTIAL_LANES").unwrap_or(1) {
+            scope.spawn(run_lane);
+        }
+    });
 }
 
 pub fn from_env(name: &str) -> Option<u64> {
@@ -64,20 +104,61 @@ pub fn from_env(name: &str) -> Option<u64> {
     Some(value.parse().unwrap_or_else(|_| panic!("{name}={value} is not a number")))
 }
 
-/// Shortens a sequence of commands: removes ever smaller groups of them if a difference remains.
-fn shrink(pair: &mut Pair, mut commands: Vec<Command>) -> Vec<Command> {
-    let mut step = commands.len() / 2;
-    while step > 0 {
-        let mut at = 0;
-        while at < commands.len() {
-            let mut fewer = commands.clone();
-            fewer.drain(at..(at + step).min(commands.len()));
-            match pair.first_difference(&fewer) {
-                Some((last, _)) => commands = fewer[..=last].to_vec(),
-                None => at += step,
-            }
+fn last_lines(report: &str) -> String {
+    let lines: Vec<&str> = report.lines().collect();
+    lines[lines.len().saturating_sub(40)..].join("\n")
+}
+
+/// The nodes of a topology, and the redis-server with which they are compared.
+struct Lane {
+    /// The moves have to stop before the nodes do, so this field comes first.
+    moving: Option<Moving>,
+    clients: Clients,
+    oracle: Oracle,
+    /// The keyspace notifications of Headcount and of Redis, where they can be compared.
+    listeners: Option<[Listener; 2]>,
+    cluster: Cluster,
+}
+
+impl Lane {
+    /// Returns `None` if redis-server is not installed.
+    fn start(topology: Topology) -> Option<Lane> {
+        let redis = Server::redis(&[])?;
+        let cluster = Cluster::start(topology);
+        if topology == Topology::FailingNode {
+            Mover::new(&cluster).give(&steps::slot_of(steps::NEAR_TAG), NEAR);
         }
-        step /= 2;
+        let moving = (topology == Topology::MovingSlots)
+            .then(|| Mover::new(&cluster).repeat(steps::moves()));
+        let listeners = (!exceptions::has_kind(topology, "keyspace notifications"))
+            .then(|| [&cluster.nodes[NEAR], &redis].map(Listener::new));
+        let (clients, oracle) = (Clients::new(&cluster), Oracle::new(redis));
+        Some(Lane { moving, clients, oracle, listeners, cluster })
     }
-    commands
+
+    /// Runs a session on both sides. The error is the history up to the first difference.
+    fn run(&mut self, steps: &[Step]) -> Result<History, String> {
+        self.listeners.iter_mut().flatten().for_each(|listener| drop(listener.heard()));
+        let history = self.clients.run(&mut self.cluster, steps);
+        if let Err(difference) = self.oracle.verify(self.cluster.topology, &history) {
+            return Err(format!("{}{}", history.print(difference.event), difference.text));
+        }
+        match self.listeners.as_mut().map(|both| both.each_mut().map(Listener::heard)) {
+            Some([ours, theirs]) if ours != theirs => Err(format!(
+                "{}redis told:     {theirs}\nheadcount told: {ours}",
+                history.print(usize::MAX)
+            )),
+            _ => Ok(history),
+        }
+    }
+
+    /// Removes steps for as long as a difference remains, and returns the last report.
+    fn shrink(&mut self, steps: Vec<Step>, report: String) -> String {
+        let (lane, start) = (RefCell::new(self), Instant::now());
+        let fails = |steps: &[Step]| {
+            let has_time = start.elapsed() < SHRINKING_TIME;
+            has_time.then(|| lane.borrow_mut().run(steps).err()).flatten()
+        };
+        shrinking::fewer(steps, report, fails).1
+    }
 }

@@ -40,6 +40,7 @@ mod spop;
 mod startup;
 mod stock_configuration;
 mod tls;
+mod topology;
 mod tracking;
 mod transactions;
 mod transcripts;

@@ -2,18 +2,20 @@
 //!
 //! `tests/transcripts/README.md` describes the format. `TRANSCRIPT=strings/set` runs the files
 //! whose path contains this text. `UPDATE_EXPECT=redis` writes the replies of redis-server to the
-//! files.
+//! files. The module `topologies` replays them on several nodes.
 
+mod connections;
 mod file;
 mod matching;
+mod plan;
+mod topologies;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
-use crate::support::{Kind, PATIENCE, Server, eventually, print, show, words};
+use crate::support::{Kind, Server, eventually, print, words};
+use connections::Connections;
 use file::{Block, Rules, Step};
 use headcount::client::{Client, Reply};
 use headcount::command::registry;
@@ -106,7 +108,7 @@ struct Replay<'a> {
     name: &'a str,
     update: bool,
     version: (u32, u32),
-    connections: HashMap<String, Client>,
+    connections: Connections,
     steps: usize,
     failures: Vec<String>,
 }
@@ -114,15 +116,11 @@ struct Replay<'a> {
 impl<'a> Replay<'a> {
     fn new(server: &'a Server, name: &'a str, update: bool) -> Replay<'a> {
         let mut client = server.connect();
-        // Clients of the last file may be subscribed or blocked until the server notices their end.
-        eventually("the clients of the last file are gone", || {
-            let list = client.call(&["CLIENT", "LIST"]).expect("CLIENT LIST");
-            print::text(&list).lines().count() == 1
-        });
+        wait_until_alone(&mut client);
         client.call(&["FLUSHALL"]).expect("FLUSHALL");
         // Headcount runs every step, whatever Redis version it reports.
         let version = if server.kind == Kind::Redis { server.version() } else { (0, 0) };
-        let connections = HashMap::new();
+        let connections = Connections::default();
         Replay { server, name, update, version, connections, steps: 0, failures: Vec::new() }
     }
 
@@ -148,7 +146,8 @@ impl<'a> Replay<'a> {
 
     fn step(&mut self, step: &mut Step, rules: &Rules) {
         self.steps += 1;
-        let actual = self.until_it_fits(step, rules);
+        let words = words::split(&step.command);
+        let actual = self.connections.answer(self.server, step, &words, rules);
         if matching::fits(&step.expected, &actual, rules) {
             return;
         }
@@ -156,80 +155,18 @@ impl<'a> Replay<'a> {
             step.expected = actual;
             return;
         }
-        let Step { line, command, expected, .. } = step;
-        let place = format!("{}:{line}", self.name);
-        self.failures
-            .push(format!("{place} {command}\n--- expected\n{expected}\n--- answered\n{actual}"));
-    }
-
-    fn until_it_fits(&mut self, step: &Step, rules: &Rules) -> String {
-        let start = Instant::now();
-        loop {
-            let actual = self.perform(step, rules);
-            let late = start.elapsed() > PATIENCE;
-            if !rules.until || late || matching::fits(&step.expected, &actual, rules) {
-                return actual;
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-    }
-
-    fn perform(&mut self, step: &Step, rules: &Rules) -> String {
-        if !self.connections.contains_key(&step.connection) {
-            let client = connect(self.server, &step.connection);
-            self.connections.insert(step.connection.clone(), client);
-        }
-        let client = self.connections.get_mut(&step.connection).expect("just connected");
-        let words = words::split(&step.command);
-        if step.expected == "(no reply)" {
-            client.send(&[&words]).expect("a command to send");
-            return step.expected.clone();
-        }
-        let reply = match step.command.as_str() {
-            "(next)" => client.take_push().map_or_else(|| client.receive(), Ok),
-            _ => exchange(client, &words, rules.push),
-        };
-        if reply.is_err() {
-            self.connections.remove(&step.connection);
-        }
-        show(&reply.map(|reply| if rules.unordered { sorted(reply) } else { reply }))
+        self.failures.push(step.failure(self.name, &actual));
     }
 }
 
-/// Opens a connection, with RESP3 if its name starts with 3.
-fn connect(server: &Server, name: &str) -> Client {
-    let mut client = server.connect();
-    if name.starts_with('3') {
-        client.hello3().expect("HELLO 3");
-    }
-    client
-}
-
-fn exchange(client: &mut Client, words: &[Vec<u8>], push: bool) -> io::Result<Reply> {
-    if push {
-        client.send(&[words])?;
-        return client.receive();
-    }
-    client.call(words)
+/// Clients of the last file may be subscribed or blocked until the server notices their end.
+fn wait_until_alone(client: &mut Client) {
+    eventually("the clients of the last file are gone", || {
+        let list = client.call(&["CLIENT", "LIST"]).expect("CLIENT LIST");
+        print::text(&list).lines().count() == 1
+    });
 }
 
 fn applies(block: &Block, kind: Kind, version: (u32, u32)) -> bool {
     kind == Kind::Headcount || (!block.rules.headcount && block.rules.since <= version)
-}
-
-/// Sorts every list of strings in a reply, and leaves other lists as they are.
-fn sorted(reply: Reply) -> Reply {
-    match reply {
-        Reply::Array(items) => Reply::Array(sorted_items(items)),
-        Reply::Set(items) => Reply::Set(sorted_items(items)),
-        other => other,
-    }
-}
-
-fn sorted_items(items: Vec<Reply>) -> Vec<Reply> {
-    let mut items: Vec<_> = items.into_iter().map(sorted).collect();
-    if items.iter().all(|item| matches!(item, Reply::Bulk(_) | Reply::Simple(_))) {
-        items.sort_by_key(print::redis_cli);
-    }
-    items
 }

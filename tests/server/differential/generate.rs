@@ -166,6 +166,8 @@ const GRAMMAR: &[&str] = &[
     "SORT key ALPHA STORE key",
     "SORT_RO key LIMIT index count",
     "ECHO value",
+    "EVAL script 2 key key int",
+    "EVAL script 2 key key int",
     "WATCH key+",
     "UNWATCH",
 ];
@@ -238,6 +240,12 @@ const COUNTS: &[&str] = &["0", "1", "2", "5", "100", "-1", "-3", "abc"];
 const PATTERNS: &[&str] = &["*", "a*", "?", "[a-c]", "[^a]", "*b*", "", "\\a", "x*", "[ab"];
 const TYPES: &[&str] = &["string", "set", "SET", "hash", "list", "zset"];
 const FIELDS: &[&str] = &["x", "y", "1", "", "count"];
+/// Scripts for two keys and one argument. They catch errors, whose text depends on the version.
+const SCRIPTS: &[&str] = &[
+    "return redis.pcall('incrby', KEYS[1], ARGV[1])",
+    "return {redis.pcall('rpush', KEYS[1], ARGV[1]), redis.pcall('del', KEYS[2])}",
+    "return {redis.pcall('type', KEYS[1]), redis.pcall('hget', KEYS[2], ARGV[1])}",
+];
 
 /// Times that provoke errors or delete the key at once. None lies in the near future.
 const ODD_TIMES: &[&str] =
@@ -333,6 +341,7 @@ fn fill(symbol: &str, rng: &mut StdRng, words: &mut Vec<String>) {
         "value" => one_of(VALUES, rng),
         "member" => one_of(MEMBERS, rng),
         "field" => one_of(FIELDS, rng),
+        "script" => one_of(SCRIPTS, rng),
         "int" => one_of(INTS, rng),
         "float" => one_of(FLOATS, rng),
         "index" => one_of(INDICES, rng),
@@ -410,8 +419,8 @@ fn time(rng: &mut StdRng, sound: std::ops::Range<u64>) -> String {
 fn spoil(words: &mut Vec<String>, rng: &mut StdRng) {
     // With one more word, TTL and its like address a member, which Redis does not have, and ZRANK
     // takes an option that Redis 7.0 lacks. Redis 7.2 refuses some forms of BITCOUNT and BITPOS
-    // that 7.0 answers if the key is missing.
-    let is_later = ["BITCOUNT", "BITPOS"].contains(&words[0].as_str());
+    // that 7.0 answers if the key is missing. Errors of Lua name the place in different words.
+    let is_later = ["BITCOUNT", "BITPOS", "EVAL"].contains(&words[0].as_str());
     if is_later || matches!(words[0].as_str(), "TTL" | "PTTL" | "PERSIST" | "ZRANK" | "ZREVRANK") {
         return;
     }

@@ -36,6 +36,14 @@ pub struct Step {
     pub expected: String,
 }
 
+impl Step {
+    /// Describes a reply that is not the expected one. `path` names the transcript.
+    pub fn failure(&self, path: &str, actual: &str) -> String {
+        let Step { line, command, expected, .. } = self;
+        format!("{path}:{line} {command}\n--- expected\n{expected}\n--- answered\n{actual}")
+    }
+}
+
 pub fn parse(text: &str) -> Vec<Block> {
     let mut blocks = vec![Block::default()];
     for (number, line) in text.lines().enumerate() {

@@ -1,0 +1,38 @@
+//! Collects the keyspace notifications of a server.
+
+use headcount::client::{Client, Reply};
+
+use crate::support::{Server, print};
+
+/// A client that receives all keyspace notifications of a server, and one that marks their end.
+pub struct Listener {
+    ears: Client,
+    mouth: Client,
+}
+
+impl Listener {
+    pub fn new(server: &Server) -> Listener {
+        let (mut ears, mut mouth) = (server.connect(), server.connect());
+        let letters = ["CONFIG", "SET", "notify-keyspace-events", "KEAn"];
+        mouth.call(&letters).expect("a reply");
+        ears.call(&["PSUBSCRIBE", "__key*__:*", "end"]).expect("a confirmation");
+        ears.receive().expect("another");
+        Listener { ears, mouth }
+    }
+
+    /// Returns the notifications since the last call.
+    pub fn heard(&mut self) -> String {
+        self.mouth.call(&["PUBLISH", "end", ""]).expect("a reply");
+        let messages = std::iter::from_fn(|| match self.ears.receive().expect("a message") {
+            Reply::Array(items) => Some(items.iter().skip(2).map(print::text).collect::<Vec<_>>()),
+            other => panic!("no message: {other:?}"),
+        });
+        let events = messages.take_while(|words| words[0] != "end").map(|words| words.join(" "));
+        // Expiry is reported when a server notices it, which happens at different times. Redis 7.0
+        // creates consumers later than 7.2 does.
+        let differs = |event: &String| event.contains("expired") || event.contains("consumer");
+        let events = events.filter(|event| !differs(event)).collect::<Vec<_>>().join(" | ");
+        // Members that Headcount pops are removed from Redis by name.
+        events.replace("spop", "srem")
+    }
+}

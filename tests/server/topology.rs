@@ -1,0 +1,113 @@
+//! The five arrangements of nodes on which the transcripts and the random commands run.
+//!
+//! With groups, clients are connected to the *near* node, and the *far* node has the keys.
+//! `topology/exceptions.txt` lists what cannot hold on a topology.
+
+pub mod exceptions;
+pub mod faults;
+pub mod keys;
+pub mod moves;
+
+use headcount::client::{Client, Reply};
+
+use crate::support::{Server, eventually, free_port, print};
+
+/// The index of the node to which clients are connected.
+pub const NEAR: usize = 0;
+/// The index of the node of the other group.
+pub const FAR: usize = 1;
+/// The `cluster-node-timeout` while no node is frozen. A busy machine does not reach it.
+const LONG_TIMEOUT_MS: &str = "20000";
+
+/// The numbers are those in `exceptions.txt` and docs/testing.md.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topology {
+    OneNode = 1,
+    /// Three nodes of one group. Clients change between them, and use WAIT before they do.
+    ThreeNodes = 2,
+    /// Two groups. The near node has none of the keys.
+    TwoGroups = 3,
+    /// Two groups, between which slots move back and forth.
+    MovingSlots = 4,
+    /// Two groups, of which the far node is killed, frozen or restarted.
+    FailingNode = 5,
+}
+
+impl Topology {
+    pub fn has_groups(self) -> bool {
+        !matches!(self, Topology::OneNode | Topology::ThreeNodes)
+    }
+}
+
+/// The running nodes of a topology.
+pub struct Cluster {
+    pub topology: Topology,
+    pub nodes: Vec<Server>,
+}
+
+impl Cluster {
+    /// Starts the nodes and waits until they are connected. With groups, the far node has all
+    /// slots.
+    pub fn start(topology: Topology) -> Cluster {
+        // The log is on by default, so most users have one.
+        let logged = ["--appendonly", "yes"];
+        let nodes = match topology {
+            Topology::OneNode => vec![Server::headcount(&logged)],
+            Topology::ThreeNodes => start_nodes(&[&[], &logged, &[]]),
+            Topology::TwoGroups | Topology::MovingSlots => {
+                start_nodes(&[&["--cluster-group", "near"], &[]])
+            }
+            // With one thread, a node that thaws executes old requests before it answers new ones.
+            Topology::FailingNode => start_nodes(&[
+                &["--cluster-group", "near"],
+                &["--appendonly", "yes", "--appendfsync", "always", "--io-threads", "1"],
+            ]),
+        };
+        let cluster = Cluster { topology, nodes };
+        if topology != Topology::OneNode {
+            cluster.wait_for_links();
+        }
+        cluster
+    }
+
+    /// Waits until all nodes answer clients, are connected, and agree on the members.
+    fn wait_for_links(&self) {
+        for node in &self.nodes {
+            let mut client = node.connect();
+            eventually("the nodes are connected to each other", || {
+                let info = print::text(&ask(&mut client, &["INFO", "replication"]));
+                info.matches("health=alive,link=up").count() == self.nodes.len() - 1
+                    && info.contains("view_agreed:1")
+            });
+        }
+    }
+}
+
+/// Starts a node for each list of flags. The last one starts first, and the others join it.
+fn start_nodes(flags_of_nodes: &[&[&str]]) -> Vec<Server> {
+    let ports: Vec<String> = flags_of_nodes.iter().map(|_| free_port().to_string()).collect();
+    let peer = format!("127.0.0.1:{}", ports.last().expect("a node"));
+    let start = |(flags, port): (&&[&str], &String)| {
+        let common = ["--cluster-port", port, "--cluster-peer", &peer];
+        let timeout = ["--cluster-node-timeout", LONG_TIMEOUT_MS];
+        let peers = if peer.ends_with(port) { &common[..2] } else { &common };
+        Server::headcount(&[peers, &timeout, flags].concat())
+    };
+    let mut nodes: Vec<Server> = flags_of_nodes.iter().zip(&ports).rev().map(start).collect();
+    nodes.reverse();
+    nodes
+}
+
+/// Sends a command that a test needs for its own purposes, and that must not fail.
+pub fn ask(client: &mut Client, command: &[&str]) -> Reply {
+    match client.call(command) {
+        Ok(Reply::Error(text)) => panic!("{command:?}: {}", String::from_utf8_lossy(&text)),
+        Ok(reply) => reply,
+        Err(error) => panic!("{command:?}: {error}"),
+    }
+}
+
+/// Whether a reply is an error with this code.
+pub fn has_code(reply: &Reply, code: &str) -> bool {
+    matches!(reply, Reply::Error(text) if text.starts_with(code.as_bytes()))
+}
