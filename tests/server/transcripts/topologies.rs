@@ -169,8 +169,9 @@ impl Lane {
         let (topology, blocks) = (self.cluster.topology, file::parse(text));
         let mut blocks = plan(topology, path, &blocks);
         blocks.retain(|steps| !steps.iter().any(|step| step.has(&Treatment::Skipped)));
+        let may_move = !blocks.iter().flatten().any(|step| step.has(&Treatment::Stays));
         if let Some(first) = blocks.iter().find(|steps| !steps.is_empty()) {
-            self.prepare(first);
+            self.prepare(first, may_move);
         }
         self.start_over();
         let fault_line = choose_fault_line(&blocks, &mut rng);
@@ -179,7 +180,7 @@ impl Lane {
         let mut replay =
             Replay { path, rng, connections, last: None, nodes: Vec::new(), stays: false };
         for steps in &blocks {
-            self.prepare(steps);
+            self.prepare(steps, may_move);
             replay.stays |= steps.iter().any(|step| step.has(&Treatment::Stays));
             for step in steps {
                 report.steps += 1;
@@ -197,14 +198,14 @@ impl Lane {
     }
 
     /// Puts the slots where the steps of a block need them.
-    fn prepare(&mut self, steps: &[PlannedStep<'_>]) {
+    fn prepare(&mut self, steps: &[PlannedStep<'_>], may_move: bool) {
         let topology = self.cluster.topology;
         // A move ends a WATCH, so that the reply to EXEC would be left to chance.
         let watches = steps.iter().any(|step| step.is_in_transaction && !step.is_in_multi);
         match topology {
             _ if !topology.has_groups() || steps.is_empty() => {}
             _ if steps.iter().any(PlannedStep::needs_all_slots) => self.place(Slots::Near),
-            Topology::MovingSlots if !watches => self.place(Slots::Moving),
+            Topology::MovingSlots if may_move && !watches => self.place(Slots::Moving),
             _ => self.place(Slots::Far),
         }
     }
