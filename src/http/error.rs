@@ -5,9 +5,10 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use std::io;
+use tokio::task::JoinError;
 
 /// Why a request was not answered.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub status: StatusCode,
     pub reason: String,
@@ -36,10 +37,24 @@ impl Failure {
             "ERR" if reason.contains("under this token") => StatusCode::UNPROCESSABLE_ENTITY,
             "ERR" if reason.contains("once-tokens-max") => StatusCode::INSUFFICIENT_STORAGE,
             "ERR" => StatusCode::BAD_REQUEST,
-            // LOADING, BUSY, MISCONF, NOQUORUM and the like: a later attempt may succeed.
+            // The command may have taken effect, so it must not be repeated as blindly as after 503.
+            "UNKNOWN" => StatusCode::GATEWAY_TIMEOUT,
+            // LOADING, BUSY, MISCONF, NOQUORUM, CLUSTERDOWN, UNAVAILABLE and the like: nothing was
+            // done, and a later attempt may succeed.
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         Failure { status, reason }
+    }
+
+    /// Whether the reason lies with the server, so that the same request may succeed later.
+    pub fn is_temporary(&self) -> bool {
+        self.status.is_server_error()
+    }
+}
+
+impl From<JoinError> for Failure {
+    fn from(error: JoinError) -> Failure {
+        Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
     }
 }
 
@@ -59,5 +74,19 @@ impl IntoResponse for Failure {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
         }
         response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_outcome_has_another_status_than_a_refusal() {
+        let status = |text: &str| Failure::of_reply(text.as_bytes()).status.as_u16();
+        assert_eq!(
+            ["CLUSTERDOWN no", "UNAVAILABLE no", "UNKNOWN maybe"].map(status),
+            [503, 503, 504]
+        );
     }
 }

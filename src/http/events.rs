@@ -4,16 +4,14 @@
 //! So a thousand viewers cost no more than one.
 
 use super::access::Credentials;
+use super::counts::{self, Reader, Reading};
 use super::error::Failure;
-use super::json::{of_reply, text};
-use super::link::{Link, unexpected};
 use super::parameters::Query;
 use super::places::ViewerPlace;
-use super::routes::{App, Commands};
-use crate::base::number::parse_i64;
-use crate::client::Reply;
-use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
+use super::routes::{App, Commands, client_address};
+use axum::extract::{FromRequestParts, State};
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
@@ -24,44 +22,67 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 /// Maximum number of keys of one stream.
 const KEYS_MAX: usize = 20;
 /// Interval at which the counts are read.
 const INTERVAL: Duration = Duration::from_millis(500);
+/// Time after which a browser tries again if the counts cannot be read at present.
+const RETRY: Duration = Duration::from_secs(2);
 /// Time after which a browser for which there was no place tries again.
-const RETRY: Duration = Duration::from_secs(10);
+const RETRY_WHEN_FULL: Duration = Duration::from_secs(10);
+/// Time in which a browser's stream has to begin. It is shorter than the limit for all requests,
+/// whose status 408 would make the browser give up.
+const START_MAX: Duration = Duration::from_secs(10);
 const TOO_MANY: &str = "too many viewers of live counts: try again later";
+const TOO_SLOW: &str = "the server has not answered in time: try again later";
 
-/// The current counts, in the order of the keys.
-type Counts = Vec<i64>;
-
-/// Identifies a watch: the user with whose rights it reads, and its keys.
+/// Identifies a watch: the user with whose permissions it reads, and its keys.
 type Subject = (Credentials, Vec<String>);
 
-/// The running watches.
+/// The running watches. Each sends its readings in the order of its keys.
 #[derive(Default)]
-pub struct Watches(Mutex<HashMap<Subject, watch::Sender<Counts>>>);
+pub struct Watches(Mutex<HashMap<Subject, watch::Sender<Vec<Reading>>>>);
 
 /// Sends the count of each key `key=…`, and again whenever it changes.
+///
+/// A browser's `EventSource` gives up for good after any status but 200. So if a failure is
+/// temporary, it gets an empty stream with the time after which it tries again.
 pub async fn stream(
     State(app): State<Arc<App>>,
     Query(pairs): Query<Vec<(String, String)>>,
-    headers: HeaderMap,
-    commands: Commands,
+    mut request: Parts,
 ) -> Result<Response, Failure> {
-    let keys: Vec<String> =
-        pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, key)| key).collect();
+    let keys = pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, key)| key).collect();
+    let accepts = request.headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
+    if !accepts.is_some_and(|accepted| accepted.contains("text/event-stream")) {
+        return start(app, keys, &mut request).await;
+    }
+    match timeout(START_MAX, start(app, keys, &mut request)).await {
+        Ok(Err(failure)) if failure.reason == TOO_MANY => Ok(retry(RETRY_WHEN_FULL, TOO_MANY)),
+        Ok(Err(failure)) if failure.is_temporary() => Ok(retry(RETRY, &failure.reason)),
+        Ok(response) => response,
+        Err(_) => Ok(retry(RETRY, TOO_SLOW)),
+    }
+}
+
+async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<Response, Failure> {
+    let Commands { link, credentials, place } = Commands::from_request_parts(request, &app).await?;
     if !(1..=KEYS_MAX).contains(&keys.len()) {
         let reason = format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b");
         return Err(Failure::bad_request(reason));
     }
-    let Commands { mut link, credentials, place } = commands;
-    let Some(place) = app.places.admit_viewer(place) else { return refuse(&headers) };
+    let place = app.places.admit_viewer(place);
+    let place = place.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
+    let subject = (credentials.clone(), keys.clone());
+    let addr = client_address(request);
+    let query = counts::Query { app: app.clone(), addr, credentials, keys: keys.clone() };
+    let mut reader = Reader::new(query, link);
     // The first reading also finds out whether the user may read the keys.
-    let counts = read(&mut link, &keys).await?;
-    let counts = watch(&app, (credentials, keys.clone()), link, counts);
-    let events = unfold(Viewer::new(keys, counts, place), |mut viewer| async {
+    let readings = reader.read().await?;
+    let readings = watch(&app, subject, reader, readings);
+    let events = unfold(Viewer::new(keys, readings, place), |mut viewer| async {
         let event = viewer.next().await?;
         Some((Ok::<_, Infallible>(event), viewer))
     });
@@ -70,43 +91,42 @@ pub async fn stream(
     Ok(([("X-Accel-Buffering", "no")], events).into_response())
 }
 
-/// Refuses a viewer because there are too many. A browser would give up after an error, so it gets
-/// the time after which it tries again.
-fn refuse(headers: &HeaderMap) -> Result<Response, Failure> {
-    let accepts = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
-    if accepts.is_some_and(|accepted| accepted.contains("text/event-stream")) {
-        let later = Event::default().retry(RETRY).comment(TOO_MANY);
-        let events = futures_util::stream::iter([Ok::<_, Infallible>(later)]);
-        return Ok(Sse::new(events).into_response());
-    }
-    Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))
+/// Creates a stream that only tells the browser when to connect again, and why.
+fn retry(after: Duration, reason: &str) -> Response {
+    let event = Event::default().retry(after).comment(reason.replace(['\r', '\n'], " "));
+    Sse::new(futures_util::stream::iter([Ok::<_, Infallible>(event)])).into_response()
 }
 
 /// Joins the watch on a subject, or starts it.
-fn watch(app: &Arc<App>, subject: Subject, link: Link, counts: Counts) -> watch::Receiver<Counts> {
+fn watch(
+    app: &Arc<App>,
+    subject: Subject,
+    reader: Reader,
+    readings: Vec<Reading>,
+) -> watch::Receiver<Vec<Reading>> {
     let mut watches = app.watches.0.lock();
     if let Some(known) = watches.get(&subject) {
         return known.subscribe();
     }
-    let (sender, receiver) = watch::channel(counts);
+    let (sender, receiver) = watch::channel(readings);
     watches.insert(subject.clone(), sender);
-    tokio::task::spawn_local(keep_watching(app.clone(), subject, link));
+    tokio::task::spawn_local(keep_watching(app.clone(), subject, reader));
     receiver
 }
 
 /// Reads the counts until nobody looks at them, or the server refuses them.
-async fn keep_watching(app: Arc<App>, subject: Subject, mut link: Link) {
+async fn keep_watching(app: Arc<App>, subject: Subject, mut reader: Reader) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let counts = read(&mut link, &subject.1).await;
+        let readings = reader.read().await;
         let mut watches = app.watches.0.lock();
         let Some(sender) = watches.get(&subject) else { return };
-        match counts {
-            Ok(counts) if sender.receiver_count() > 0 => {
+        match readings {
+            Ok(readings) if sender.receiver_count() > 0 => {
                 sender.send_if_modified(|known| {
-                    let is_news = *known != counts;
-                    *known = counts;
-                    is_news
+                    let has_changed = *known != readings;
+                    *known = readings;
+                    has_changed
                 });
             }
             // Without the sender, the streams end, and browsers connect again.
@@ -118,82 +138,51 @@ async fn keep_watching(app: Arc<App>, subject: Subject, mut link: Link) {
     }
 }
 
-async fn read(link: &mut Link, keys: &[String]) -> Result<Counts, Failure> {
-    let mut counts = Vec::with_capacity(keys.len());
-    for key in keys {
-        counts.push(count(link, key.as_bytes()).await?);
-    }
-    Ok(counts)
-}
-
-/// Returns the value of a counter, the number of members, fields or elements, or what is in use of
-/// a limit.
-async fn count(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
-    let kind = match link.call(&[b"TYPE", key]).await? {
-        Reply::Simple(kind) => text(&kind),
-        other => return Err(unexpected(&other)),
-    };
-    let command: &[u8] = match kind.as_str() {
-        "set" => b"SCARD",
-        "zset" => b"ZCARD",
-        "hash" => b"HLEN",
-        "list" => b"LLEN",
-        "stream" => b"XLEN",
-        "limit" => return in_use(link, key).await,
-        _ => {
-            return match link.call(&[b"GET", key]).await? {
-                Reply::Null => Ok(0),
-                Reply::Bulk(value) if value.starts_with(b"HYLL") => {
-                    link.integer(&[b"PFCOUNT", key]).await
-                }
-                Reply::Bulk(value) => parse_i64(&value).ok_or_else(|| {
-                    Failure::of_reply(b"ERR value is not an integer or out of range")
-                }),
-                other => Err(unexpected(&other)),
-            };
-        }
-    };
-    link.integer(&[command, key]).await
-}
-
-/// Returns what is in use of a limit.
-async fn in_use(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
-    let info = link.call(&[b"COUNTER.INFO", key]).await?;
-    let value = of_reply(&info)["value"].as_str().and_then(|value| parse_i64(value.as_bytes()));
-    // The limit may have ended since its type was read.
-    Ok(value.unwrap_or(0))
-}
-
 /// One stream of events.
 struct Viewer {
     keys: Vec<String>,
-    counts: watch::Receiver<Counts>,
-    /// The last count that was sent for each key.
-    sent: Vec<Option<i64>>,
+    readings: watch::Receiver<Vec<Reading>>,
+    /// The last reading that was sent for each key.
+    sent: Vec<Reading>,
     waiting: VecDeque<Event>,
     _place: ViewerPlace,
 }
 
 impl Viewer {
-    fn new(keys: Vec<String>, mut counts: watch::Receiver<Counts>, place: ViewerPlace) -> Viewer {
-        counts.mark_changed();
+    fn new(
+        keys: Vec<String>,
+        mut readings: watch::Receiver<Vec<Reading>>,
+        place: ViewerPlace,
+    ) -> Viewer {
+        readings.mark_changed();
         let sent = vec![None; keys.len()];
-        Viewer { keys, counts, sent, waiting: VecDeque::new(), _place: place }
+        Viewer { keys, readings, sent, waiting: VecDeque::new(), _place: place }
     }
 
     /// Waits for the next event; `None` when the watch has ended.
     async fn next(&mut self) -> Option<Event> {
         while self.waiting.is_empty() {
-            self.counts.changed().await.ok()?;
-            let counts = self.counts.borrow_and_update();
-            for ((key, count), sent) in self.keys.iter().zip(&*counts).zip(&mut self.sent) {
-                if sent.replace(*count) != Some(*count) {
-                    // JavaScript rounds numbers beyond 2^53, so `text` has the exact digits.
-                    let data = json!({ "key": key, "count": count, "text": count.to_string() });
-                    self.waiting.push_back(Event::default().data(data.to_string()));
+            self.readings.changed().await.ok()?;
+            let readings = self.readings.borrow_and_update();
+            for ((key, reading), sent) in self.keys.iter().zip(&*readings).zip(&mut self.sent) {
+                if sent != reading {
+                    sent.clone_from(reading);
+                    self.waiting.extend(reading.as_ref().map(|count| event(key, count)));
                 }
             }
         }
         self.waiting.pop_front()
+    }
+}
+
+fn event(key: &str, count: &Result<i64, Failure>) -> Event {
+    match count {
+        // JavaScript rounds numbers beyond 2^53, so `text` has the exact digits.
+        Ok(count) => Event::default()
+            .data(json!({ "key": key, "count": count, "text": count.to_string() }).to_string()),
+        // Pages take all data for counts, so a failure is a comment.
+        Err(failure) => {
+            Event::default().comment(json!({ "key": key, "error": failure.reason }).to_string())
+        }
     }
 }

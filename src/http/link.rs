@@ -20,6 +20,7 @@ pub struct Link {
     stream: UnixStream,
     /// Input that was received and not parsed yet.
     input: Vec<u8>,
+    is_broken: bool,
 }
 
 impl Link {
@@ -31,7 +32,7 @@ impl Link {
         credentials: &Credentials,
     ) -> Result<Link, Failure> {
         let stream = UnixStream::from_std(connector.connect(addr).await?)?;
-        let mut link = Link { stream, input: Vec::new() };
+        let mut link = Link { stream, input: Vec::new(), is_broken: false };
         let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
         if let Some((user, password)) = credentials {
             hello.extend([b"AUTH", &user[..], &password[..]]);
@@ -46,6 +47,11 @@ impl Link {
         }
     }
 
+    /// Whether sending or receiving has failed, so that no further command can run.
+    pub fn is_broken(&self) -> bool {
+        self.is_broken
+    }
+
     /// Runs a command. An error reply becomes a [`Failure`].
     pub async fn call(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
         let mut replies = self.call_all(&[words.to_vec()]).await?;
@@ -58,7 +64,7 @@ impl Link {
         for words in requests {
             ReplyWriter::new(&mut sent, Protocol::Resp2).request(words);
         }
-        self.stream.write_all(&sent).await?;
+        self.stream.write_all(&sent).await.inspect_err(|_| self.is_broken = true)?;
         let mut replies = Vec::with_capacity(requests.len());
         while replies.len() < requests.len() {
             replies.push(self.reply().await?);
@@ -69,7 +75,7 @@ impl Link {
     /// Waits for the next reply.
     async fn reply(&mut self) -> Result<Reply, Failure> {
         loop {
-            match self.receive().await? {
+            match self.receive().await.inspect_err(|_| self.is_broken = true)? {
                 Reply::Push(_) => {}
                 Reply::Error(text) => return Err(Failure::of_reply(&text)),
                 reply => return Ok(reply),

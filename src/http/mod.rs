@@ -5,6 +5,7 @@
 
 mod access;
 mod counters;
+mod counts;
 mod error;
 mod events;
 mod health;

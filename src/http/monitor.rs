@@ -11,7 +11,6 @@ use crate::command::{Args, Batch, Plan, Session};
 use crate::node::clock::unix_ms;
 use crate::node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder};
 use crate::resp::{Protocol, Words};
-use axum::http::StatusCode;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
@@ -32,10 +31,7 @@ impl Monitoring {
         work: impl FnOnce(&mut Monitor) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let mut monitor = self.0.clone().lock_owned().await;
-        let done = spawn_blocking(move || work(&mut monitor)).await;
-        done.unwrap_or_else(|error| {
-            Err(Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
-        })
+        spawn_blocking(move || work(&mut monitor)).await?
     }
 }
 

@@ -80,10 +80,14 @@ impl FromRequestParts<Arc<App>> for Commands {
         let Login(credentials) = Login::from_request_parts(parts, app).await?;
         let activity = parts.extensions.get::<Arc<Activity>>().cloned().unwrap_or_default();
         let place = app.places.take(activity).await;
-        let peer = parts.extensions.get::<Peer>().map(|peer| shown(peer.address));
-        let link = Link::open(&app.connector, peer.unwrap_or_default(), &credentials).await?;
+        let link = Link::open(&app.connector, client_address(parts), &credentials).await?;
         Ok(Commands { link, credentials, place })
     }
+}
+
+/// Returns the address of a request's client, as CLIENT LIST shows it.
+pub fn client_address(request: &Parts) -> String {
+    request.extensions.get::<Peer>().map(|peer| shown(peer.address)).unwrap_or_default()
 }
 
 /// All paths but those of health checks are subject to [`check`].

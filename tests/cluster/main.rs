@@ -27,6 +27,7 @@ mod functions;
 mod groups;
 mod guests;
 mod heartbeats;
+mod http;
 mod limits;
 mod linearizable;
 mod lists;

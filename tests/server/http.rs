@@ -210,6 +210,7 @@ fn requests_run_with_the_rights_of_their_user() {
         ("GET /counters/likes", &[ann], 403),
         ("POST /counters/views/increment", &[ann], 403),
         ("GET /events?key=likes", &[ann], 403),
+        ("GET /events?key=views&key=likes", &[ann, "Accept: text/event-stream"], 403),
         ("GET /metrics", &[ann], 403),
         ("GET /history", &[ann], 403),
         ("POST /counters/likes/increment", &[nobody], 200),

@@ -11,6 +11,7 @@ const MEANINGS = {
   ERR: 'wrong request', WRONGTYPE: 'the key has another type', OOM: 'memory is full', MISCONF: 'the disk fails', NOAUTH: 'no login',
   WRONGPASS: 'wrong password', NOPERM: 'no right', BUSY: 'a script did not end', LOADING: 'the node was starting', NOSCRIPT: 'unknown script',
   NOQUORUM: 'too few voters', EXECABORT: 'aborted transaction', DENIED: 'protected mode', READONLY: 'read only', UNKNOWN: 'the result is unknown',
+  CLUSTERDOWN: 'a group cannot be reached', UNAVAILABLE: 'a group cannot be reached',
 };
 
 /** Fills an element, or says why that is not possible. */

@@ -103,7 +103,9 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
     };
     let percent = (100 * groups.iter().map(|group| group.slots).sum::<usize>()).div_ceil(KEY_SLOTS);
     let problem = Problem::new(Severity::Critical, "group-down", title)
-        .effect(format!("Commands on {percent} % of the key slots fail with CLUSTERDOWN."))
+        .effect(format!(
+            "Commands on {percent} % of the key slots fail with CLUSTERDOWN or UNAVAILABLE."
+        ))
         .advice(
             "Start a node of that group, with its data. If all of it is lost, start an empty one, \
              and restore a backup.",
@@ -215,7 +217,10 @@ mod tests {
         assert_eq!(first(vec![peer(1), down(2)]).kind, "peer-away");
         let problem = first(vec![down(1), down(2)]);
         assert_eq!(problem.title, "No node of group 'main' can be reached");
-        assert_eq!(problem.effect, "Commands on 100 % of the key slots fail with CLUSTERDOWN.");
+        assert_eq!(
+            problem.effect,
+            "Commands on 100 % of the key slots fail with CLUSTERDOWN or UNAVAILABLE."
+        );
     }
 
     #[test]

@@ -114,6 +114,34 @@ fn monitoring_works_while_maxclients_is_reached() {
     let (status, _, text) = get(port, "/counter");
     assert_eq!(status, 503, "{text}");
     assert!(text.contains("maxclients"), "{text}");
+    assert_browsers_retry(port, "maxclients");
+}
+
+/// Checks that a browser is told to ask for live counts again, for this reason.
+fn assert_browsers_retry(port: u16, reason: &str) {
+    let (status, head, text) =
+        request(port, "GET /events?key=a", &["Accept: text/event-stream"], "");
+    assert_eq!(status, 200, "{text}");
+    assert!(head.contains("content-type: text/event-stream"), "{head}");
+    assert!(text.contains("retry:") && text.contains(reason), "{text}");
+}
+
+#[test]
+fn browsers_ask_again_for_live_counts_while_a_script_is_busy() {
+    let (server, port) = server(&["--busy-reply-threshold", "10"]);
+    let mut client = server.connect();
+    client
+        .send(&[&["EVAL", "redis.call('GET', 'a') while true do end", "0"]])
+        .expect("a server that reads");
+    eventually("the server is busy", || get(port, "/counters/a").0 == 503);
+    assert_browsers_retry(port, "BUSY");
+}
+
+#[test]
+fn browsers_ask_again_for_live_counts_while_clients_are_paused() {
+    let (server, port) = server(&[]);
+    assert_eq!(show(&server.connect().call(&["CLIENT", "PAUSE", "600000", "ALL"])), "OK");
+    assert_browsers_retry(port, "not answered in time");
 }
 
 /// Metrics wait for a script, but health checks do not.

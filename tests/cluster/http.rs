@@ -1,0 +1,96 @@
+//! HTTP clients of a node while another group is down or does not answer.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::{Ipv4Addr, TcpStream};
+
+use crate::clients::tell;
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::proxy::Way;
+use crate::support::{PATIENCE, eventually, free_port};
+
+/// A page with a key of the second group, and one of the first.
+const BOTH: &str = "GET /events?key=far{a}&key=own{b}";
+const BROWSER: &str = "Accept: text/event-stream\r\n";
+
+/// Starts two groups of one node. Returns them and the HTTP port of the first.
+fn start(node_timeout_ms: &str) -> (Cluster, u16) {
+    let (mut cluster, port) =
+        (Cluster::planned(&["--cluster-node-timeout", node_timeout_ms]), free_port());
+    let first = cluster.network.address(0).to_string();
+    cluster.run_with(0, &["--cluster-peer", &first, "--http-port", &port.to_string()]);
+    cluster.run_with(1, &["--cluster-peer", &first, "--cluster-group", "b"]);
+    cluster.wait_for_links();
+    give(&cluster, (8_192, 16_383), 1);
+    tell(&mut cluster.connect(0), &["SET far{a} 1", "SET own{b} 2"]);
+    (cluster, port)
+}
+
+/// The response to a request, which is read as it arrives.
+struct Response(BufReader<TcpStream>);
+
+impl Response {
+    fn to(port: u16, line: &str, headers: &str) -> Response {
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
+        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        let line = line.replace('{', "%7B").replace('}', "%7D");
+        write!(stream, "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\r\n")
+            .expect("a server that reads");
+        Response(BufReader::new(stream))
+    }
+
+    /// Returns the next line that contains a text.
+    fn line_with(&mut self, text: &str) -> String {
+        // A stream that has nothing to say sends a comment now and then, and so never times out.
+        let mut lines = (&mut self.0).lines().take(30).map(|line| line.expect("a line"));
+        lines.find(|line| line.contains(text)).unwrap_or_else(|| panic!("no line has {text}"))
+    }
+
+    fn status(&mut self) -> String {
+        self.line_with("HTTP/1.1 ")[9..12].to_owned()
+    }
+
+    fn await_count(&mut self, key: &str, count: i64) {
+        self.line_with(&format!(r#"data: {{"count":{count},"key":"{key}""#));
+    }
+}
+
+#[test]
+fn live_counts_outlast_a_group_that_is_down() {
+    let (cluster, port) = start("2000");
+    let mut early = Response::to(port, BOTH, BROWSER);
+    early.await_count("far{a}", 1);
+    cluster.between(&[0], &[1], Way::Reset);
+    assert!(early.line_with(r#""error":"#).contains("far{a}"));
+    eventually("the group is known to be down", || {
+        Response::to(port, "GET /events?key=far{a}", "").status() == "503"
+    });
+    let mut only_far = Response::to(port, "GET /events?key=far{a}", BROWSER);
+    assert_eq!(only_far.status(), "200");
+    only_far.line_with("retry:");
+
+    let mut late = Response::to(port, BOTH, BROWSER);
+    tell(&mut cluster.connect(0), &["SET own{b} 3"]);
+    early.await_count("own{b}", 3);
+    late.await_count("own{b}", 3);
+    tell(&mut cluster.connect(1), &["SET far{a} 4"]);
+    cluster.heal();
+    early.await_count("far{a}", 4);
+    late.await_count("far{a}", 4);
+}
+
+#[test]
+fn a_group_that_does_not_answer_holds_up_only_its_own_keys() {
+    // The node is not marked down during the test.
+    let (cluster, port) = start("600000");
+    let mut early = Response::to(port, BOTH, BROWSER);
+    early.await_count("far{a}", 1);
+    cluster.between(&[0], &[1], Way::Silent);
+    let _waiting = Response::to(port, "POST /counters/far{a}/increment", "");
+    let mut late = Response::to(port, BOTH, BROWSER);
+    for count in [3, 4] {
+        assert_eq!(Response::to(port, "POST /counters/own{b}/increment", "").status(), "200");
+        early.await_count("own{b}", count);
+        late.await_count("own{b}", count);
+    }
+}
