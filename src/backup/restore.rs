@@ -191,7 +191,7 @@ impl Restore {
                 (Reply::Error(text), _) if text.starts_with(TRY_AGAIN) => {
                     again.push_again(sent, batch)
                 }
-                (Reply::Error(text), _) if is_lasting(&text) => {
+                (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
                     return Err(BackupError::Stopped {
                         key: remote::shown(name),
                         reason: String::from_utf8_lossy(&text).into_owned(),

@@ -8,7 +8,7 @@ use super::error::ImportError;
 use super::summary::Summary;
 use crate::client::Reply;
 use crate::rdb::Kind;
-use crate::remote::{Link, RemoteError, ask, is_lasting};
+use crate::remote::{Link, RemoteError, ask, is_lasting, unexpected};
 use crate::resp::{Protocol, ReplyWriter};
 
 /// Number of commands at which a batch is sent. `BATCH_BYTES` is the same limit in bytes.
@@ -321,11 +321,12 @@ impl Pipeline<'_> {
         self.link.send(&request.bytes).map_err(RemoteError::Broken)?;
         self.read_replies()?;
         let replies: io::Result<Vec<Reply>> = (0..count).map(|_| self.link.receive()).collect();
-        Ok(replies
-            .map_err(RemoteError::Broken)?
-            .iter()
-            .map(|reply| *reply == Reply::Integer(1))
-            .collect())
+        let exists = |reply: &Reply| match reply {
+            // The key may exist, and would be overwritten if its group came back in time.
+            Reply::Error(text) if is_lasting(text) => Err(unexpected(reply).into()),
+            reply => Ok(*reply == Reply::Integer(1)),
+        };
+        replies.map_err(RemoteError::Broken)?.iter().map(exists).collect()
     }
 }
 
@@ -387,6 +388,20 @@ mod tests {
         pipeline.finish().expect("all replies");
         assert_eq!(pipeline.summary.keys(), 1);
         assert_eq!(pipeline.summary.problems().as_deref(), Some("1 key not imported"));
+    }
+
+    #[test]
+    fn a_key_that_may_exist_in_an_unreachable_group_is_not_overwritten() {
+        for code in ["CLUSTERDOWN", "UNAVAILABLE", "UNKNOWN"] {
+            let failure = Reply::Error(format!("{code} no answer").into_bytes());
+            let mut link = Replies([failure, Reply::Integer(1)].into());
+            let mut pipeline = Pipeline::new(&mut link, true);
+            pipeline.add(Kind::Set, "SADD", b"key", 0, &[]);
+            pipeline.mark_first();
+            pipeline.mark_last();
+            let error = pipeline.finish().expect_err("the import stops");
+            assert!(error.to_string().contains(code), "{error}");
+        }
     }
 
     /// In files of KeyDB the deadlines of members come after their key.

@@ -9,7 +9,9 @@ use super::error::MigrateError;
 use super::position::{self, KEY_PREFIX, Progress, Stored};
 use crate::cli::{Login, MigrateOptions};
 use crate::client::{Client, Reply};
-use crate::remote::{self, RemoteError, ask, call, databases, is_lasting, scan, unexpected};
+use crate::remote::{
+    self, RemoteError, ask, call, databases, is_lasting, is_outcome_unknown, scan, unexpected,
+};
 use crate::resp::{Protocol, ReplyWriter};
 use memchr::memmem::find;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +39,7 @@ pub struct Handover<'o> {
 
 /// Why a transaction was not executed.
 enum Failure {
-    /// The connection broke, so it may have been executed.
+    /// The connection broke or the reply is UNKNOWN, so it may have been executed.
     Broken(RemoteError),
     /// The server refuses writes at present, for instance because its memory is full.
     Refused(String),
@@ -320,6 +322,9 @@ fn broken(error: std::io::Error) -> Failure {
 
 fn failure(text: &[u8]) -> Failure {
     let shown = String::from_utf8_lossy(text).into_owned();
+    if is_outcome_unknown(text) {
+        return Failure::Broken(RemoteError::Refused(shown));
+    }
     if is_lasting(text) || text.starts_with(b"TRYAGAIN ") || text.starts_with(b"BUSY ") {
         return Failure::Refused(shown);
     }

@@ -252,8 +252,7 @@ impl RedisWriter {
 
     fn heed(&mut self, command: &Collected, text: &[u8]) -> Result<(), MigrateError> {
         let reason = String::from_utf8_lossy(text).trim_end_matches('.').to_owned();
-        if is_lasting(text) || ["CLUSTERDOWN", "MOVED"].iter().any(|code| reason.starts_with(code))
-        {
+        if is_lasting(text) || reason.starts_with("MOVED") {
             return Err(MigrateError::NotWritten { server: self.target.clone(), reason });
         }
         if command.is_restore {

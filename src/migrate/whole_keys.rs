@@ -5,7 +5,7 @@ use super::redis_writer::{Form, MemberDeadlines};
 use crate::client::Reply;
 use crate::node::clock::unix_ms;
 use crate::rdb::{Value, value_and_state};
-use crate::remote::{Link, RemoteError, unexpected};
+use crate::remote::{Link, RemoteError, is_lasting, unexpected};
 use std::collections::BTreeMap;
 
 /// Approximate memory of the values that are read at once.
@@ -152,7 +152,11 @@ fn values(
             ends: BTreeMap::new(),
         }),
     };
-    Ok(heads.iter().zip(pipeline(link, &commands)?).map(key).collect())
+    let replies = pipeline(link, &commands)?;
+    match replies.iter().find(|reply| matches!(reply, Reply::Error(text) if is_lasting(text))) {
+        Some(failure) => Err(unexpected(failure)),
+        None => Ok(heads.iter().zip(replies).map(key).collect()),
+    }
 }
 
 /// A question for the deadlines of some members.

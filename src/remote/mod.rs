@@ -24,8 +24,20 @@ use crate::client::Reply;
 const ARGUMENT_BYTES_MAX: usize = 512 << 20;
 /// Maximum number of bytes of a key's name that are shown.
 const NAME_BYTES: usize = 128;
-/// Codes of errors after which the server will refuse all further writes too.
-const LASTING: [&[u8]; 5] = [b"OOM ", b"MISCONF ", b"READONLY ", b"LOADING ", b"NOAUTH "];
+/// Codes of errors that are not about one key: further commands will fail too. The last three mean
+/// that other nodes do not answer.
+const LASTING: [&[u8]; 8] = [
+    b"OOM ",
+    b"MISCONF ",
+    b"READONLY ",
+    b"LOADING ",
+    b"NOAUTH ",
+    b"CLUSTERDOWN ",
+    b"UNAVAILABLE ",
+    UNKNOWN,
+];
+/// Code of the error after which a command may or may not have taken effect.
+const UNKNOWN: &[u8] = b"UNKNOWN ";
 
 /// Returns the maximum length of an argument in bytes. The server closes the connection if one is
 /// longer.
@@ -45,10 +57,16 @@ pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
     Ok(told.unwrap_or(ARGUMENT_BYTES_MAX))
 }
 
-/// Returns whether the server will refuse all further writes too after this error.
+/// Returns whether further commands will fail too after this error, whatever is in their keys.
 #[must_use]
 pub fn is_lasting(error: &[u8]) -> bool {
     LASTING.iter().any(|code| error.starts_with(code))
+}
+
+/// Returns whether a command may have taken effect in spite of this error.
+#[must_use]
+pub fn is_outcome_unknown(error: &[u8]) -> bool {
+    error.starts_with(UNKNOWN)
 }
 
 /// Formats a key's name for display. It is shortened, and control characters are escaped so that

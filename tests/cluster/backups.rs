@@ -104,3 +104,21 @@ fn what_would_miss_the_keys_of_a_group_is_refused() {
     cluster.kill(1);
     assert!(refusal(&cluster, &["dump"]).starts_with("The keys are divided over groups"));
 }
+
+#[test]
+fn restore_and_import_stop_at_a_group_that_is_down() {
+    let (mut cluster, folder) = (divided(), tempfile::TempDir::new().expect("a folder"));
+    let pairs = [("dump", "restore"), ("export", "import")];
+    for (save, _) in pairs {
+        let file = File::create(folder.path().join(save)).expect("a file");
+        run(cluster.server(0), save, Stdio::null(), file.into());
+    }
+    cluster.kill(1);
+    for (save, load) in pairs {
+        let path = folder.path().join(save);
+        let words = [load, path.to_str().expect("UTF-8")];
+        let output = try_run(cluster.server(0), &words, Stdio::null(), Stdio::piped());
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && said.contains("again does no harm"), "{load}: {said}");
+    }
+}
