@@ -1,5 +1,6 @@
 //! `headcount rebalance`: spreads the keys of a cluster over its groups of nodes.
 
+mod cross_slot;
 mod plan;
 
 use crate::cli::{Login, RebalanceOptions};
@@ -57,6 +58,8 @@ pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     let shares = shares(&weights, total).ok_or(RebalanceError::AllDrained)?;
     let transfers = transfers(&groups, &shares);
     io::stdout().write_all(describe(&groups, &shares).as_bytes())?;
+    // The warning changes neither what is done nor the exit code, even if nobody reads it.
+    let _ = write!(io::stderr(), "{}", cross_slot::warning(&mut client, &options.login));
     if options.dry_run || transfers.is_empty() {
         return Ok(());
     }
@@ -135,12 +138,21 @@ fn await_moves(client: &mut Client, login: &Login) -> Result<(), RebalanceError>
 }
 
 fn read(client: &mut Client, login: &Login) -> Result<State, RebalanceError> {
-    let text = match call(client, &[b"INFO", b"replication"])? {
-        Reply::Bulk(text) | Reply::Verbatim(text) => text,
-        other => return Err(unexpected(&other).into()),
-    };
-    parse(&String::from_utf8_lossy(&text))
+    parse(&replication_info(client)?)
         .ok_or_else(|| RebalanceError::NoCluster(login.target.to_string()))
+}
+
+fn replication_info(client: &mut Client) -> Result<String, RemoteError> {
+    call_for_text(client, &[b"INFO", b"replication"])
+}
+
+fn call_for_text(client: &mut Client, command: &[&[u8]]) -> Result<String, RemoteError> {
+    match call(client, command)? {
+        Reply::Bulk(text) | Reply::Verbatim(text) => {
+            Ok(String::from_utf8_lossy(&text).into_owned())
+        }
+        other => Err(unexpected(&other)),
+    }
 }
 
 /// Reads the section `replication` of INFO; `None` if the node has no `cluster-port`.

@@ -38,6 +38,7 @@ mod namespaces;
 mod once;
 mod peer_nodes;
 mod peer_port;
+mod rebalance;
 mod removals;
 mod secret;
 mod status;
