@@ -125,10 +125,10 @@ fn row(sides: &[Side<'_>; 4], pipeline: usize, extent: &Extent) -> io::Result<Ve
     let ratio = |ours: &[f64], theirs: &[f64]| {
         spread(&ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect::<Vec<_>>())
     };
-    let [alone, with_port, routed, passed_on] = &costs;
+    let [alone, with_port, routed, forwarded] = &costs;
     let mut row = vec![pipeline.to_string()];
     row.extend(costs.iter().map(|costs| format!("{:.2}", median(costs))));
-    row.extend([ratio(routed, alone), ratio(routed, with_port), ratio(passed_on, routed)]);
+    row.extend([ratio(routed, alone), ratio(routed, with_port), ratio(forwarded, routed)]);
     println!("{}", row.join("  "));
     Ok(row)
 }

@@ -1,15 +1,17 @@
 //! Measures a cluster of three nodes that all accept writes: its cost, its replication lag, its
 //! memory and its recovery from partitions. It also measures nodes that divide the keys among them,
-//! and how keys move between these.
+//! what forwarding between these costs, and how keys move.
 //!
 //! `cargo bench --bench cluster` takes about ten minutes and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
 //! With `-- --quick` or HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark works.
+//! HEADCOUNT_BENCH_PROGRAM names another program to measure; its results are not stored.
 //!
 //! All nodes run on this machine, as does the load generator, whose processor time is not counted.
 
 mod cost;
 mod divided;
+mod forwarding;
 mod group;
 mod healing;
 mod keys;
@@ -45,13 +47,14 @@ const FULL: Extent =
 const QUICK: Extent =
     Extent { turns: 2, turn_ms: 100, lags: 40, keys: 30_000, repeats: 1, dead_s: 10 };
 
-const PARTS: [Part<Extent>; 7] = [
+const PARTS: [Part<Extent>; 8] = [
     ("cost", cost::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("keys", keys::measure),
     ("memory", memory::measure),
     ("groups", divided::compare),
+    ("forwarding", forwarding::compare),
     ("moves", moves::compare),
 ];
 

@@ -2,7 +2,7 @@
 
 use super::document::{self, Document};
 use super::machine;
-use super::server::Server;
+use super::server::{Server, other_headcount};
 use std::error::Error;
 use std::fmt::Write;
 use std::io;
@@ -30,7 +30,7 @@ pub fn run<E>(
 
 /// Runs the parts named on the command line, or all parts if none is named, and stores the results
 /// in the document. With `--quick`, or with HEADCOUNT_BENCH_SHORT in the environment, the runs are
-/// short and nothing is stored.
+/// short and nothing is stored. Nor is it with HEADCOUNT_BENCH_PROGRAM.
 ///
 /// # Errors
 /// Fails if a part fails or the document cannot be written.
@@ -51,7 +51,7 @@ pub fn run_all<E>(
         }
         let text = format!("{}\n{}", measure(&extent)?, under(bench, name)?);
         println!("\n{text}");
-        if !is_quick {
+        if !is_quick && other_headcount().is_none() {
             document::put_part(document, name, &text)?;
         }
     }

@@ -37,9 +37,18 @@ impl Program {
     fn path(self) -> OsString {
         match self {
             Program::Redis => redis_programs().swap_remove(0),
-            Program::Headcount => env!("CARGO_BIN_EXE_headcount").into(),
+            Program::Headcount => {
+                other_headcount().unwrap_or(env!("CARGO_BIN_EXE_headcount").into())
+            }
         }
     }
+}
+
+/// The program that `HEADCOUNT_BENCH_PROGRAM` names, to be measured instead of the one that was
+/// built with the benchmark.
+pub fn other_headcount() -> Option<OsString> {
+    // Servers run in directories of their own.
+    Some(std::path::absolute(env::var_os("HEADCOUNT_BENCH_PROGRAM")?).ok()?.into())
 }
 
 /// The paths of the programs to compare with. `REDIS_SERVER` can name one or more, separated like
