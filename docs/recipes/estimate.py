@@ -3,8 +3,8 @@
 import time
 
 
-def minute(ago=0):
-    return f"visitors:{int(time.time() // 60) - ago}"
+def minute(ago=0):  # the hash tag keeps all minutes in one slot, which PFCOUNT needs in a cluster with several groups
+    return f"{{visitors}}:{int(time.time() // 60) - ago}"
 
 
 def arrive(r, user):

@@ -10,6 +10,7 @@ def leave(r, user):
 
 
 def online(r):  # goes through all keys: for few users, or in a database of their own by DBSIZE
+    # With several groups, `r` has to be a RedisCluster here: SCAN shows the keys of one group only.
     return sum(1 for _ in r.scan_iter("session:*", count=1000))
 
 
