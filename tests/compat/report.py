@@ -2,17 +2,24 @@
 
 import collections
 import pathlib
+import re
+
+from servers import has_groups
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / "target" / "compat"
 DIFFERENCES = ROOT / "tests" / "compat" / "differences.md"
+# What cannot hold when the keys are in another group, besides the differences of one node.
+GROUPS = ROOT / "tests" / "compat" / "groups.md"
+# The error for keys of several slots, as the server sends it and as redis-py raises it.
+CROSS_SLOT = re.compile("CROSSSLOT|ClusterCrossSlotError")
 # Of what redis-server passes.
 GOAL = 0.97
 # Many of these tests look at the clock, and a busy machine fails them.
 RUNS_AGAIN = 2
 
-# Of one file: names of tests, as often as they ran, and what ended it early.
-Outcome = collections.namedtuple("Outcome", ["passed", "notes"])
+# Of one file: names of tests, as often as they ran, what ended it early, and the tests that failed with CROSSSLOT.
+Outcome = collections.namedtuple("Outcome", ["passed", "notes", "cross_slot"], defaults=[()])
 
 
 def missing(here, there):
@@ -25,16 +32,20 @@ def missing(here, there):
             yield name
 
 
-def unexplained(here, there):
-    """What passes there and not here, without a reason in tests/compat/differences.md."""
+def unexplained(here, there, topology):
+    """What passes there and not here, without a reason in tests/compat/differences.md or, with groups, groups.md."""
     differences = DIFFERENCES.read_text() if DIFFERENCES.exists() else ""
-    return [name for name in missing(here, there) if name not in differences]
+    names = [name for name in missing(here, there) if name not in differences]
+    if has_groups(topology):
+        listed = GROUPS.read_text()
+        return [name for name in names if f"`{name}`" not in listed and name not in here.cross_slot]
+    return names
 
 
 def together(one, other):
     """What passed in one of two runs."""
     passed = collections.Counter(one.passed) | collections.Counter(other.passed)
-    return Outcome(list(passed.elements()), ["ran again", *other.notes])
+    return Outcome(list(passed.elements()), ["ran again", *other.notes], [*one.cross_slot, *other.cross_slot])
 
 
 def share(results):
@@ -44,33 +55,40 @@ def share(results):
     return (wanted - lacking) / max(wanted, 1)
 
 
-def repeat(results, run_again):
+def goal(topology):
+    """With groups there is no goal, because the suites use keys of any slots together. Each failure needs its reason."""
+    return 0 if has_groups(topology) else GOAL
+
+
+def repeat(results, run_again, topology):
     """Runs files on Headcount again, one at a time: those with a failure that has no reason, and below the goal all
     that lack something."""
     for _ in range(RUNS_AGAIN):
-        lacks = missing if share(results) < GOAL else unexplained
+        is_below_goal = share(results) < goal(topology)
         for file, (here, there) in results.items():
-            if any(True for _ in lacks(here, there)):
+            if list(missing(here, there)) if is_below_goal else unexplained(here, there, topology):
                 results[file] = together(here, run_again(file)), there
 
 
-def conclude(results, run_again):
+def conclude(results, run_again, topology):
     """Prints the table of {file: (here, there)}; ends the program if the goal is missed, or if a test that
     does not pass is not in tests/compat/differences.md. `run_again(file)` runs a file on Headcount once more, alone."""
-    repeat(results, run_again)
+    repeat(results, run_again, topology)
     print(f"\n{'file':32} {'Headcount':>9} {'Redis':>6}  of Redis's")
     passed = wanted = 0
     without_reason = []
     for file, (here, there) in results.items():
         lacking = list(missing(here, there))
-        without_reason += [f"{file}: {name}" for name in unexplained(here, there)]
+        without_reason += [f"{file}: {name}" for name in unexplained(here, there, topology)]
         common, all_of_it = len(there.passed) - len(lacking), len(there.passed)
         passed, wanted = passed + common, wanted + all_of_it
         part = f"{common / all_of_it:8.1%}" if all_of_it else "       -"
         print(f"{file:32} {common:9} {all_of_it:6}  {part} {'; '.join(here.notes)[:80]}")
     part = passed / max(wanted, 1)
     print(f"{'all':32} {passed:9} {wanted:6}  {part:8.1%}")
+    if has_groups(topology):
+        print(f"{sum(len(set(here.cross_slot)) for here, _ in results.values())} tests failed with CROSSSLOT")
     for line in without_reason:
-        print(f"not in tests/compat/differences.md: {line}")
-    if part < GOAL or without_reason:
-        raise SystemExit(f"{part:.1%} pass, the goal is {GOAL:.0%}; {len(without_reason)} unexplained")
+        print(f"not in {(GROUPS if has_groups(topology) else DIFFERENCES).relative_to(ROOT)}: {line}")
+    if part < goal(topology) or without_reason:
+        raise SystemExit(f"{part:.1%} pass, the goal is {goal(topology):.0%}; {len(without_reason)} unexplained")

@@ -1,10 +1,31 @@
-"""A server of either kind, in a folder of its own."""
+"""A server of either kind, in a folder of its own, and clusters of Headcount nodes.
 
+    python3 tests/compat/servers.py TOPOLOGY PROGRAM COMMAND...
+
+runs a command while a topology is up. `{port}` in its arguments stands for the port that clients use, and
+`{groups}` for the word `groups` if there are several, or else for nothing.
+"""
+
+import itertools
+import os
 import pathlib
 import socket
 import subprocess
+import sys
 import tempfile
+import threading
 import time
+
+# The group of each node. Clients use the last node, and `main` has all slots at first.
+TOPOLOGIES = {
+    "one-node": ["main"],
+    "three-nodes": ["main", "main", "main"],
+    "other-group": ["main", "b"],
+    "moving-slots": ["main", "b"],
+}
+# Time for which the slots stay in one group while they move back and forth.
+STAY_S = 0.3
+PATIENCE_S = 60
 
 
 class Server:
@@ -44,6 +65,14 @@ class Server:
             time.sleep(0.05)
         return False
 
+    def ask(self, command):
+        """The reply to an inline command, which is a line or a bulk string."""
+        with socket.create_connection(("127.0.0.1", self.port), timeout=PATIENCE_S) as connection:
+            connection.sendall(command.encode() + b"\r\n")
+            with connection.makefile("rb") as replies:
+                line = replies.readline()
+                return (replies.read(int(line[1:])) if line.startswith(b"$") else line).decode().strip()
+
     def stop(self):
         if self.process.poll() is None:
             self.process.kill()
@@ -51,7 +80,93 @@ class Server:
         self.folder.cleanup()
 
 
+class Cluster:
+    """The nodes of a topology. Like a Server it has a `port` for clients, and has to be stopped."""
+
+    def __init__(self, topology, program, settings=()):
+        self.nodes, self.mover, self.moves = [], None, 0
+        self.is_over = threading.Event()
+        try:
+            self.start(TOPOLOGIES[topology], program, settings)
+        except BaseException:
+            self.stop()
+            raise
+        self.port = self.nodes[-1].port
+        if topology == "moving-slots":
+            ids = [node.ask("CLUSTER MYID") for node in reversed(self.nodes)]
+            self.mover = threading.Thread(target=self.move_slots, args=[ids])
+            self.mover.start()
+
+    def start(self, groups, program, settings):
+        seed = []
+        for group in groups:
+            port = free_port()
+            flags = ["--cluster-port", str(port), "--cluster-group", group, *seed]
+            self.nodes.append(Server("headcount", program, [*settings, *flags]))
+            seed = seed or ["--cluster-peer", f"127.0.0.1:{port}"]
+        end = time.monotonic() + PATIENCE_S
+        for node in self.nodes:
+            while not has_joined(node.ask("INFO"), len(groups) - 1):
+                if time.monotonic() > end:
+                    raise SystemExit("the nodes do not connect to each other")
+                time.sleep(0.05)
+
+    def move_slots(self, ids):
+        """Gives all slots to each group in turn. It asks the first node, on which no test changes users or settings."""
+        first = self.nodes[0]
+        for target in itertools.cycle(ids):
+            is_moving = first.ask(f"CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383 NODE {target}") == "+OK"
+            while is_moving and "slots_moving:0" not in first.ask("INFO replication"):
+                if self.is_over.wait(0.05):
+                    return
+            self.moves += is_moving
+            if self.is_over.wait(STAY_S):
+                return
+
+    def stop(self):
+        self.is_over.set()
+        if self.mover:
+            self.mover.join()
+        for node in self.nodes:
+            node.stop()
+
+
+def has_joined(info, peers):
+    return info.count("link=up") == peers and "view_agreed:1" in info and "\nloading:0" in info
+
+
+def has_groups(topology):
+    return len(set(TOPOLOGIES[topology])) > 1
+
+
+def start(kind, program, topology, settings=()):
+    """Starts Headcount in a topology. Redis, with which it is compared, is always one server."""
+    if kind == "headcount" and topology != "one-node":
+        return Cluster(topology, program, settings)
+    return Server(kind, program, settings)
+
+
 def free_port():
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         return probe.getsockname()[1]
+
+
+def main():
+    if len(sys.argv) < 4 or sys.argv[1] not in TOPOLOGIES:
+        raise SystemExit(f"{__doc__}The topologies are {', '.join(TOPOLOGIES)}.")
+    topology, program, *command = sys.argv[1:]
+    server = start("headcount", os.path.abspath(program), topology)
+    values = {"{port}": str(server.port), "{groups}": "groups" if has_groups(topology) else ""}
+    try:
+        code = subprocess.run([values.get(word, word) for word in command]).returncode
+    finally:
+        server.stop()
+    if topology == "moving-slots":
+        print(f"the slots have moved {server.moves} times")
+        code = code or int(server.moves == 0)
+    sys.exit(code)
+
+
+if __name__ == "__main__":
+    main()

@@ -5,17 +5,19 @@ import { FlowProducer, Queue, QueueEvents, UnrecoverableError, Worker } from "bu
 import Redis from "ioredis";
 
 const connection = { host: "127.0.0.1", port: Number(process.argv[2]), db: 12, maxRetriesPerRequest: null };
+// With groups, the scripts of a queue need its keys in one slot.
+const prefix = process.argv[3] === "groups" ? "{bull}" : "bull";
 const redis = new Redis(connection);
 await redis.flushdb();
 
-const queue = new Queue("orders", { connection });
+const queue = new Queue("orders", { connection, prefix });
 // Each job that somebody waits for has its listener.
 queue.setMaxListeners(100);
-const events = new QueueEvents("orders", { connection });
+const events = new QueueEvents("orders", { connection, prefix });
 await events.waitUntilReady();
 
 // All workers look as often for jobs whose worker is gone.
-const worker = { connection, stalledInterval: 300 };
+const worker = { connection, prefix, stalledInterval: 300 };
 const ran = [];
 async function work(job) {
   ran.push({ name: job.name, at: Date.now() });
@@ -75,7 +77,7 @@ expect((await queue.getJobSchedulers()).map(({ key, every }) => [key, Number(eve
 expect(await queue.removeJobScheduler("tick"), true);
 
 // A job that needs the results of others.
-const flow = new FlowProducer({ connection });
+const flow = new FlowProducer({ connection, prefix });
 const children = [1, 2, 3].map((number) => ({ name: "add", queueName: "orders", data: { left: number, right: 10 } }));
 const { job: sum } = await flow.add({ name: "sum", queueName: "orders", children });
 expect(await finished(sum), 36);
@@ -111,14 +113,16 @@ expect(stalled, left.id);
 expect(await finished(left), 42);
 
 // The stream has told everything, and can be cut.
-const told = await redis.xrange("bull:orders:events", "-", "+");
+const told = await redis.xrange(`${prefix}:orders:events`, "-", "+");
 expect(told.filter(([, fields]) => fields[1] === "completed").length, await queue.getCompletedCount());
 await queue.trimEvents(10);
-expect(await redis.xlen("bull:orders:events") < told.length, true);
+expect(await redis.xlen(`${prefix}:orders:events`) < told.length, true);
 
 await Promise.all([gone, heir].map((one) => one.close()));
 await queue.obliterate();
 // Only the limit stays, until its time has passed.
-expect((await redis.keys("bull:orders:*")).filter((key) => !key.endsWith(":limiter")), []);
+// A script with a key of the queue runs in the group that has them all.
+const remaining = await redis.eval("return redis.call('KEYS', KEYS[1])", 1, `${prefix}:orders:*`);
+expect(remaining.filter((key) => !key.endsWith(":limiter")), []);
 await Promise.all([events.close(), flow.close(), queue.close()]);
 redis.disconnect();

@@ -11,6 +11,10 @@ from celery.exceptions import TaskRevokedError
 PORT = sys.argv[1]
 app = Celery("shop", broker=f"redis://127.0.0.1:{PORT}/10", backend=f"redis://127.0.0.1:{PORT}/11")
 app.conf.update(result_expires=600, task_default_queue="shop", worker_hijack_root_logger=False)
+if "groups" in sys.argv:
+    # Transactions and BRPOP need their keys in one slot.
+    prefix = {"global_keyprefix": "{celery}"}
+    app.conf.update(broker_transport_options=prefix, result_backend_transport_options=prefix)
 
 
 @app.task

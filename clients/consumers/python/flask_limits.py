@@ -10,6 +10,8 @@ from limits.storage import storage_from_string
 from limits.strategies import STRATEGIES
 
 URI = f"redis://127.0.0.1:{sys.argv[1]}/8"
+# With groups, the script of `reset` needs all keys in one slot.
+OPTIONS = {"key_prefix": "{LIMITS}"} if "groups" in sys.argv else {}
 
 
 def expect(actual, expected):
@@ -17,7 +19,7 @@ def expect(actual, expected):
         raise AssertionError(f"expected {expected!r}, got {actual!r}")
 
 
-storage = storage_from_string(URI)
+storage = storage_from_string(URI, **OPTIONS)
 expect(storage.check(), True)
 storage.reset()
 for name, strategy in STRATEGIES.items():
@@ -39,7 +41,7 @@ for name, strategy in STRATEGIES.items():
 storage.reset()
 
 app = Flask("shop")
-limiter = Limiter(lambda: "ann", app=app, storage_uri=URI, strategy="moving-window", headers_enabled=True)
+limiter = Limiter(lambda: "ann", app=app, storage_uri=URI, storage_options=OPTIONS, strategy="moving-window", headers_enabled=True)
 
 
 @app.get("/buy")

@@ -14,6 +14,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "docs" / "reci
 from limits_storage import HeadcountStorage  # noqa: E402
 
 URI = f"redis://127.0.0.1:{sys.argv[1]}/8"
+# With groups, the script of `reset` needs all keys in one slot.
+OPTIONS = {"key_prefix": "{LIMITS}"} if "groups" in sys.argv else {}
 
 
 def expect(actual, expected):
@@ -21,7 +23,7 @@ def expect(actual, expected):
         raise AssertionError(f"expected {expected!r}, got {actual!r}")
 
 
-storage = storage_from_string(URI)
+storage = storage_from_string(URI, **OPTIONS)
 expect(type(storage), HeadcountStorage)
 storage.reset()
 limiter, quota, passed = MovingWindowRateLimiter(storage), parse("20 per minute"), []
@@ -45,7 +47,7 @@ expect(storage.storage.type(storage.prefixed_key(quota.key_for("bob"))), b"limit
 storage.reset()
 
 app = Flask("shop")
-limiter = Limiter(lambda: "ann", app=app, storage_uri=URI, strategy="moving-window")
+limiter = Limiter(lambda: "ann", app=app, storage_uri=URI, storage_options=OPTIONS, strategy="moving-window")
 
 
 @app.get("/buy")
