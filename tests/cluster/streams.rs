@@ -117,3 +117,13 @@ fn a_reader_is_woken_by_an_entry_of_another_node() {
     let got = waiting.join().expect("served");
     assert_eq!(got.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>(), ["news"]);
 }
+
+#[test]
+fn a_stream_does_not_inherit_the_order_of_a_deleted_one() {
+    let cluster = Cluster::start(2);
+    let (writer, reader) = (&mut cluster.connect(0), &mut cluster.connect(1));
+    for command in ["XADD s 50-0 f v", "DEL s", "XADD s 15-0 f v"] {
+        tell(writer, &[command, "WAIT 1 0"]);
+    }
+    assert_eq!(ask::<redis::Value>(reader, "XREAD STREAMS s 19-0"), redis::Value::Nil);
+}

@@ -87,6 +87,10 @@ impl<V: Value> Collection<V> {
             member.drop_forgotten(&self.forgotten);
             self.finish_change(place, &name, member, before, gc_epoch);
         }
+        if self.live().next().is_none() {
+            // As after a local DEL, a stream of the same name must not inherit the order of arrival.
+            self.index = V::Index::default();
+        }
         for (name, mut tombstone) in std::mem::take(&mut self.tombstones) {
             let before = tombstone.member.dots().len();
             tombstone.member.drop_forgotten(&self.forgotten);
