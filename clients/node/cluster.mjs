@@ -157,7 +157,7 @@ async function count(library, name) {
   console.log(`  ${name}: passed`);
 }
 
-// With clients from before the move. The first node passes commands on; the others redirect cluster clients.
+// With clients from before the move. The first node forwards commands; the others redirect cluster clients.
 async function countThroughAMove() {
   const libraries = [ioredis, nodeRedis];
   const clusters = await Promise.all(libraries.map((library) => library.connect(nodes[0].port)));

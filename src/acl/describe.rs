@@ -19,6 +19,15 @@ impl User {
         words.join(&b' ')
     }
 
+    /// Returns the rules that give a new user the same permissions, without flags and passwords.
+    #[must_use]
+    pub fn permissions(&self, catalog: &Catalog) -> Vec<Vec<u8>> {
+        let root = self.root.describe(catalog);
+        let selector = |one: &Selector| [b"(", &one.describe(catalog)[..], b")"].concat();
+        let words = root.split(|byte| *byte == b' ').map(<[u8]>::to_vec);
+        words.chain(self.selectors.iter().map(selector)).collect()
+    }
+
     /// Returns the names of the user's flags, such as `on` and `nopass`.
     #[must_use]
     pub fn flags(&self) -> Vec<&'static str> {

@@ -14,7 +14,8 @@ pub fn key_slot(name: &[u8]) -> u16 {
 }
 
 /// The text between the first `{` and the first `}` after it, unless that is empty.
-fn hash_tag(name: &[u8]) -> Option<&[u8]> {
+#[must_use]
+pub fn hash_tag(name: &[u8]) -> Option<&[u8]> {
     let open = memchr::memchr(b'{', name)?;
     let inside = &name[open + 1..];
     let close = memchr::memchr(b'}', inside)?;

@@ -35,7 +35,7 @@ mod strtod;
 pub mod throttle;
 
 pub use entry_id::EntryId;
-pub use key_slot::{FIRST_GROUP, KEY_SLOTS, key_slot};
+pub use key_slot::{FIRST_GROUP, KEY_SLOTS, hash_tag, key_slot};
 pub use latencies::{LATENCY_BUCKETS, Latencies};
 pub use name::Name;
 pub use one_line::OneLine;

@@ -76,7 +76,7 @@ pub enum Bug {
     BatchMergedInParts,
     /// A node that writes to one of several keys which another node wrote together sends only that
     /// one to its peers.
-    PassedOnAlone,
+    ForwardedAlone,
     /// After a restart, a node continues from the last stamp that it had reserved, not from the
     /// last one that it had used.
     ReservedStampsUsed,

@@ -6,15 +6,17 @@
 use super::request::permission::{self, Caller};
 use super::request::refusal::resolve;
 use super::shared::popping::{Popped, move_element, reply_popped, take};
+use super::shared::stream_keys;
 use super::sorted_set::pop;
 use super::stream;
 use super::{After, Args, Call, CommandError, ResolvedRequest};
 use crate::acl::Context;
 use crate::base::double::parse_f64;
 use crate::base::key_slot;
+use crate::node::clients::flag;
 use crate::node::{ClientHandle, Node, clock};
 use crate::replication::Sender;
-use crate::resp::{Protocol, ReplyWriter};
+use crate::resp::{Protocol, ReplyWriter, Words};
 use crate::store::{
     BlockedOperation, KeyRef, Keys, Kind, Mode, Requester, ScriptsBlocked, Served, Stage, Waiter,
 };
@@ -135,7 +137,8 @@ fn try_to_serve(
         keys.stop_waiting(key, waiter);
         return Ok(Try::Done);
     };
-    if group_of(node, &waiter.requester).is_some() {
+    let client = node.clients.get(waiter.requester.client);
+    if client.as_ref().is_some_and(|client| has_moved(node, client, &waiter.requester)) {
         let waker = waker.take();
         *stage = Stage::Over;
         keys.stop_waiting(key, waiter);
@@ -145,7 +148,6 @@ fn try_to_serve(
     if let Some(outcome) = obstacle(&keys, key, waiter) {
         return Ok(outcome);
     }
-    let client = node.clients.get(waiter.requester.client);
     let Some(client) = client.filter(|client| client.begin_serving()) else {
         // The client was killed or unblocked, and its connection handles that itself.
         keys.stop_waiting(key, waiter);
@@ -185,16 +187,42 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
     }
 }
 
-/// The other group that has the keys for which a client waits; `None` if this node has them.
+/// Whether the node no longer answers for all keys of a client that waits.
 #[must_use]
-pub fn group_of(node: &Node, requester: &Requester) -> Option<String> {
-    let table = &node.cluster.as_ref()?.slot_table;
-    if !table.is_partial() {
-        return None;
-    }
+pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> bool {
+    let table = node.cluster.as_ref().map(|cluster| &cluster.slot_table);
+    let Some(table) = table.filter(|table| table.is_partial()) else { return false };
+    let sender = if client.has(flag::FORWARDED) { Sender::Peer } else { Sender::Client };
     let args = Args::of(&requester.request);
-    let slot = key_slot(ResolvedRequest::new(resolve(args, None).ok()?, args).keys().next()?);
-    (!table.answers(slot, Sender::Client)).then(|| table.group_of(slot))
+    resolve(args, None).is_ok_and(|entry| {
+        ResolvedRequest::new(entry, args).keys().any(|key| !table.answers(key_slot(key), sender))
+    })
+}
+
+/// Returns the request with which a client goes on waiting on another node. Its timeout is what is
+/// left, and `$` is replaced by the id that it stood for when the client began to wait.
+#[must_use]
+pub fn resumed_request(waiter: &Waiter, timeout_ms: u64) -> Words {
+    let args = Args::of(&waiter.requester.request);
+    let mut words: Vec<Vec<u8>> = args.iter().map(<[u8]>::to_vec).collect();
+    let mut replace = |at: usize, word: String| {
+        words.get_mut(at).into_iter().for_each(|old| *old = word.clone().into_bytes());
+    };
+    let seconds = format!("{}.{:03}", timeout_ms / 1000, timeout_ms % 1000);
+    match &waiter.operation {
+        BlockedOperation::PopMany { .. } | BlockedOperation::PopManyScored { .. } => {
+            replace(1, seconds);
+        }
+        BlockedOperation::Read(read) => {
+            stream_keys::timeouts(args).for_each(|at| replace(at, timeout_ms.to_string()));
+            let ids = (stream_keys::positions(args).end..).zip(&read.seen);
+            for (at, (_, seen)) in ids.filter(|_| read.reader.is_none()) {
+                replace(at, seen.to_string());
+            }
+        }
+        _ => replace(args.len() - 1, seconds),
+    }
+    Words::new(words.iter().map(Vec::as_slice))
 }
 
 /// Checks the client's permissions again, because its user's rules may have changed while it

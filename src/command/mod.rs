@@ -40,10 +40,9 @@ mod trial;
 pub use args::Args;
 pub use call::{Call, CommandFn};
 use dispatch::run_script;
-pub use dispatch::{Batch, Plan};
+pub use dispatch::{ABORTED_BECAUSE, Batch, Plan};
 pub use error::CommandError;
 pub use request::key_positions::find_keys;
-pub use request::passed_on::{Outcome, Part, PassedOn, integers};
 pub use request::refusal::write_refusal;
 pub use request::resolved::ResolvedRequest;
 pub use request::script_request::{ScriptDone, ScriptRequest};
@@ -77,3 +76,11 @@ pub const FAMILIES: &[&[Command]] = &[
     string::ROWS,
     transaction::ROWS,
 ];
+
+const _: () = {
+    let mut families = FAMILIES;
+    while let [rows, rest @ ..] = families {
+        table::check_routes(rows);
+        families = rest;
+    }
+};

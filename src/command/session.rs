@@ -2,16 +2,16 @@
 
 use super::ScriptRequest;
 use super::request::linearizable::PendingRequests;
-use super::request::passed_on::PassedOn;
 use super::request::permission::Caller;
 use super::request::queue::Queue;
+use super::request::round::Forwarding;
 use crate::base::key_slot;
 use crate::node::clients::flag;
 use crate::node::{Access, Account, ClientHandle, Confirmation, Met, Remember};
 use crate::paxos::router::MembershipChangeError;
+use crate::replication::{Sender, SlotTable};
 use crate::resp::Protocol;
 use crate::store::{Keyspace, Served, Waiter, WatchedKey};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::oneshot;
@@ -26,8 +26,8 @@ pub struct Session {
     pub authenticated: bool,
     /// The authenticated user, with its permissions.
     pub account: Arc<Account>,
-    /// Whether another node passes on the requests.
-    pub is_passed_on: bool,
+    /// Whether another node forwards the requests, after it has checked their permissions.
+    pub is_forwarded: bool,
     pub reply_mode: ReplyMode,
     /// Whether reads leave the idle times of keys unchanged (CLIENT NO-TOUCH).
     pub no_touch: bool,
@@ -64,12 +64,8 @@ pub struct Session {
     pub script: Option<Box<ScriptRequest>>,
     /// The pending requests on linearizable keys, for [`After::AwaitLinearizable`].
     pub linearizable: PendingRequests,
-    /// The requests that other nodes execute, for [`After::AwaitPassedOn`].
-    pub passed_on: PassedOn,
-    /// The other groups in which the connection has written, for WAIT.
-    pub wrote_in: BTreeSet<String>,
-    /// The other group in which keys are watched, and their slot.
-    pub watched_in: Option<(String, u16)>,
+    /// The requests that other nodes execute, and what these nodes hold for the client.
+    pub forwarding: Forwarding,
     /// Receives the outcome of a change of the voters, for [`After::AwaitVoters`].
     pub requested_change: Option<oneshot::Receiver<Result<(), MembershipChangeError>>>,
     /// Receives the outcome of CLUSTER MEET, for [`After::AwaitMeeting`].
@@ -84,14 +80,14 @@ impl Session {
     /// Creates the state of a new connection, which belongs to the default user.
     #[must_use]
     pub fn new(client: Arc<ClientHandle>, access: &Access) -> Session {
-        let is_passed_on = client.has(flag::PASSED_ON);
-        let account = if is_passed_on { access.peers_account() } else { access.default_account() };
+        let is_forwarded = client.has(flag::FORWARDED);
+        let account = is_forwarded.then(|| client.account()).flatten();
         Session {
             db: 0,
             protocol: Protocol::Resp2,
-            authenticated: is_passed_on || access.is_open(),
-            account: account.clone(),
-            is_passed_on,
+            authenticated: is_forwarded || access.is_open(),
+            account: account.unwrap_or_else(|| access.default_account().clone()),
+            is_forwarded,
             client,
             reply_mode: ReplyMode::On,
             no_touch: false,
@@ -110,9 +106,7 @@ impl Session {
             hands_over: false,
             script: None,
             linearizable: PendingRequests::default(),
-            passed_on: PassedOn::default(),
-            watched_in: None,
-            wrote_in: BTreeSet::new(),
+            forwarding: Forwarding::default(),
             requested_change: None,
             met: None,
             waiter: None,
@@ -136,8 +130,9 @@ impl Session {
     pub fn reset(&mut self, access: &Access, keyspace: &Keyspace) {
         self.forget(keyspace);
         let (wrote, dumped, hands_over) = (self.wrote, self.dumped, self.hands_over);
+        let forwarding = std::mem::take(&mut self.forwarding);
         let new = Session::new(self.client.clone(), access);
-        *self = Session { wrote, dumped, hands_over, ..new };
+        *self = Session { wrote, dumped, hands_over, forwarding, ..new };
         self.client.set_flag(flag::NO_EVICT | flag::NO_TOUCH | flag::MONITOR, false);
         self.client.edit_names(|names| {
             names.name.clear();
@@ -157,7 +152,21 @@ impl Session {
     /// Whether the running command can be given up, to be executed again ([`After::Repeat`]).
     #[must_use]
     pub(super) fn can_repeat(&self) -> bool {
-        self.hands_over && !self.in_exec && !self.in_script && self.after != After::AwaitPassedOn
+        self.hands_over && !self.in_exec && !self.in_script
+    }
+
+    /// Who has sent the requests, as far as the slots for which the node answers depend on that.
+    #[must_use]
+    pub fn sender(&self) -> Sender {
+        if self.is_forwarded { Sender::Peer } else { Sender::Client }
+    }
+
+    /// Whether this node may execute a request for a slot now: it answers for the slot, and the
+    /// request overtakes none for that slot in the session's round.
+    #[must_use]
+    pub(super) fn runs_here(&self, slot: u16, table: &SlotTable) -> bool {
+        let (round, sender) = (self.forwarding.round.as_ref(), self.sender());
+        table.answers(slot, sender) && round.is_none_or(|round| round.may_overtake(slot, sender))
     }
 
     /// Whether the connection is in no mode that changes how commands run or are answered, and its
@@ -209,15 +218,15 @@ impl Session {
     /// must hold no key.
     pub(super) fn discard_transaction(&mut self, keyspace: &Keyspace) -> bool {
         let Some(queue) = self.queue.take() else { return false };
-        self.end_transaction(queue);
+        self.end_transaction(Some(queue));
         self.unwatch(keyspace);
         true
     }
 
     /// Removes all watches. If any key is watched, the caller must hold no key.
-    pub(super) fn unwatch(&mut self, keyspace: &Keyspace) {
-        // The other node forgets the watches when its connection ends.
-        self.passed_on.ended.extend(self.watched_in.take().map(|(group, _)| group));
+    pub fn unwatch(&mut self, keyspace: &Keyspace) {
+        // The next round tells the other node that its watch is over.
+        self.forwarding.watch = None;
         if self.watches() {
             keyspace.unwatch(&self.take_watched(), &self.client.watch());
             self.client.end_watch();
@@ -237,8 +246,8 @@ impl Session {
 
     /// The slots of the watched keys.
     pub(super) fn watched_slots(&self) -> impl Iterator<Item = u16> {
-        let abroad = self.watched_in.iter().map(|(_, slot)| *slot);
-        self.watched.iter().map(|key| key_slot(key.key().name)).chain(abroad)
+        let remote = self.forwarding.watch.iter().flat_map(|it| [Some(it.slot), it.other_slot]);
+        self.watched.iter().map(|key| key_slot(key.key().name)).chain(remote.flatten())
     }
 
     /// Takes the watched keys, which the caller must unregister from the store.
@@ -275,9 +284,10 @@ impl Session {
         self.queue.is_some()
     }
 
-    /// Releases the queue of a transaction that was executed or discarded.
-    pub(super) fn end_transaction(&mut self, queue: Box<Queue>) {
-        queue.end();
+    /// Ends a transaction that was executed, forwarded or discarded. `spare` is its queue, unless
+    /// that is still needed.
+    pub(super) fn end_transaction(&mut self, spare: Option<Box<Queue>>) {
+        spare.into_iter().for_each(Queue::end);
         self.client.activity.set_queueless();
     }
 
@@ -335,8 +345,8 @@ pub enum After {
     AwaitSnapshot { number: u64, may_fail: bool, silent: bool },
     /// Wait for the replies of [`Session::linearizable`].
     AwaitLinearizable,
-    /// Pass on the requests in [`Session::passed_on`], and wait for their replies.
-    AwaitPassedOn,
+    /// End the batch, because no further request can join its round of forwarded requests.
+    AwaitRound,
     /// Wait for the outcome in [`Session::requested_change`] (CLUSTER VOTER).
     AwaitVoters { silent: bool },
     /// Wait briefly for the outcome in [`Session::met`] (CLUSTER MEET).

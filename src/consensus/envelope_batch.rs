@@ -40,7 +40,7 @@ impl EnvelopeBatch {
 /// Decodes the envelopes of a frame and passes each of them to `read`.
 ///
 /// # Errors
-/// An envelope is malformed. The ones before it have been passed on.
+/// An envelope is malformed. The ones before it have been delivered.
 pub fn open(frame: &[u8], mut read: impl FnMut(Envelope)) -> Result<(), Malformed> {
     let mut envelopes = Reader::new(frame);
     while !envelopes.is_empty() {

@@ -53,7 +53,7 @@ impl Totals {
             misses: totals.misses,
             cpu_s: cpu.user_s + cpu.system_s,
             latencies,
-            clients: node.clients.all().len(),
+            clients: node.clients.len(),
         }
     }
 }

@@ -72,7 +72,7 @@ fn tell(bytes: i64) {
 /// An allocator that counts the bytes that `A` allocates and frees.
 pub struct Counting<A>(pub A);
 
-// SAFETY: every call is passed on unchanged to `A`, which is a `GlobalAlloc`. Counting neither
+// SAFETY: every call is forwarded unchanged to `A`, which is a `GlobalAlloc`. Counting neither
 // allocates nor unwinds: it uses atomics, and a thread-local without initialiser and destructor.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use tokio::sync::Notify;
 
 /// A user as connections refer to it. Its permissions can change while clients are connected.
 pub struct Account {
@@ -13,12 +14,16 @@ pub struct Account {
     /// Whether the user may do everything, so that no permission has to be checked.
     unrestricted: AtomicBool,
     user: RwLock<Arc<User>>,
+    /// Notified (all waiters) after the user's rules have changed.
+    pub changed: Notify,
 }
 
 impl Account {
-    fn new(name: &[u8], user: User) -> Account {
+    #[must_use]
+    pub fn new(name: &[u8], user: User) -> Account {
         let unrestricted = AtomicBool::new(user.is_unrestricted());
-        Account { name: name.to_vec(), unrestricted, user: RwLock::new(Arc::new(user)) }
+        let user = RwLock::new(Arc::new(user));
+        Account { name: name.to_vec(), unrestricted, user, changed: Notify::new() }
     }
 
     /// Whether the user may do everything. This costs one atomic load.
@@ -42,7 +47,9 @@ impl Account {
     fn replace(&self, user: User) -> Arc<User> {
         let mut current = self.user.write();
         self.unrestricted.store(user.is_unrestricted(), Release);
-        std::mem::replace(&mut *current, Arc::new(user))
+        let old = std::mem::replace(&mut *current, Arc::new(user));
+        self.changed.notify_waiters();
+        old
     }
 
     /// Removes all permissions of a deleted user. Its clients are denied everything until their
@@ -58,8 +65,6 @@ pub struct Access {
     /// The user that every new connection has. Rules of this account change, but the account is
     /// never replaced.
     default: Arc<Account>,
-    /// The user as which other nodes pass on commands, whose permissions they have checked.
-    peers: Arc<Account>,
     /// Whether new connections are authenticated at once, as the default user.
     open: AtomicBool,
     log: Mutex<Log>,
@@ -76,7 +81,6 @@ impl Access {
         let access = Access {
             accounts: RwLock::new(BTreeMap::from([(DEFAULT_USER.to_vec(), default.clone())])),
             default,
-            peers: Arc::new(Account::new(DEFAULT_USER, User::default_user(None))),
             open: AtomicBool::new(true),
             log: Mutex::default(),
             denied: Default::default(),
@@ -89,12 +93,6 @@ impl Access {
     #[must_use]
     pub fn default_account(&self) -> &Arc<Account> {
         &self.default
-    }
-
-    /// The user as which other nodes pass on commands. It may do everything.
-    #[must_use]
-    pub fn peers_account(&self) -> &Arc<Account> {
-        &self.peers
     }
 
     /// Whether new connections are authenticated at once, as the default user.

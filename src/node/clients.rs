@@ -10,7 +10,7 @@ use super::inbox::{Inbox, Pushed};
 use super::pubsub::Subscriptions;
 use super::tracking::TrackingOptions;
 use super::wake::Wake;
-use crate::acl::DEFAULT_USER;
+use crate::acl::{DEFAULT_USER, User};
 use crate::config::BufferLimit;
 use crate::resp::Protocol;
 use crate::store::Watch;
@@ -118,6 +118,19 @@ impl ClientHandle {
         }
     }
 
+    /// Creates the stand-in for a client of the node `node`, which forwards its requests. It may do
+    /// everything until that node names the client's user.
+    #[must_use]
+    pub fn forwarded(id: u64, node: u32) -> ClientHandle {
+        let (addr, laddr) = (format!("node-{node:08x}"), String::new());
+        let new = NewClient { addr, laddr, unix_socket: false, created_ms: unix_ms() };
+        let client = ClientHandle::new(id, new);
+        client.set_flag(flag::FORWARDED, true);
+        let account = Account::new(DEFAULT_USER, User::default_user(None));
+        client.edit_names(|names| names.account = Some(Arc::new(account)));
+        client
+    }
+
     /// The memory of the connection's buffers and of this struct.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
@@ -128,6 +141,7 @@ impl ClientHandle {
             + activity.query_free_bytes.load(Relaxed)
             + activity.output_capacity_bytes.load(Relaxed)
             + activity.queued_bytes.load(Relaxed)
+            + activity.forwarded_bytes.load(Relaxed)
             + self.inbox_bytes()
             + self.subscriptions.get().map_or(0, |subscriptions| subscriptions.bytes())
             + self.tracking_bytes()
@@ -374,10 +388,18 @@ impl Clients {
         Some(client)
     }
 
+    /// Registers the stand-in for a client of another node; see [`ClientHandle::forwarded`].
+    pub fn register_forwarded(&self, node: u32) -> Arc<ClientHandle> {
+        let id = self.last_id.fetch_add(1, Relaxed) + 1;
+        let client = Arc::new(ClientHandle::forwarded(id, node));
+        self.by_id.insert(id, client.clone());
+        client
+    }
+
     /// Removes a client whose connection has ended.
     pub fn remove(&self, id: u64) {
         if let Some((_, client)) = self.by_id.remove(&id) {
-            self.count.fetch_sub(1, AcqRel);
+            self.count.fetch_sub(usize::from(!client.has(flag::FORWARDED)), AcqRel);
             self.subtract(&client);
         }
     }
@@ -387,6 +409,7 @@ impl Clients {
         self.by_id.get(&id).map(|client| client.clone())
     }
 
+    /// Number of clients, without those of other nodes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.count.load(Relaxed)

@@ -1,6 +1,8 @@
 //! Replication state that peer connections, clients and the disk thread share.
 
 use super::clock::unix_ms;
+use super::cross_slot::CrossSlotCommands;
+use super::directory::Directory;
 use super::meetings::Meetings;
 use super::posts::Posts;
 use crate::replication::{
@@ -10,6 +12,7 @@ use crate::store::{Keyspace, SlotSet};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
@@ -34,6 +37,13 @@ pub struct Cluster {
     pub readiness: Arc<Readiness>,
     /// Which keys this node answers for. The dispatcher reads it for every command.
     pub slot_table: Arc<SlotTable>,
+    /// The nodes to which requests for other keys are forwarded.
+    pub directory: Directory,
+    /// The drain that has this node's last change of a function library. FCALL is forwarded only to
+    /// a node that has confirmed it.
+    pub functions_drain: AtomicU64,
+    /// Counts the commands that need keys of several slots.
+    pub cross_slot: CrossSlotCommands,
     /// Which data types all members know. Commands read it without the engine's lock.
     pub known_types: Arc<KnownTypes>,
     /// Record of what was garbage-collected. DUMP and RESTORE read it while they hold a key, when
@@ -69,6 +79,9 @@ impl Cluster {
             known_types,
             collected,
             slot_table,
+            directory: Directory::default(),
+            functions_drain: AtomicU64::new(0),
+            cross_slot: CrossSlotCommands::default(),
             confirmed: Notify::new(),
             wake: Notify::new(),
             posts: Posts::default(),
@@ -99,6 +112,13 @@ impl Cluster {
         }
         let noted = self.noted.lock().as_ref().map(|(status, _)| status.clone());
         noted.unwrap_or_else(|| read(&self.engine.lock()))
+    }
+
+    /// Updates the directory now, unless the engine is busy.
+    pub fn update_directory(&self) {
+        if let Some(engine) = self.engine.try_lock_for(STATUS_WAIT) {
+            self.directory.update(&engine, self.now());
+        }
     }
 
     /// Notes the status from time to time. The peers' thread calls this.

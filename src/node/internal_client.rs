@@ -1,8 +1,9 @@
 //! Clients that do not come from a listener. This process connects some itself, through a pair of
 //! sockets, so that the HTTP server uses the permissions, locks and durability of any other client.
-//! Others are nodes that pass on the commands of their own clients.
+//! Others are nodes that forward the commands of their own clients.
 
 use crate::net::{Socket, Stream};
+use crate::replication::handshake::Forwarder;
 use std::io;
 use std::os::unix::net::UnixStream;
 use tokio::sync::mpsc;
@@ -14,12 +15,14 @@ const WAITING_MAX: usize = 64;
 /// The server's end of such a connection.
 pub struct InternalClient {
     pub socket: Socket,
-    /// Address of the client for which this process acts, or the node that passes commands on.
-    /// CLIENT LIST shows it.
-    pub addr: String,
-    /// Whether another node has sent the requests here, after it has checked its client's
-    /// permissions.
-    pub is_passed_on: bool,
+    pub origin: Origin,
+}
+
+/// Who sends on such a connection.
+pub enum Origin {
+    /// This process, for the client with this address, which CLIENT LIST shows.
+    Process(String),
+    Node(Forwarder),
 }
 
 /// Connects clients of this process to its own server.
@@ -39,31 +42,31 @@ impl InternalConnector {
     /// # Errors
     /// The system refuses the sockets, or the server is shutting down.
     pub async fn connect(&self, addr: String) -> io::Result<UnixStream> {
-        self.pair(addr, false).await
+        self.pair(Origin::Process(addr)).await
     }
 
-    /// As [`InternalConnector::connect`], for another node that passes commands on.
+    /// As [`InternalConnector::connect`], for another node that forwards commands.
     ///
     /// # Errors
     /// As for [`InternalConnector::connect`].
-    pub async fn pass_on(&self, addr: String) -> io::Result<Stream> {
-        Stream::adopt(Socket::Unix(self.pair(addr, true).await?))
+    pub async fn connect_for(&self, forwarder: Forwarder) -> io::Result<Stream> {
+        Stream::adopt(Socket::Unix(self.pair(Origin::Node(forwarder)).await?))
     }
 
-    /// Hands over the connection of another node that passes commands on.
+    /// Hands over the connection of another node that forwards commands.
     ///
     /// # Errors
     /// The server is shutting down.
-    pub async fn hand_over(&self, addr: String, socket: Socket) -> io::Result<()> {
-        self.send(InternalClient { socket, addr, is_passed_on: true }).await
+    pub async fn hand_over(&self, forwarder: Forwarder, socket: Socket) -> io::Result<()> {
+        self.send(InternalClient { socket, origin: Origin::Node(forwarder) }).await
     }
 
-    async fn pair(&self, addr: String, is_passed_on: bool) -> io::Result<UnixStream> {
+    async fn pair(&self, origin: Origin) -> io::Result<UnixStream> {
         let (mine, socket) = UnixStream::pair()?;
         mine.set_nonblocking(true)?;
         socket.set_nonblocking(true)?;
         let socket = Socket::Unix(socket);
-        self.send(InternalClient { socket, addr, is_passed_on }).await?;
+        self.send(InternalClient { socket, origin }).await?;
         Ok(mine)
     }
 

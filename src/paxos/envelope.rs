@@ -13,7 +13,7 @@ pub enum Envelope {
     Hello(Hello),
     /// A message from one Paxos engine to another.
     Protocol(Message),
-    /// Operations that the sender passes on to the proposer of their keys.
+    /// Operations that the sender forwards to the proposer of their keys.
     Forward {
         id: u64,
         /// Number of times the operations were forwarded, this time included.

@@ -5,9 +5,9 @@ use super::dial::set_options;
 use super::listener::PendingPeer;
 use super::shared::{Link, Shared};
 use super::wire::{Caller, LinkError, Wire};
-use super::{consensus, posts, secure, session};
+use super::{consensus, forwarding, posts, secure};
 use crate::replication::batch::FRAME_BYTES_MAX;
-use crate::replication::handshake::{Acceptor, HandshakeError};
+use crate::replication::handshake::{Acceptor, Forwarder, HandshakeError};
 use crate::replication::message::{KIND_ENVELOPES, KIND_POSTS};
 use crate::replication::{Fault, Frame, Refusal};
 use crate::store::ScriptsBlocked;
@@ -39,9 +39,9 @@ pub async fn serve(shared: Rc<Shared>, pending: PendingPeer) {
     };
     drop(place);
     match admitted {
-        Ok(Admitted::Session { node, wire }) => {
+        Ok(Admitted::Forwarder(forwarder, wire)) => {
             shared.forget_stranger(from);
-            session::serve(&shared, node, wire.into_parts().0).await;
+            forwarding::serve(&shared, forwarder, wire.into_parts().0).await;
         }
         Ok(Admitted::Peer(link, mut wire)) => {
             shared.forget_stranger(from);
@@ -81,11 +81,7 @@ fn tell_refused(shared: &Shared, from: SocketAddr, error: &LinkError) {
 /// A connection whose handshake has succeeded.
 enum Admitted {
     Peer(Link, Wire),
-    /// The node `node` passes on commands of a client.
-    Session {
-        node: u32,
-        wire: Wire,
-    },
+    Forwarder(Forwarder, Wire),
 }
 
 /// Runs the handshake, after which the peer may send.
@@ -95,7 +91,7 @@ async fn admit(shared: &Rc<Shared>, stream: TcpStream) -> Result<Admitted, LinkE
     let acceptor = Acceptor::new(config.cluster_secret.as_bytes(), rand::random());
     let proven = match wire.examine(acceptor).await? {
         Caller::Peer(proven) => proven,
-        Caller::Session(node) => return Ok(Admitted::Session { node, wire }),
+        Caller::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
     };
     let (id, peer) = (shared.next_link(), proven.peer());
     let title = format!("From peer {:08x} ({})", peer.node, peer.address.escape_debug());
@@ -155,8 +151,8 @@ async fn receive_some(
             KIND_POSTS => posts::receive(link, &frame.payload)?,
             _ => deferred_frames.take_in(link, frame)?,
         }
-        // A merge may have taken a while, and other tasks wait. Consensus messages are only passed
-        // on.
+        // A merge may have taken a while, and other tasks wait. Consensus messages are only
+        // queued.
         if !is_envelope {
             yield_now().await;
         }

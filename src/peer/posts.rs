@@ -1,5 +1,5 @@
 //! Pub/sub messages, from this node's publishers to every peer that can be reached, and from peers
-//! to this node's subscribers. A message from a peer is not passed on, because every node sends to
+//! to this node's subscribers. A message from a peer is not forwarded, because every node sends to
 //! all others itself.
 
 use super::shared::{Link, Shared};

@@ -29,7 +29,7 @@ const JOURNAL_BYTES: usize = 8 << 20;
 /// What the tasks of the peers' thread share.
 pub struct Shared {
     pub node: Arc<Node>,
-    /// Hands sessions over to this node's server.
+    /// Hands the connections of nodes that forward commands over to this node's server.
     pub connector: InternalConnector,
     pub cluster: Arc<Cluster>,
     /// The connections that the engine knows.

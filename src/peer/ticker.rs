@@ -78,6 +78,7 @@ impl Ticker {
         let shared = &self.shared;
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
+            shared.cluster.directory.update_if_due(engine, now);
             (engine.dials(now), engine.take_closings(), Identity::of(engine.settings()))
         });
         closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
@@ -88,7 +89,7 @@ impl Ticker {
         dials
     }
 
-    /// Passes on what CONFIG SET has changed.
+    /// Tells the engine what CONFIG SET has changed.
     fn follow_configuration(&mut self) {
         let config = self.config.get(&self.shared.node.config);
         if !Arc::ptr_eq(config, &self.applied) {

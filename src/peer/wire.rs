@@ -3,8 +3,8 @@
 use super::outbox::Outbox;
 use crate::net::{Stream, failure_text};
 use crate::replication::handshake::{
-    Acceptor, Challenged, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, Proven,
-    Purpose, Rejected, Session,
+    Acceptor, Challenged, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
+    HandshakeError, Proven, Purpose, Rejected,
 };
 use crate::replication::{
     Fault, Frame, FrameError, FrameReader, Greeting, Refusal, Resume, SealedFrame,
@@ -85,8 +85,8 @@ impl LinkError {
 pub enum Caller {
     /// A peer that wants to send its stream.
     Peer(Box<Proven>),
-    /// The node with this id, which passes on the commands of a client.
-    Session(u32),
+    /// A node that forwards the commands of its clients.
+    Forwarder(Forwarder),
 }
 
 /// A peer's socket, as a sequence of frames.
@@ -155,10 +155,10 @@ impl Wire {
         Ok(challenged.answered(&self.receive().await?)?)
     }
 
-    /// Runs the dialler's side of the handshake of a session.
-    pub async fn open_session(
+    /// Runs the dialler's side of the handshake of a node that forwards commands.
+    pub async fn begin_forwarding(
         &mut self,
-        dialler: HandshakeClient<Session>,
+        dialler: HandshakeClient<Forwarder>,
     ) -> Result<(), LinkError> {
         let challenged = self.prove(dialler).await?;
         Ok(challenged.admitted(&self.receive().await?)?)
@@ -181,11 +181,10 @@ impl Wire {
         let (greeted, challenge) = self.unless_rejected(greeted).await?;
         self.send(&challenge).await?;
         let proof = self.receive().await?;
-        if Greeted::is_session(&proof) {
-            let session = greeted.session(&proof);
-            let (node, reply) = self.unless_rejected(session).await?;
+        if Greeted::is_forwarder(&proof) {
+            let (forwarder, reply) = self.unless_rejected(greeted.forwarder(&proof)).await?;
             self.send(&reply).await?;
-            return Ok(Caller::Session(node));
+            return Ok(Caller::Forwarder(forwarder));
         }
         let proven = greeted.proven(&proof);
         self.unless_rejected(proven).await.map(|proven| Caller::Peer(Box::new(proven)))

@@ -30,7 +30,9 @@ mod wire;
 pub use caller::{Dial, Fault, LinkId, Now};
 pub use engine::Engine;
 pub use garbage::{Collected, NotAdmitted};
-pub use groups::{HandingOver, Home, Phase, Run as SlotRun, Sender, SlotMap, SlotTable};
+pub use groups::{
+    HandingOver, Home, Owner, Owners, Phase, Run as SlotRun, Sender, SlotMap, SlotTable,
+};
 pub use identity::Epochs;
 pub use journal::replay::{self, Replay};
 pub use journal::saving::{self, Saving, StateBlock};

@@ -8,6 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The last drain that a peer has whole, and the last drain that it would still have after a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Confirmed {
+    pub node: u32,
+    /// Nodes of other groups get batches without the keys, and so do not count for WAIT.
+    pub is_in_my_group: bool,
     pub has: u64,
     pub keeps: u64,
 }
@@ -79,13 +82,19 @@ impl Progress {
     /// Number of peers that have the drain with this number.
     #[must_use]
     pub fn confirmed_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.has >= drain).count()
+        self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.has >= drain).count()
+    }
+
+    /// Whether a member, of whichever group, has yet to confirm the drain with this number.
+    #[must_use]
+    pub fn lacks(&self, node: u32, drain: u64) -> bool {
+        self.peers.lock().iter().any(|peer| peer.node == node && peer.has < drain)
     }
 
     /// Number of peers that would still have the drain with this number after a crash.
     #[must_use]
     pub fn kept_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.keeps >= drain).count()
+        self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.keeps >= drain).count()
     }
 
     /// Memory of what was drained and the disk thread has not taken yet, and of the encoder.

@@ -1,4 +1,4 @@
-//! Finds where replies end, so that they can be passed on without being decoded.
+//! Finds where replies end, so that they can be forwarded without being decoded.
 
 use crate::base::number::parse_i64;
 

@@ -9,12 +9,13 @@
 
 use super::listeners::Arrival;
 use super::listening::Listening;
-use super::workers::{Accepted, ClientRegistration, Workers};
+use super::workers::{Accepted, Caller, ClientRegistration, Workers};
 use crate::config::Config;
 use crate::net::{Stream, tcp};
 use crate::node::clients::flag;
 use crate::node::clock::unix_ms;
-use crate::node::{CachedConfig, InternalClient, NewClient, Node, Recorder};
+use crate::node::{CachedConfig, InternalClient, NewClient, Node, Origin, Recorder};
+use crate::replication::handshake::Forwarder;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
@@ -65,13 +66,20 @@ impl Acceptor {
         }
     }
 
-    /// Serves a client that this process has connected itself.
-    async fn accept_internal(&self, client: InternalClient) {
-        let InternalClient { socket, addr, is_passed_on } = client;
+    /// Serves a client that this process has connected itself, or a node that forwards commands.
+    async fn accept_internal(&self, InternalClient { socket, origin }: InternalClient) {
+        let client = |registration| Caller::Client { registration, tls: None };
+        let caller = match origin {
+            Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
+            Origin::Node(Forwarder { node, is_link: true }) => Some(Caller::Link(node)),
+            Origin::Node(Forwarder { node, is_link: false }) => {
+                let stand_in = self.node.clients.register_forwarded(node);
+                Some(client(ClientRegistration { node: self.node.clone(), client: stand_in }))
+            }
+        };
         // Without a registration, the socket is closed.
-        if let Some(registration) = self.register(addr, String::new(), false) {
-            registration.client.set_flag(flag::PASSED_ON, is_passed_on);
-            self.workers.hand_over(Accepted { socket, tls: None, registration }).await;
+        if let Some(caller) = caller {
+            self.workers.hand_over(Accepted { socket, caller }).await;
         }
     }
 
@@ -114,7 +122,8 @@ impl Acceptor {
             Ok(socket) => {
                 let contexts = self.node.tls.contexts().filter(|_| uses_tls);
                 let tls = contexts.map(|contexts| contexts.clients.clone());
-                self.workers.hand_over(Accepted { socket, tls, registration }).await;
+                let caller = Caller::Client { registration, tls };
+                self.workers.hand_over(Accepted { socket, caller }).await;
             }
             Err(error) => tracing::debug!("Error accepting a client connection: {error}"),
         }

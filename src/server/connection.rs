@@ -4,42 +4,39 @@
 //! A connection waits only between batches. While it waits it borrows none of the buffers that it
 //! shares with the other connections of its thread.
 
+mod blocked;
+mod confirmed;
+mod exchange;
+mod forwarding;
 mod linearizable;
 mod messages;
-mod passing_on;
+mod sending;
 mod waiting;
 
 use super::events::ConnectionEvents;
 use super::io_buffers::{IoBuffers, READ_BYTES, Replies, WRITE_BYTES, append_input};
-use super::output::{OutputBuffer, Stuck};
-use super::queue::yield_to_ready_tasks;
+use super::output::OutputBuffer;
 use super::requests::Requests;
-use super::upstream::Upstream;
+use super::transport::Transport;
 use super::workers::Shared;
 use crate::command::{After, Batch, Session};
-use crate::config::{BufferLimit, Config};
-use crate::net::Stream;
+use crate::config::Config;
 use crate::node::ClientHandle;
-use crate::node::clients::flag;
 use crate::node::clock::unix_ms;
-use crate::resp::{Limits, ReplyWriter, RequestParser};
+use crate::resp::{Limits, Protocol, ReplyWriter, RequestParser};
+use exchange::Handle;
 use messages::collect;
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, ReadBuf};
+use tokio::io::ReadBuf;
 
 /// Maximum number of requests that are parsed and prefetched as one batch.
 const BATCH_REQUESTS: usize = 1024;
-/// Unread output above which a client must read before the server reads on. Below it the server
-/// keeps reading, or a client that writes its whole pipeline before it reads would deadlock.
-const UNREAD_MAX_BYTES: usize = 256 << 20;
 /// Capacity that a connection's own input buffer may keep while it is empty.
 const KEPT_INPUT_BYTES: usize = 16 * 1024;
 /// Limit of buffered input: parsed requests refer to their bytes by 32-bit offsets.
@@ -52,6 +49,8 @@ enum End {
     Closed,
     /// The client was killed, or the server is shutting down.
     Ended,
+    /// The same, at a moment when all that was executed had been answered.
+    Idle,
     /// An incomplete request or transaction exceeds `client-query-buffer-limit`.
     QueryBuffer,
     /// Unsent output exceeds `client-output-buffer-limit`.
@@ -75,7 +74,7 @@ enum Stop {
 
 struct Connection<'c> {
     shared: &'c Shared,
-    stream: Stream,
+    stream: Transport,
     session: Session,
     parser: RequestParser,
     events: ConnectionEvents<'c>,
@@ -86,12 +85,14 @@ struct Connection<'c> {
     /// Replies that wait for the disk. A field, because the future that waits may be dropped.
     held: Vec<u8>,
     output: OutputBuffer,
-    /// The connections on which requests are passed on, by the group that has the keys.
-    upstreams: BTreeMap<String, Upstream>,
+    /// The channels on which requests of this client have been forwarded.
+    handles: Vec<Handle>,
+    /// Length of the read that has brought the present batch; 0 if its input is older.
+    fresh_bytes: usize,
 }
 
 /// Serves a client until its connection ends.
-pub async fn serve(shared: Rc<Shared>, stream: Stream, client: Arc<ClientHandle>) {
+pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
     session.hands_over = true;
     let mut connection = Connection {
@@ -104,12 +105,16 @@ pub async fn serve(shared: Rc<Shared>, stream: Stream, client: Arc<ClientHandle>
         requests: Requests::default(),
         held: Vec::new(),
         output: OutputBuffer::default(),
-        upstreams: BTreeMap::new(),
+        handles: Vec::new(),
+        fresh_bytes: 0,
     };
     let Err(end) = connection.run().await;
+    if let Transport::Channel(channel) = &mut connection.stream {
+        channel.is_clean = matches!(end, End::Idle);
+    }
     let is_stranger = !connection.session.authenticated;
     match end {
-        End::Closed | End::Ended => tracing::debug!("Client {} closed", client.addr),
+        End::Closed | End::Ended | End::Idle => tracing::debug!("Client {} closed", client.addr),
         End::Io(error) => tracing::debug!("Client {} lost: {error}", client.addr),
         _ if is_stranger && !shared.node.log_limits.clients.admits("buffer") => {}
         End::QueryBuffer => tracing::warn!(
@@ -138,6 +143,10 @@ impl Connection<'_> {
             let fresh = self.read().await?;
             let mut stop = self.execute_fresh(fresh);
             loop {
+                if self.session.forwarding.round.is_some() {
+                    // Boxed, because most connections forward nothing and need no room for this.
+                    Box::pin(self.forward_round()).await?;
+                }
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
@@ -169,7 +178,7 @@ impl Connection<'_> {
     async fn read(&mut self) -> Result<usize, End> {
         loop {
             if self.events.must_end() {
-                return Err(End::Ended);
+                return Err(if self.has_unsent() { End::Ended } else { End::Idle });
             }
             // Messages stay in the inbox, which has its own limit, until the output is sent.
             if self.session.client.has_inbox() {
@@ -197,7 +206,7 @@ impl Connection<'_> {
         // socket. That saves a second system call, which would find nothing.
         let input = &mut self.shared.io_buffers.borrow_mut().input;
         let mut buffer = ReadBuf::new(input);
-        let read = ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer));
+        let read = ready!(self.stream.poll_read(context, &mut buffer));
         Poll::Ready(read.map(|()| Some(buffer.filled().len())).map_err(End::Io))
     }
 
@@ -205,6 +214,8 @@ impl Connection<'_> {
     fn execute_fresh(&mut self, count: usize) -> Stop {
         add(&self.session.client.activity.read_bytes, count);
         self.shared.recorder.read(count);
+        self.take_context();
+        self.fresh_bytes = if self.input.is_empty() { count } else { 0 };
         let shared = self.shared;
         let IoBuffers { input, requests, replies } = &mut *shared.io_buffers.borrow_mut();
         let input = input.get_mut(..count).unwrap_or_default();
@@ -224,8 +235,27 @@ impl Connection<'_> {
         stop
     }
 
+    /// Adopts the context of the requests that another node has just forwarded.
+    #[inline]
+    fn take_context(&mut self) {
+        let Some(channel) = self.stream.channel() else { return };
+        let Some((context, account)) = channel.take_context() else { return };
+        let session = &mut self.session;
+        session.select(context.db);
+        session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
+        session.no_touch = context.no_touch;
+        (session.forwarding.hops, session.forwarding.is_own_part) = (context.hops, channel.is_own);
+        if let Some(account) = account {
+            session.account = account;
+        }
+        if !context.keeps_watch {
+            session.unwatch(&self.shared.node.keyspace);
+        }
+    }
+
     /// Executes requests that an earlier batch has left.
     fn execute_kept(&mut self) -> Stop {
+        self.fresh_bytes = 0;
         let shared = self.shared;
         self.execute_own(&mut shared.io_buffers.borrow_mut().replies)
     }
@@ -260,7 +290,7 @@ impl Connection<'_> {
         let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, now_ms);
         let before = requests.len();
         let mut stop = self.execute_batch(&mut batch, input, requests, replies);
-        if matches!(self.session.after, After::AwaitLinearizable | After::AwaitPassedOn) {
+        if self.session.after == After::AwaitLinearizable {
             stop = Some(Stop::After);
         }
         batch.finish();
@@ -269,6 +299,7 @@ impl Connection<'_> {
             collect(&self.session.client, &mut replies.bytes);
         }
         add(&self.session.client.activity.commands, before - requests.len());
+        self.session.forwarding.is_resumed &= before == requests.len();
         if requests.is_empty()
             && let Some(error) = requests.error()
             && !matches!(stop, Some(Stop::After))
@@ -313,7 +344,7 @@ impl Connection<'_> {
                     collect(&session.client, bytes);
                 }
                 match session.after {
-                    After::Nothing | After::AwaitLinearizable | After::AwaitPassedOn => {}
+                    After::Nothing | After::AwaitLinearizable => {}
                     _ => return Some(Stop::After),
                 }
             }
@@ -343,119 +374,6 @@ impl Connection<'_> {
         };
         requests.parse(&mut self.parser, input, &limits, max);
         requests.len() == max
-    }
-
-    /// Sends the replies of the last batch after the thread's other connections have executed their
-    /// input. So a burst of writes follows a burst of reads, and a client with many connections is
-    /// woken once, not once for each.
-    async fn send_after_others(&mut self) -> Result<(), End> {
-        let held = self.shared.io_buffers.borrow_mut().replies.hold_back();
-        if let Some(held) = held {
-            yield_to_ready_tasks().await;
-            self.shared.io_buffers.borrow_mut().replies.put_back(held);
-        }
-        self.send().await
-    }
-
-    /// Sends the replies of the last batch, or appends them to the unsent output.
-    async fn send(&mut self) -> Result<(), End> {
-        let shared = self.shared;
-        {
-            let replies = &mut shared.io_buffers.borrow_mut().replies;
-            let count = replies.bytes.len();
-            if count == 0 {
-                return Ok(());
-            }
-            // As in Redis, the limit also applies to a reply that the client could read at once.
-            let limit = self.output_limit().hard_bytes;
-            if limit != 0 && (self.output.len() + count) as u64 > limit {
-                replies.bytes = Vec::new();
-                return Err(End::OutputBuffer);
-            }
-            shared.recorder.wrote(count);
-            add(&self.session.client.activity.written_bytes, count);
-            if !self.has_unsent() {
-                let sent = match self.stream.try_write(&replies.bytes) {
-                    Ok(sent) => sent,
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
-                    Err(error) => {
-                        replies.clear();
-                        return Err(End::Io(error));
-                    }
-                };
-                if sent == count && !self.stream.is_unflushed() {
-                    replies.clear();
-                    return Ok(());
-                }
-                self.output.begin(std::mem::take(&mut replies.bytes), sent);
-            } else {
-                self.output.append(&mut replies.bytes);
-            }
-        }
-        self.send_some().await
-    }
-
-    /// Sends as much as the socket accepts, and waits for the client above `UNREAD_MAX_BYTES`.
-    async fn send_some(&mut self) -> Result<(), End> {
-        poll_fn(|context| match self.poll_send(context) {
-            Poll::Pending if self.output.len() < UNREAD_MAX_BYTES => Poll::Ready(Ok(())),
-            Poll::Pending => self.events.poll_end(context).map(|()| Err(End::Ended)),
-            sent => sent,
-        })
-        .await
-    }
-
-    fn has_unsent(&self) -> bool {
-        !self.output.is_empty() || self.stream.is_unflushed()
-    }
-
-    /// Sends unsent output; ready when none is left.
-    fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<Result<(), End>> {
-        let (client, limit) = (&self.session.client, self.output_limit());
-        let sent = self.output.poll_send(context, &mut self.stream, limit, client.inbox_bytes());
-        let activity = &client.activity;
-        activity.output_bytes.store(self.output.len(), Relaxed);
-        activity.output_capacity_bytes.store(self.output.capacity(), Relaxed);
-        self.measure_memory();
-        sent.map_err(|stuck| match stuck {
-            Stuck::OverLimit => End::OutputBuffer,
-            Stuck::Io(error) => End::Io(error),
-        })
-    }
-
-    /// Updates the memory of this client, which `maxmemory-clients` limits.
-    fn measure_memory(&self) {
-        let limit_bytes =
-            self.shared.with_config(|config| config.maxmemory_clients.of(config.maxmemory_bytes));
-        self.shared.node.clients.measure(&self.session.client, limit_bytes);
-    }
-
-    fn output_limit(&self) -> BufferLimit {
-        let is_subscriber = self.session.client.has(flag::PUBSUB);
-        self.shared.with_config(|config| {
-            let limits = &config.client_output_buffer_limit;
-            if is_subscriber { limits.pubsub } else { limits.normal }
-        })
-    }
-
-    /// Sends unsent output, then waits until the client is killed or the server stops.
-    async fn stay(&mut self) -> End {
-        poll_fn(|context| match self.poll_send(context) {
-            Poll::Ready(Err(end)) => Poll::Ready(end),
-            _ => self.events.poll_end(context).map(|()| End::Ended),
-        })
-        .await
-    }
-
-    /// Sends all unsent output, then ends the connection.
-    async fn close(&mut self) -> End {
-        let sent = poll_fn(|context| match self.poll_send(context) {
-            Poll::Pending => self.events.poll_end(context).map(|()| Err(End::Ended)),
-            sent => sent,
-        });
-        let end = sent.await.err().unwrap_or(End::Closed);
-        self.stream.send_close_notify();
-        end
     }
 
     /// Checks buffered input and queued commands against `client-query-buffer-limit`.

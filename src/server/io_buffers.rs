@@ -64,7 +64,12 @@ impl Replies {
         Some(std::mem::replace(&mut self.bytes, self.spares.pop().unwrap_or_default()))
     }
 
-    /// Puts back replies that [`Replies::hold_back`] has taken out.
+    /// Returns an empty buffer for replies, which [`Replies::put_back`] takes back.
+    pub fn spare(&mut self) -> Vec<u8> {
+        self.spares.pop().unwrap_or_default()
+    }
+
+    /// Puts back replies that were taken out. There must be no others.
     pub fn put_back(&mut self, held: Vec<u8>) {
         let spare = std::mem::replace(&mut self.bytes, held);
         if self.spares.len() < SPARES && spare.capacity() <= KEPT_REPLY_BYTES {

@@ -8,6 +8,7 @@ mod connection;
 mod events;
 mod final_save;
 mod io_buffers;
+mod link;
 mod listeners;
 mod listening;
 mod log_file;
@@ -23,8 +24,8 @@ mod supervisor;
 mod syslog;
 mod threads;
 mod timers;
+mod transport;
 mod unix_socket;
-mod upstream;
 mod workers;
 
 pub use listeners::ListenError;

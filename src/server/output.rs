@@ -1,7 +1,6 @@
 //! Output that a client has not received yet, and its limits.
 
 use crate::config::BufferLimit;
-use crate::net::Stream;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -66,7 +65,7 @@ impl OutputBuffer {
     pub fn poll_send(
         &mut self,
         context: &mut Context<'_>,
-        stream: &mut Stream,
+        stream: &mut (dyn AsyncWrite + Unpin),
         limit: BufferLimit,
         behind_bytes: usize,
     ) -> Poll<Result<(), Stuck>> {

@@ -119,6 +119,22 @@ impl Requests {
         }
     }
 
+    /// Puts an encoded request before all others in `buffer`. The caller has called
+    /// [`Requests::forget_done`] since it last took a request.
+    pub fn prepend(&mut self, buffer: &mut Vec<u8>, mut request: Vec<u8>) {
+        let limits = Limits { max_bulk_len: usize::MAX, authenticated: true, ..Limits::default() };
+        let mut all = Requests { error: self.error, ..Requests::default() };
+        all.parse(&mut RequestParser::default(), &mut request, &limits, 1);
+        let (bytes, spans) = (request.len(), all.spans.len());
+        let moved = |span: &Span| Span { start: span.start + bytes as u32, ..*span };
+        all.spans.extend(self.spans.iter().map(moved));
+        let moved = |old: &Bounds| Bounds { spans: old.spans + spans, bytes: old.bytes + bytes };
+        all.bounds.extend(self.bounds.iter().map(moved));
+        all.parsed_bytes += self.parsed_bytes;
+        buffer.splice(..0, request);
+        *self = all;
+    }
+
     fn args<'a>(&'a self, buffer: &'a [u8], at: usize) -> Args<'a> {
         let spans = self.first_span(at)..self.bounds[at].spans;
         Args::new(buffer, &self.spans[spans])
@@ -167,6 +183,17 @@ mod tests {
         requests.parse(&mut parser, &mut buffer, &limits, 100);
         assert_eq!(words(&requests, &buffer), ["ping"]);
         assert!(requests.error().is_some());
+    }
+
+    #[test]
+    fn a_prepended_request_comes_before_parsed_and_incomplete_ones() {
+        let mut buffer = b"get \"\\x61\"\r\n*2\r\n$3\r\nget\r\n$1\r\n".to_vec();
+        let (mut parser, mut requests) = (RequestParser::default(), Requests::default());
+        requests.parse(&mut parser, &mut buffer, &Limits::default(), 100);
+        requests.prepend(&mut buffer, b"*1\r\n$4\r\nping\r\n".to_vec());
+        buffer.extend_from_slice(b"b\r\n");
+        requests.parse(&mut parser, &mut buffer, &Limits::default(), 100);
+        assert_eq!(words(&requests, &buffer), ["ping", "get a", "get b"]);
     }
 
     #[test]

@@ -130,7 +130,7 @@ fn busy(node: &Node, protocol: crate::resp::Protocol) -> ScriptDone {
     let text = crate::command::busy(node);
     node.stats.error(text);
     crate::resp::ReplyWriter::new(&mut reply, protocol).error(text);
-    ScriptDone { reply, wrote: 0, dumped: 0, closes: false }
+    ScriptDone { reply, wrote: 0, dumped: 0, closes: false, moved: None }
 }
 
 /// Drains all changes for the log. If the next script runs for long, the keys that it holds cannot

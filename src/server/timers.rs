@@ -218,11 +218,11 @@ fn close_idle_for(node: &Node, timeout_ms: u64) {
 }
 
 /// Whether a client is idle. Monitors and subscribers only receive, and a client whose command
-/// waits is not idle either.
+/// waits is not idle either. For a client of another node, that node decides.
 fn is_idle(client: &ClientHandle, now_ms: u64, timeout_ms: u64) -> bool {
-    use crate::node::clients::flag::{AWAITS_REPLY, BLOCKED, MONITOR, PUBSUB};
+    use crate::node::clients::flag::{AWAITS_REPLY, BLOCKED, FORWARDED, MONITOR, PUBSUB};
     // The flags are read first, because the end of a wait sets the time and then clears its flag.
-    if client.has(MONITOR | BLOCKED | AWAITS_REPLY | PUBSUB) {
+    if client.has(MONITOR | BLOCKED | AWAITS_REPLY | PUBSUB | FORWARDED) {
         return false;
     }
     let last_ms = client.activity.last_interaction_ms.load(Relaxed);

@@ -3,7 +3,9 @@
 
 use super::connection;
 use super::io_buffers::IoBuffers;
+use super::link::{Executor, Links, ServedChannel};
 use super::scripts::Scripts;
+use super::transport::Transport;
 use crate::config::Config;
 use crate::metrics::memory;
 use crate::net::{Socket, Stream};
@@ -11,7 +13,7 @@ use crate::node::{CachedConfig, ClientHandle, Node, Recorder};
 use rustls::ServerConfig;
 use std::cell::RefCell;
 use std::io;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
@@ -39,9 +41,18 @@ const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 /// An accepted client on its way to the thread that will serve it.
 pub struct Accepted {
     pub socket: Socket,
-    /// Present if the connection begins with a TLS handshake.
-    pub tls: Option<Arc<ServerConfig>>,
-    pub registration: ClientRegistration,
+    pub caller: Caller,
+}
+
+/// Who has opened a connection.
+pub enum Caller {
+    Client {
+        registration: ClientRegistration,
+        /// Present if the connection begins with a TLS handshake.
+        tls: Option<Arc<ServerConfig>>,
+    },
+    /// The node with this id, as a link for the clients of one of its threads.
+    Link(u32),
 }
 
 /// The registration of a client with its node: in the list of clients, and for pub/sub, MONITOR and
@@ -96,19 +107,36 @@ pub struct Shared {
     pub config: RefCell<CachedConfig>,
     pub io_buffers: RefCell<IoBuffers>,
     pub scripts: Scripts,
+    pub links: Links,
 }
 
 impl Shared {
-    fn new(node: Arc<Node>, scripts: Scripts) -> Shared {
-        let recorder = node.stats.recorder();
-        let (config, io_buffers) = (RefCell::default(), RefCell::default());
-        Shared { node, recorder, config, io_buffers, scripts }
+    fn new(node: Arc<Node>, scripts: Scripts) -> Rc<Shared> {
+        Rc::new_cyclic(|shared| {
+            let (recorder, links) =
+                (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
+            let (config, io_buffers) = (RefCell::default(), RefCell::default());
+            Shared { node, recorder, config, io_buffers, scripts, links }
+        })
     }
 
     /// Calls `read` with the current configuration, from the thread's cached copy.
     pub fn with_config<R>(&self, read: impl FnOnce(&Config) -> R) -> R {
         read(self.config.borrow_mut().get(&self.node.config))
     }
+}
+
+/// Returns the executor that serves a channel of a link like the connection of a client.
+fn executor(shared: &Weak<Shared>) -> Executor {
+    let shared = shared.clone();
+    Rc::new(move |channel: ServedChannel| {
+        let (shared, client) = (shared.upgrade(), channel.client().clone());
+        Box::pin(async move {
+            if let Some(shared) = shared {
+                connection::serve(shared, Transport::Channel(channel), client).await;
+            }
+        })
+    })
 }
 
 impl Workers {
@@ -188,7 +216,7 @@ impl Worker {
 
 /// Serves connections until the acceptor is dropped, then waits for them to finish.
 async fn serve(node: Arc<Node>, scripts: Scripts, mut inbox: mpsc::Receiver<(Accepted, Load)>) {
-    let shared = Rc::new(Shared::new(node, scripts));
+    let shared = Shared::new(node, scripts);
     let mut connections = JoinSet::new();
     let mut surplus = Surplus::default();
     let mut ticks = interval(SURPLUS_CHECK_INTERVAL);
@@ -254,7 +282,16 @@ impl Surplus {
 
 /// Serves a client until its connection ends.
 async fn serve_client(shared: Rc<Shared>, accepted: Accepted, _load: Load) {
-    let Accepted { socket, tls, registration } = accepted;
+    let Accepted { socket, caller } = accepted;
+    let (registration, tls) = match caller {
+        Caller::Client { registration, tls } => (registration, tls),
+        Caller::Link(origin) => {
+            return match Stream::adopt(socket) {
+                Ok(stream) => Box::pin(shared.links.serve(origin, stream)).await,
+                Err(error) => tracing::warn!("Cannot serve node {origin:08x}: {error}"),
+            };
+        }
+    };
     let client = registration.client.clone();
     let stream = match (Stream::adopt(socket), tls) {
         (Ok(stream), Some(tls)) => match timeout(TLS_HANDSHAKE, stream.accept_tls(tls)).await {
@@ -267,7 +304,7 @@ async fn serve_client(shared: Rc<Shared>, accepted: Accepted, _load: Load) {
         (Ok(stream), None) => stream,
         (Err(error), _) => return tracing::warn!("Cannot serve {}: {error}", client.addr),
     };
-    connection::serve(shared, stream, client).await;
+    connection::serve(shared, Transport::Socket(stream), client).await;
 }
 
 fn report(ended: Result<(), tokio::task::JoinError>) {

@@ -23,6 +23,7 @@ mod clock_jump;
 mod cluster_commands;
 mod crashes;
 mod cuts;
+mod forwarding;
 mod functions;
 mod groups;
 mod guests;

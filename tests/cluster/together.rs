@@ -64,7 +64,7 @@ fn nobody_is_told_half_of_a_command_by_a_third_node() {
 /// Node 0 adds one to keys of all types in each transaction. Node 2 writes to one of them, and so
 /// sends its state to node 1, which node 0 cannot reach.
 #[test]
-fn a_third_node_that_writes_to_one_key_passes_on_the_others() {
+fn a_third_node_that_writes_to_one_key_forwards_the_others() {
     const BY_OTHERS: i64 = 1_000_000;
     let cluster = Cluster::start(3);
     let [mut writer, mut reader, mut other] = [0, 1, 2].map(|node| cluster.connect(node));
@@ -88,13 +88,13 @@ fn a_third_node_that_writes_to_one_key_passes_on_the_others() {
     (1..=300).for_each(|number| add_one(&mut writer, number));
     eventually("node 1 has everything", || look(&mut reader) == [300; 6]);
     cluster.between(&[0], &[1], Way::Reset);
-    let mut passed_on = 0;
+    let mut forwarded = 0;
     for number in 301..=400 {
         add_one(&mut writer, number);
         ask::<i64>(&mut other, &format!("INCRBY count {BY_OTHERS}"));
         let [count, others @ ..] = look(&mut reader);
         assert_eq!([count % BY_OTHERS; 5], others, "after {number}, the count is {count}");
-        passed_on += i64::from(count % BY_OTHERS > 300);
+        forwarded += i64::from(count % BY_OTHERS > 300);
     }
-    assert!(passed_on > 0, "node 1 hears nothing of the writes of node 0");
+    assert!(forwarded > 0, "node 1 hears nothing of the writes of node 0");
 }

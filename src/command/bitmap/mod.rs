@@ -6,7 +6,7 @@ mod field;
 mod field_type;
 mod operation;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 
 const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
 const UPDATED: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
@@ -18,7 +18,7 @@ const COMBINED: &[KeySpec] = &[
 
 const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
 
-const BASE: Command = Command { group: Group::Bitmap, ..Command::BASE };
+const BASE: Command = Command { group: Group::Bitmap, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

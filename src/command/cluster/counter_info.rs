@@ -3,7 +3,7 @@
 
 use super::BASE;
 use crate::base::decimal::Decimal;
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Call, CommandError};
 use crate::replication::CounterReport;
 use crate::resp::ReplyWriter;
@@ -14,6 +14,7 @@ pub const COUNTER_INFO: Command = Command {
     arity: -2,
     flags: Flags::READONLY,
     keys: &[KeySpec::first(&["RO", "access"])],
+    route: Route::ByKey,
     since: "headcount 0.1",
     summary: "Returns the value of a counter or hash field, the contribution of each node, and what \
               each peer has not yet confirmed. Of a limit, returns who has taken what.",

@@ -13,7 +13,7 @@ mod slots;
 mod voter;
 
 use super::shared::cluster_members::has_tls_ports;
-use super::table::{Command, Flags, Group, Reach};
+use super::table::{Command, Flags, Group, Reach, Route};
 use super::{Call, CommandError};
 use crate::node::Cluster;
 use crate::replication::Status;
@@ -65,7 +65,7 @@ const BASE: Command = Command {
     reach: Reach::Engine,
     group: Group::Cluster,
     since: "3.0.0",
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 /// Flags of the commands that client libraries call first. They also run while a node loads its

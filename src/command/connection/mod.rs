@@ -4,14 +4,15 @@ mod auth;
 mod client;
 mod hello;
 
-use super::table::{Command, Flags, Group};
+use super::table::{Command, Flags, Group, Route};
 use super::{After, Call, CommandError};
 use crate::resp::Protocol;
 
 pub const ROWS: &[Command] = &[auth::AUTH, client::CLIENT, ECHO, hello::HELLO, PING, QUIT, RESET];
 
 /// Defaults for the rows of this family.
-const BASE: Command = Command { arity: -1, group: Group::Connection, ..Command::BASE };
+const BASE: Command =
+    Command { arity: -1, group: Group::Connection, ..Command::routed(Route::Local) };
 
 /// Flags of the commands that work before authentication.
 const HANDSHAKE_FLAGS: Flags = Flags::NOSCRIPT

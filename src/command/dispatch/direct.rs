@@ -93,7 +93,8 @@ impl Batch<'_, '_> {
         // A request that runs again would report its missing keys again.
         let is_quiet = !node.keyspace.observed.reports_events();
         let is_short = (1..=DIRECT_MAX_KEYS).contains(&names.len());
-        if !(is_short && is_alone && is_quiet && self.is_usual(session)) {
+        let has_all_keys = self.slot_table(session).is_none();
+        if !(is_short && is_alone && is_quiet && has_all_keys && self.is_usual(session)) {
             return false;
         }
         let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
@@ -171,13 +172,13 @@ impl Batch<'_, '_> {
         let (id, no_touch) = (session.client.id, session.no_touch);
         let access = DirectAccess { client: id, no_touch, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
-        let (slot_table, sender) = (self.slot_table(), session.sender());
+        let slot_table = self.slot_table(session);
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
             let name = || entry.only_key.and_then(|at| args.get(at)).unwrap_or_default();
             let is_linearizable =
                 |consensus: &Arc<Consensus>| consensus.prefix_of(name()).is_some();
-            let is_elsewhere = |table: &SlotTable| !table.answers(key_slot(name()), sender);
+            let is_elsewhere = |table: &SlotTable| !session.runs_here(key_slot(name()), table);
             if end >= full_bytes && done > 0
                 || consensus.is_some_and(is_linearizable)
                 || slot_table.is_some_and(is_elsewhere)

@@ -2,13 +2,14 @@
 
 use super::*;
 use crate::acl::Context;
-use crate::command::dispatch::passing_on::{NO_RIGHTS, Place, needs_all_rights, take_silence};
+use crate::command::dispatch::routing_exec::Place;
 use crate::command::request::queue::{Queue, Queued};
-use crate::replication::SlotTable;
 use crate::store::{Keys, Keyspace, Scope, WatchedKey};
 use smallvec::SmallVec;
 
 const ABORTED: &str = "EXECABORT Transaction discarded because of previous errors.";
+/// The beginning of the error for a transaction that was refused as a whole.
+pub const ABORTED_BECAUSE: &str = "EXECABORT Transaction discarded because of: ";
 const TOO_LONG: &str = "ERR the transaction is too long";
 
 /// Why a transaction was not started.
@@ -19,12 +20,6 @@ enum NotOpened {
     HeldUp,
     /// Others get their turn first: see [`Keyspace::try_open_once`].
     Behind,
-}
-
-/// Whether another node must not run a transaction for the client's user.
-fn exceeds_rights(queue: &Queue, session: &Session) -> bool {
-    !session.account.is_unrestricted()
-        && queue.requests().iter().any(|request| needs_all_rights(request.entry))
 }
 
 impl<'b> Batch<'b, '_> {
@@ -40,6 +35,9 @@ impl<'b> Batch<'b, '_> {
             self.queue(request, session, out);
         } else if entry.is_exec() {
             return self.exec(request, session, out);
+        } else if session.forwarding.round.is_some() {
+            // RESET would change the context in which the round is executed.
+            return session.after = After::Repeat;
         } else {
             self.run(request, session, out, None);
         }
@@ -76,9 +74,8 @@ impl<'b> Batch<'b, '_> {
         match refusal {
             Refusal::Error(text) if is_exec => {
                 session.forget(&self.node.keyspace);
-                let because = b"EXECABORT Transaction discarded because of: ";
                 let text = text.strip_prefix(b"ERR ").unwrap_or(&text);
-                Refusal::Error([&because[..], text].concat())
+                Refusal::Error([ABORTED_BECAUSE.as_bytes(), text].concat())
             }
             refusal => {
                 session.queue.iter_mut().for_each(|queue| queue.doom());
@@ -91,36 +88,30 @@ impl<'b> Batch<'b, '_> {
         let exec = request.entry;
         let Some(queue) = session.queue.take() else { return };
         let is_doomed = queue.is_doomed();
-        match self.place_of(&queue, session) {
-            _ if is_doomed => self.abort(session, out),
+        let place = if is_doomed { Place::Here } else { self.place_of(exec, &queue, session) };
+        match &place {
+            _ if is_doomed => self.abort(ABORTED, session, out),
             Place::Here => self.run_queue(&queue, session, out),
-            Place::Group(_) if exceeds_rights(&queue, session) => {
-                self.node.stats.error(NO_RIGHTS);
-                self.reply_in_exec(session, out, |reply| reply.error(NO_RIGHTS));
-            }
-            Place::Group(group) => {
-                let silent = take_silence(session);
-                let requests = queue.requests().iter().map(|request| queue.args(request));
-                session.passed_on.ask_together(&group, requests, silent);
-                session.passed_on.waits |=
-                    self.slot_table().is_some_and(SlotTable::is_any_settling);
-                session.wrote_in.insert(group);
-                (session.watched_in, session.after) = (None, After::AwaitPassedOn);
-            }
+            Place::Later => session.after = After::Repeat,
+            Place::Group(_) => {}
             // The client repeats the transaction, as after any change of a watched key.
-            Place::Moved => self.reply_in_exec(session, out, |reply| reply.null_array()),
-            Place::Several => {
-                let text = "EXECABORT Transaction discarded because of: CROSSSLOT Keys in request don't \
-                            hash to the same slot";
-                self.node.stats.error(text);
-                self.reply_in_exec(session, out, |reply| reply.error(text));
+            Place::WatchLost => self.reply_in_exec(session, out, |reply| reply.null_array()),
+            Place::Refused(text) => {
+                let text = text.strip_prefix("ERR ").unwrap_or(text);
+                self.abort(&format!("{ABORTED_BECAUSE}{text}"), session, out);
             }
         }
         if session.after == After::Repeat {
             session.queue = Some(queue);
             return;
         }
-        session.end_transaction(queue);
+        let spare = match place {
+            Place::Group(group) => {
+                self.forward_transaction(exec, queue, (group, out.len()), session)
+            }
+            _ => Some(queue),
+        };
+        session.end_transaction(spare);
         session.unwatch(&self.node.keyspace);
         self.stopwatch.before(exec, true, self.recorder);
         self.stopwatch.after(exec, true, is_doomed, self.recorder);
@@ -129,9 +120,9 @@ impl<'b> Batch<'b, '_> {
         }
     }
 
-    fn abort(&self, session: &Session, out: &mut Vec<u8>) {
-        self.node.stats.error(ABORTED);
-        self.reply_in_exec(session, out, |reply| reply.error(ABORTED));
+    fn abort(&self, text: &str, session: &Session, out: &mut Vec<u8>) {
+        self.node.stats.error(text);
+        self.reply_in_exec(session, out, |reply| reply.error(text));
     }
 
     /// Runs the queued commands with all their keys locked throughout. Commands that lock the
@@ -151,10 +142,7 @@ impl<'b> Batch<'b, '_> {
                 return;
             }
             Err(NotOpened::HeldUp) => {
-                let text =
-                    format!("EXECABORT Transaction discarded because of: {}", busy(self.node));
-                self.node.stats.error(&text);
-                return self.reply_in_exec(session, out, |reply| reply.error(&text));
+                return self.abort(&format!("{ABORTED_BECAUSE}{}", busy(self.node)), session, out);
             }
         };
         self.reply_in_exec(session, out, |reply| reply.array(queue.requests().len()));
@@ -191,7 +179,7 @@ impl<'b> Batch<'b, '_> {
         let keyspace = &self.node.keyspace;
         let opened = loop {
             let opened = open(keyspace, queue, requests, &watched, self.now_ms);
-            let is_here = || self.place_of(queue, session) == Place::Here;
+            let is_here = || self.has_keys_of(queue, &watched, session);
             let opened = opened.filter(|keys| !keys.is_behind() && is_here());
             if opened.is_some() || session.can_repeat() || keyspace.locks.is_held_up() {
                 break opened;
@@ -226,7 +214,7 @@ impl<'b> Batch<'b, '_> {
         }
     }
 
-    fn run_queued(
+    pub(super) fn run_queued(
         &mut self,
         request: &Queued,
         args: Args<'_>,

@@ -14,19 +14,14 @@ impl Batch<'_, '_> {
         consensus.is_some_and(|consensus| linearizable::prefix(consensus, request).is_some())
     }
 
-    /// Whether the command must wait for the replies to earlier commands, on linearizable keys or
-    /// on keys of other groups, because it cannot join them.
+    /// Whether the command must wait for the replies to earlier commands on linearizable keys,
+    /// because it cannot join them.
     pub fn must_wait(&self, planned: Planned, session: &Session, args: Args<'_>) -> bool {
-        let joins = |entry: &'static Entry| match session.after {
-            After::AwaitLinearizable => {
-                session.linearizable.is_open()
-                    && self.is_linearizable(&ResolvedRequest::new(entry, args))
-            }
-            After::AwaitPassedOn => self.joins_passed_on(entry, args, session),
-            _ => true,
+        let joins = |entry: &'static Entry| {
+            session.linearizable.is_open()
+                && self.is_linearizable(&ResolvedRequest::new(entry, args))
         };
-        matches!(session.after, After::AwaitLinearizable | After::AwaitPassedOn)
-            && !planned.entry.is_some_and(joins)
+        session.after == After::AwaitLinearizable && !planned.entry.is_some_and(joins)
     }
 
     /// Adds the command to the session's batch. If it is invalid, writes the error to `out`.
@@ -38,10 +33,7 @@ impl Batch<'_, '_> {
     ) {
         let ResolvedRequest { entry, args, .. } = *request;
         self.stopwatch.before(entry, false, self.recorder);
-        let silent = session.reply_mode != ReplyMode::On;
-        if session.reply_mode == ReplyMode::SkipNext {
-            session.reply_mode = ReplyMode::On;
-        }
+        let silent = take_silence(session);
         let now_ms =
             self.node.consensus.as_ref().map_or(self.now_ms, |consensus| consensus.unix_ms());
         // Another node may have to run the command.

@@ -23,8 +23,8 @@ const READING: &str = "LOADING Redis is loading the dataset in memory";
 const MONITOR_TOUCHES_KEYS: &str = "ERR Replica can't interact with the keyspace";
 const FOR_SUBSCRIBERS: &str = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this \
      context";
-const MOVING: CommandError =
-    CommandError::fixed("TRYAGAIN the keys are moving to other nodes; nothing was done");
+const MOVED_AWAY: CommandError =
+    CommandError::fixed("UNAVAILABLE the keys have just moved to another group; nothing was done");
 const INTERNAL: &str =
     "ERR internal error: the command failed. Please report what the server's log says";
 
@@ -115,7 +115,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                         silence(request.entry, mode, session, out, start);
                     }
                 }
-                elsewhere => self.pass_on(&request, elsewhere, session, out),
+                elsewhere => self.dispatch_elsewhere(&request, elsewhere, session, out),
             },
             Err((entry, refusal)) => {
                 self.refuse(entry, refusal, session, out);
@@ -132,12 +132,9 @@ impl<'b, 'c> Batch<'b, 'c> {
                 }
             }
         }
-        match awaited {
-            // This reply must follow those that the session still awaits from other threads or
-            // nodes.
-            After::AwaitLinearizable => session.linearizable.say(out.split_off(begin)),
-            After::AwaitPassedOn => session.passed_on.say(out.split_off(begin)),
-            _ => {}
+        if awaited == After::AwaitLinearizable {
+            // This reply must follow those that the session still awaits from the consensus thread.
+            session.linearizable.say(out.split_off(begin));
         }
         if was_caching && session.after != After::Repeat {
             end_caching(session, planned);
@@ -274,8 +271,11 @@ impl<'b, 'c> Batch<'b, 'c> {
     /// Checks the user's permissions, logging a denial, and whether the command supports
     /// linearizable keys.
     fn permit(&self, session: &Session, request: &ResolvedRequest<'_>) -> Result<(), String> {
-        let context = permission::context(session);
-        permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
+        // The node that has forwarded a request has checked it.
+        if !session.is_forwarded {
+            let context = permission::context(session);
+            permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
+        }
         let consensus = self.node.consensus.as_ref();
         let refused =
             consensus.and_then(|consensus| linearizable::refusal(consensus, session, request));
@@ -419,7 +419,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                 });
             };
             if !self.is_still_here(request, session) {
-                return Err(if can_repeat { CommandError::Behind } else { MOVING });
+                return Err(if session.in_exec { MOVED_AWAY } else { CommandError::Behind });
             }
             match self.run_locked(request, only_key, session, out, &mut keys) {
                 Err(CommandError::NeedsExclusive) if mode == Mode::Shared => {
@@ -482,13 +482,15 @@ mod linearizable_command;
 mod locking;
 mod modes;
 mod monitor_line;
-mod passing_on;
 mod pausing;
+mod routing;
+mod routing_exec;
 mod script;
 mod showing;
 mod stopwatch;
-use modes::{allowed_to_subscribers, end_caching, silence};
-use passing_on::Destination;
+pub use exec::ABORTED_BECAUSE;
+use modes::{allowed_to_subscribers, end_caching, silence, take_silence};
+use routing::Destination;
 use script::is_heavy;
 pub(super) use script::run_script;
 #[cfg(test)]

@@ -35,3 +35,12 @@ pub(super) fn silence(
         session.reply_mode = ReplyMode::On;
     }
 }
+
+/// Whether the reply is turned off. CLIENT REPLY SKIP applies to one command.
+pub(super) fn take_silence(session: &mut Session) -> bool {
+    let silent = session.is_silent();
+    if session.reply_mode == ReplyMode::SkipNext {
+        session.reply_mode = ReplyMode::On;
+    }
+    silent
+}

@@ -1,7 +1,9 @@
 //! Execution of scripts, and of the commands that they call.
 
+use super::routing::refusal_with_groups;
 use super::*;
 use crate::acl::Context;
+use crate::base::key_slot;
 use crate::command::call::MANY;
 use crate::command::shared::lua::{is_brief, log, with_engine};
 use crate::command::shared::script_refusals as refusals;
@@ -39,6 +41,7 @@ impl<'b> Batch<'b, '_> {
         let is_brief = is_brief(&self.node.scripts, entry, args) && !is_behind();
         let open = || keyspace.open_nowait(Scope::Script, Mode::Exclusive, self.now_ms);
         match is_brief.then(open).flatten() {
+            Some(_) if !self.is_still_here(request, session) => session.after = After::Repeat,
             Some(mut keys) => self.run(request, session, out, Some(&mut keys)),
             None => self.hand_over(request, session),
         }
@@ -63,7 +66,8 @@ impl<'b> Batch<'b, '_> {
         self.run(&request, session, &mut reply, None);
         self.serve_waiting();
         let closes = session.after == After::Close;
-        ScriptDone { reply, wrote: session.wrote, dumped: session.dumped, closes }
+        let moved = (session.after == After::Repeat).then(|| args.to_words());
+        ScriptDone { reply, wrote: session.wrote, dumped: session.dumped, closes, moved }
     }
 }
 
@@ -104,6 +108,8 @@ pub(in crate::command) fn run_script(
         scripts: &node.scripts,
         is_read_only: is_read_only || flags.no_writes,
         is_out_of_memory: is_out_of_memory && !flags.allow_oom,
+        slot: node.cluster.as_ref().and(keys.first()).map(|key| key_slot(key)),
+        has_left_slot: false,
     };
     let run = node.scripts.running.begin(&config, started(code, call.args));
     // Most replies fit, so that the buffer is allocated once.
@@ -113,6 +119,10 @@ pub(in crate::command) fn run_script(
     });
     drop(run);
     let wrote = host.session.wrote;
+    // A request that declares keys of several slots has been counted already.
+    if host.has_left_slot && keys.iter().all(|key| Some(key_slot(key)) == host.slot) {
+        registry::named(call.args).into_iter().for_each(|entry| batch.count_cross_slot(entry));
+    }
     batch.finish();
     call.session.wrote = wrote;
     // The script's SELECT does not affect the caller, so the caller's database is shown again.
@@ -150,6 +160,10 @@ struct Calls<'s, 'b, 'c> {
     scripts: &'b Scripts,
     is_read_only: bool,
     is_out_of_memory: bool,
+    /// On a node of a cluster, the slot of the script's first declared key.
+    slot: Option<u16>,
+    /// Whether the script has used a key of another slot, which may belong to another group one day.
+    has_left_slot: bool,
 }
 
 impl Calls<'_, '_, '_> {
@@ -178,8 +192,10 @@ impl Calls<'_, '_, '_> {
         {
             return Err(self.refused(Some(entry), &text));
         }
-        if !self.batch.is_still_here(&request, &self.session) {
-            return Err(self.refused(Some(entry), refusals::NOT_LOCAL));
+        if self.batch.node.cluster.is_some()
+            && let Some(text) = self.refusal_by_groups(&request)
+        {
+            return Err(self.refused(Some(entry), &text));
         }
         let writes = flags.has(Flags::WRITE);
         // A read-only script is refused MAY_WRITE commands too, so that CLIENT PAUSE WRITE need not
@@ -203,6 +219,17 @@ impl Calls<'_, '_, '_> {
             return Err("ERR Script killed by user with SCRIPT KILL...".to_owned());
         }
         Ok(request)
+    }
+
+    /// The error for a command that needs keys of another group.
+    fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
+        if let Some(reason) = request.entry.command.route.refusal_when_nested() {
+            self.batch.count_cross_slot(request.entry);
+            let is_divided = self.batch.slot_table(&self.session).is_some();
+            return is_divided.then(|| refusal_with_groups(request.entry, reason));
+        }
+        self.has_left_slot |= request.keys().any(|key| Some(key_slot(key)) != self.slot);
+        (!self.batch.is_still_here(request, &self.session)).then(|| refusals::NOT_LOCAL.to_owned())
     }
 
     /// DEBUG SET-DISABLE-DENY-SCRIPTS admits commands that scripts normally cannot call, but never

@@ -58,6 +58,9 @@ impl Batch<'_, '_> {
     }
 
     pub(super) fn feed_monitors(&self, entry: &Entry, session: &Session, args: Args<'_>) {
+        if session.forwarding.is_own_part {
+            return;
+        }
         let words = shown(entry, args);
         let client = (!session.in_script).then_some(&*session.client);
         let line = monitor_line::line(clock::since_epoch(), session.db, client, &words);

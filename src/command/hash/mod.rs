@@ -10,7 +10,7 @@ mod read;
 mod scan;
 
 use super::shared::member_deadline::removed;
-use super::table::{Command, Flags, Group, KeySpec};
+use super::table::{Command, Flags, Group, KeySpec, Route};
 use super::{Call, CommandError};
 use crate::store::{EventClasses, KeyRef};
 
@@ -30,7 +30,7 @@ const READ: Command = Command {
     group: Group::Hash,
     since: "2.0.0",
     syntax: "key",
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 const READ_FAST: Command = Command { flags: Flags::READONLY.or(Flags::FAST), ..READ };

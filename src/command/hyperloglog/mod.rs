@@ -4,7 +4,7 @@ mod add;
 mod count;
 mod debug;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 
 const ADDED: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
 /// PFCOUNT needs write access because it caches the cardinality in the string.
@@ -17,7 +17,7 @@ const MERGED: &[KeySpec] = &[
 const LOOKED_AT: &[KeySpec] =
     &[KeySpec { place: Place::Range { first: 2, last: 2, step: 1 }, access: &["RW", "access"] }];
 
-const BASE: Command = Command { group: Group::HyperLogLog, ..Command::BASE };
+const BASE: Command = Command { group: Group::HyperLogLog, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {
@@ -78,6 +78,7 @@ pub const ROWS: &[Command] = &[
         summary: "An internal command for testing HyperLogLog values.",
         complexity: "N/A",
         run: debug::pfselftest,
+        route: Route::Local,
         ..BASE
     },
 ];

@@ -2,7 +2,7 @@
 
 use crate::base::glob;
 use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::command::table::{Command, Flags, Group, Reach};
+use crate::command::table::{Command, Flags, Group, Reach, Route};
 use crate::command::{Call, CommandError};
 
 pub const KEYS: Command = Command {
@@ -16,7 +16,7 @@ pub const KEYS: Command = Command {
     syntax: "pattern",
     tips: &["request_policy:all_shards", "nondeterministic_output_order"],
     run: keys,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 pub const SCAN: Command = Command {
@@ -30,7 +30,7 @@ pub const SCAN: Command = Command {
     syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
     tips: &["nondeterministic_output", "request_policy:special"],
     run: scan,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 pub const RANDOMKEY: Command = Command {
@@ -42,7 +42,7 @@ pub const RANDOMKEY: Command = Command {
     summary: "Returns a random key name from the database.",
     tips: &["request_policy:all_shards", "nondeterministic_output"],
     run: randomkey,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 pub const DBSIZE: Command = Command {
@@ -55,7 +55,7 @@ pub const DBSIZE: Command = Command {
     summary: "Returns the number of keys in the database.",
     tips: &["request_policy:all_shards", "response_policy:agg_sum"],
     run: dbsize,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 fn keys(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -2,7 +2,7 @@
 
 use super::index::{database, database_count};
 use super::{FIRST, SECOND};
-use crate::command::table::{Command, Flags, KeySpec, Reach};
+use crate::command::table::{Command, Flags, KeySpec, Reach, Route};
 use crate::command::{Args, Call, CommandError};
 use crate::store::{EventClasses, KeyRef};
 
@@ -23,7 +23,7 @@ pub const COPY: Command = Command {
     complexity: "O(N) worst case for collections, where N is the number of nested items. O(1) for string values.",
     syntax: "source destination [DB destination-db] [REPLACE]",
     run: copy,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 pub const MOVE: Command = Command {
@@ -36,7 +36,7 @@ pub const MOVE: Command = Command {
     summary: "Moves a key to another database.",
     syntax: "key db",
     run: move_key,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 /// The options behind the two names of COPY.

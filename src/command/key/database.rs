@@ -1,7 +1,7 @@
 //! SELECT, SWAPDB, FLUSHDB and FLUSHALL.
 
 use super::index::{database, database_count, every_database, existing, number};
-use crate::command::table::{Command, Flags, Group, Reach};
+use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
 use crate::command::{After, Args, Call, CommandError};
 
 pub const SELECT: Command = Command {
@@ -13,7 +13,7 @@ pub const SELECT: Command = Command {
     summary: "Changes the selected database.",
     syntax: "index",
     run: select,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 pub const SWAPDB: Command = Command {
@@ -27,7 +27,7 @@ pub const SWAPDB: Command = Command {
     complexity: "O(N) where N is the number of keys in both databases.",
     syntax: "index1 index2",
     run: swapdb,
-    ..Command::BASE
+    ..Command::routed(Route::Refused("the groups cannot swap their databases at the same moment"))
 };
 
 pub const FLUSHDB: Command = Command {
@@ -42,7 +42,7 @@ pub const FLUSHDB: Command = Command {
     syntax: "[ASYNC | SYNC]",
     tips: &["request_policy:all_shards", "response_policy:all_succeeded"],
     run: flushdb,
-    ..Command::BASE
+    ..Command::routed(Route::AllGroups(Needs::All))
 };
 
 pub const FLUSHALL: Command = Command {
@@ -57,7 +57,7 @@ pub const FLUSHALL: Command = Command {
     syntax: "[ASYNC | SYNC]",
     tips: &["request_policy:all_shards", "response_policy:all_succeeded"],
     run: flushall,
-    ..Command::BASE
+    ..Command::routed(Route::AllGroups(Needs::All))
 };
 
 fn select(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

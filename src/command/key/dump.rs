@@ -1,7 +1,7 @@
 //! DUMP: serializes a key.
 
 use super::redis_payload;
-use crate::command::table::{Command, Flags, KeySpec, Reach};
+use crate::command::table::{Command, Flags, KeySpec, Reach, Route};
 use crate::command::{Call, CommandError};
 use crate::replication::Payload;
 use crate::store::{EventClasses, Mode, Value};
@@ -18,7 +18,7 @@ pub const DUMP: Command = Command {
     syntax: "key",
     tips: &["nondeterministic_output"],
     run: dump,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 /// The size of the largest key in memory that is serialized on a thread that serves others too.

@@ -4,7 +4,7 @@ use super::expire_condition::Condition;
 use super::{FIRST, linearizable};
 use crate::command::shared::key_deadline::end_at;
 use crate::command::shared::time_unit::{TimeOption, invalid_expire_time};
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Call, CommandError};
 
 pub const EXPIRE: Command = Command {
@@ -50,7 +50,7 @@ const SETS_DEADLINE: Command = Command {
     arity: -3,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec { place: FIRST, access: &["RW", "update"] }],
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 /// Replies 1 if the deadline was set (or had passed, so that the key was deleted), and 0 if there

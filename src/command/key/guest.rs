@@ -8,7 +8,7 @@ use crate::command::registry;
 use crate::command::request::refusal::fits;
 use crate::command::shared::hll_registers::merge;
 use crate::command::shared::known_types::check_type;
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Args, Call, CommandError};
 use crate::resp::{ReplyWriter, Words};
 use crate::store::{End, EventClasses, Guest, GuestChange, KeyRef, Kind, Written};
@@ -24,7 +24,7 @@ pub const GUEST: Command = Command {
     complexity: "That of the command that the other server has run; O(N) to delete a key of N elements.",
     syntax: "key server-id age-ms deadline-ms change [arg [arg ...]]",
     run: guest,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 const UNKNOWN: CommandError = CommandError::fixed(

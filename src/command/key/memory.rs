@@ -4,7 +4,7 @@ use super::index::every_database;
 use super::memory_report::{self, Value};
 use super::{SECOND, memory_doctor};
 use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, KeySpec, Reach};
+use crate::command::table::{Command, Flags, Group, KeySpec, Reach, Route};
 use crate::command::{Args, Call, CommandError};
 
 pub const MEMORY: Command = Command {
@@ -61,12 +61,13 @@ const USAGE: Command = Command {
     complexity: "O(N) where N is the number of members of a set.",
     syntax: "key [SAMPLES count]",
     run: usage,
+    route: Route::ByKey,
     ..LOOKS_AT_SERVER
 };
 
 /// Defaults for the rows of subcommands on the server.
 const LOOKS_AT_SERVER: Command =
-    Command { arity: 2, group: Group::Server, since: "4.0.0", ..Command::BASE };
+    Command { arity: 2, group: Group::Server, since: "4.0.0", ..Command::routed(Route::Local) };
 
 fn usage(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_samples(call.args.from(3))?;

@@ -4,7 +4,7 @@ use super::SECOND;
 use crate::base::number::parse_i64;
 use crate::command::shared::encoding;
 use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, KeySpec};
+use crate::command::table::{Command, Flags, Group, KeySpec, Route};
 use crate::command::{Call, CommandError};
 use crate::config::{Config, MaxmemoryPolicy};
 use crate::store::{AccessError, KeyRef, Keys, Kind};
@@ -16,7 +16,7 @@ pub const OBJECT: Command = Command {
     summary: "A container for object introspection commands.",
     complexity: "Depends on subcommand.",
     subcommands: &[ENCODING, FREQ, HELP, IDLETIME, REFCOUNT],
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 const ENCODING: Command = Command {
@@ -61,7 +61,7 @@ const LOOKS_AT_KEY: Command = Command {
     keys: &[KeySpec { place: SECOND, access: &["RO"] }],
     since: "2.2.3",
     syntax: "key",
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 fn encoding_of_key(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -1,7 +1,7 @@
 //! DEL, UNLINK, EXISTS, TOUCH and TYPE.
 
 use super::{EVERY, FIRST, linearizable};
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route, Split};
 use crate::command::{Call, CommandError};
 use crate::store::Kind;
 
@@ -21,7 +21,7 @@ pub const DEL: Command = Command {
     syntax: "key [key ...]",
     tips: &["request_policy:multi_shard", "response_policy:agg_sum"],
     run: delete,
-    ..Command::BASE
+    ..Command::routed(Route::Split(Split::Sum))
 };
 
 pub const UNLINK: Command = Command {
@@ -35,7 +35,7 @@ pub const UNLINK: Command = Command {
     syntax: "key [key ...]",
     tips: &["request_policy:multi_shard", "response_policy:agg_sum"],
     run: unlink,
-    ..Command::BASE
+    ..Command::routed(Route::Split(Split::Sum))
 };
 
 pub const EXISTS: Command = Command {
@@ -50,7 +50,7 @@ pub const EXISTS: Command = Command {
     syntax: "key [key ...]",
     tips: &["request_policy:multi_shard", "response_policy:agg_sum"],
     run: exists,
-    ..Command::BASE
+    ..Command::routed(Route::Split(Split::Sum))
 };
 
 pub const TOUCH: Command = Command {
@@ -64,7 +64,7 @@ pub const TOUCH: Command = Command {
     syntax: "key [key ...]",
     tips: &["request_policy:multi_shard", "response_policy:agg_sum"],
     run: touch,
-    ..Command::BASE
+    ..Command::routed(Route::Split(Split::Sum))
 };
 
 pub const TYPE: Command = Command {
@@ -77,7 +77,7 @@ pub const TYPE: Command = Command {
     summary: "Determines the type of value stored at a key.",
     syntax: "key",
     run: kind,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 fn unlink(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

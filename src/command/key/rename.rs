@@ -1,7 +1,7 @@
 //! RENAME and RENAMENX.
 
 use super::{FIRST, SECOND};
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Call, CommandError};
 use crate::store::{EventClasses, KeyRef};
 
@@ -17,7 +17,7 @@ pub const RENAME: Command = Command {
     summary: "Renames a key and overwrites the destination.",
     syntax: "key newkey",
     run: rename,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 pub const RENAMENX: Command = Command {
@@ -32,7 +32,7 @@ pub const RENAMENX: Command = Command {
     summary: "Renames a key only when the target key name doesn't exist.",
     syntax: "key newkey",
     run: renamenx,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 fn rename(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -4,7 +4,7 @@ use super::redis_payload;
 use crate::base::Replica;
 use crate::base::number::parse_i64;
 use crate::command::shared::known_types::check_type;
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Args, Call, CommandError};
 use crate::replication::{NotAdmitted, Payload, PayloadError};
 use crate::store::{EventClasses, KeyRef, Kind, NotMerged, Value};
@@ -19,7 +19,7 @@ pub const RESTORE: Command = Command {
     complexity: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the number of objects composing the value and M their average size.",
     syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [MERGE]",
     run: restore,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 /// The form of RESTORE that a Redis Cluster sends while it moves slots. Keys here never move, so it

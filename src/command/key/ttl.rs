@@ -3,7 +3,7 @@
 use super::{FIRST, linearizable};
 use crate::command::shared::key_deadline::end_at;
 use crate::command::shared::time_unit::TimeUnit;
-use crate::command::table::{Command, Flags, KeySpec};
+use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Call, CommandError, shared::member_deadline};
 
 /// Replies of TTL and its siblings in place of a time.
@@ -69,7 +69,7 @@ const READS_DEADLINE: Command = Command {
     flags: Flags::READONLY.or(Flags::FAST),
     keys: &[KeySpec { place: FIRST, access: &["RO", "access"] }],
     syntax: "key",
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 fn time_left(call: &mut Call<'_, '_>, name: &str, unit: TimeUnit) -> Result<(), CommandError> {

@@ -1,7 +1,7 @@
 //! WAIT and WAITAOF.
 
 use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags};
+use crate::command::table::{Command, Flags, Route};
 use crate::command::{After, AwaitConfirmed, Call, CommandError};
 use crate::node::{Confirmation, Node};
 use crate::resp::ReplyWriter;
@@ -17,7 +17,7 @@ pub const WAIT: Command = Command {
     categories: &["connection"],
     tips: &["request_policy:all_shards", "response_policy:agg_min"],
     run: wait,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 pub const WAITAOF: Command = Command {
@@ -71,11 +71,17 @@ fn waitaof(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn await_confirmed(call: &mut Call<'_, '_>, what: Confirmation, timeout_ms: u64) {
     let silent = call.session.is_silent();
     let wait = AwaitConfirmed { what, timeout_ms, silent };
-    let is_there = what.is_there(call.node, call.session.wrote) && call.session.wrote_in.is_empty();
-    match call.session.in_exec || is_there {
-        true => wait.answer(&wait.confirmed(call.node, call.session.wrote), &mut call.reply),
-        false => call.session.after = After::AwaitConfirmed(wait),
+    let (wrote, has_written_elsewhere) = (call.session.wrote, call.session.forwarding.has_written);
+    let is_there = what.is_there(call.node, wrote) && !has_written_elsewhere;
+    if !(call.session.in_exec || is_there) {
+        return call.session.after = After::AwaitConfirmed(wait);
     }
+    let mut confirmed = wait.confirmed(call.node, wrote);
+    if has_written_elsewhere {
+        // A transaction cannot wait for the answers of other nodes.
+        confirmed.fill(0);
+    }
+    wait.answer(&confirmed, &mut call.reply);
 }
 
 impl AwaitConfirmed {

@@ -4,13 +4,14 @@ mod options;
 mod take;
 mod throttle;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 
 /// These commands check the memory themselves, so that clients can ask, and give back what they
 /// hold, even if none is left.
 const WRITE: Flags = Flags::WRITE;
 
-const BASE: Command = Command { group: Group::Limit, since: "headcount 0.1", ..Command::BASE };
+const BASE: Command =
+    Command { group: Group::Limit, since: "headcount 0.1", ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

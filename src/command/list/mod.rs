@@ -9,7 +9,7 @@ mod read;
 mod transfer;
 mod transfer_many;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 use super::{Call, CommandError};
 use crate::store::{End, Missing};
 
@@ -46,7 +46,7 @@ const POPS_ALL: &[KeySpec] = &[KeySpec {
 const POPS_COUNTED_SECOND: &[KeySpec] =
     &[KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RW", "access", "delete"] }];
 
-const BASE: Command = Command { group: Group::List, ..Command::BASE };
+const BASE: Command = Command { group: Group::List, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

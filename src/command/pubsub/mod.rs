@@ -4,7 +4,7 @@ mod publish;
 mod report;
 mod subscribe;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 
 pub const ROWS: &[Command] = &[
     subscribe::PSUBSCRIBE,
@@ -19,8 +19,13 @@ pub const ROWS: &[Command] = &[
 ];
 
 /// Defaults for the rows of this family.
-const BASE: Command =
-    Command { arity: 2, flags: ALWAYS, group: Group::PubSub, since: "2.0.0", ..Command::BASE };
+const BASE: Command = Command {
+    arity: 2,
+    flags: ALWAYS,
+    group: Group::PubSub,
+    since: "2.0.0",
+    ..Command::routed(Route::Local)
+};
 
 const ALWAYS: Flags = Flags::PUBSUB.or(Flags::LOADING).or(Flags::STALE);
 

@@ -2,12 +2,13 @@
 
 pub mod key_positions;
 pub mod linearizable;
-pub mod passed_on;
+pub mod merge;
 pub mod permission;
 pub mod queue;
 pub mod redaction;
 pub mod refusal;
 mod reservations;
 pub mod resolved;
+pub mod round;
 pub mod script_request;
 pub mod users;

@@ -2,7 +2,7 @@
 
 use crate::base::number::parse_i64;
 use crate::command::registry::Entry;
-use crate::command::table::{Flags, Reach};
+use crate::command::table::{Flags, Needs, Reach, Route};
 use crate::command::{Args, ResolvedRequest};
 use crate::resp::Span;
 use std::cell::Cell;
@@ -42,6 +42,22 @@ impl Queued {
     /// Whether the command locks the replication engine, so that it may hold no key.
     pub fn asks_engine(&self) -> bool {
         self.entry.command.reach == Reach::Engine
+    }
+
+    /// Whether the client's node has to run the command even if another group has the
+    /// transaction's keys.
+    pub fn stays_local(&self) -> bool {
+        // FCALL depends on FUNCTION, whose libraries reach all nodes from wherever it runs.
+        !self.entry.command.route.follows_keys() && self.entry.command.reach != Reach::Script
+    }
+
+    /// Whether the node that has the transaction's keys has to run the command. Both nodes run
+    /// those on which later commands depend: SELECT, and changes of the script cache.
+    pub fn goes_with_keys(&self) -> bool {
+        let command = self.entry.command;
+        !self.stays_local()
+            || command.route == Route::AllGroups(Needs::Own)
+            || command.flags.has(Flags::SELECTS)
     }
 }
 

@@ -44,4 +44,6 @@ pub struct ScriptDone {
     pub dumped: u64,
     /// Whether the connection must be closed, because the command panicked.
     pub closes: bool,
+    /// The request, if it was not executed because its keys have moved to another group.
+    pub moved: Option<Words>,
 }

@@ -1,7 +1,7 @@
 //! EVAL, EVALSHA and their read-only variants.
 
 use crate::base::number::parse_i64;
-use crate::command::shared::lua::with_engine;
+use crate::command::shared::lua::load;
 use crate::command::shared::script_lookup::{find_by_body, find_by_digest};
 use crate::command::shared::script_refusals::NO_SCRIPT;
 use crate::command::{Args, Call, CommandError, run_script};
@@ -45,15 +45,6 @@ pub fn by_body(call: &Call<'_, '_>) -> Result<Arc<Script>, CommandError> {
     let body = &call.args[1];
     match find_by_body(&call.node.scripts, body) {
         Some(script) => Ok(script),
-        None => load(call, body),
+        None => load(call.node, body),
     }
-}
-
-/// Compiles a script and adds it to the cache.
-pub fn load(call: &Call<'_, '_>, body: &[u8]) -> Result<Arc<Script>, CommandError> {
-    let script = Script::new(body).map_err(|why| CommandError::text(format!("ERR {why}")))?;
-    let script = Arc::new(script);
-    with_engine(call.node, |engine| engine.compile(&script)).map_err(CommandError::Script)?;
-    call.node.scripts.add(script.clone());
-    Ok(script)
 }

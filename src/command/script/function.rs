@@ -5,7 +5,7 @@ use super::libraries::{delete, libraries, load, look_at_functions, names, read, 
 use super::manage::{is_mode, kill_one};
 use crate::base::glob;
 use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, Reach};
+use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
 use crate::command::{Call, CommandError, busy_with, subcommand_refused};
 use crate::node::scripts::Kind;
 use crate::rdb::{read_functions, write_functions};
@@ -18,6 +18,7 @@ const ROW: Command = Command {
     arity: 2,
     flags: Flags::NOSCRIPT,
     keys: &[],
+    route: Route::Local,
     reach: Reach::Script,
     since: "7.0.0",
     complexity: "O(1)",
@@ -77,6 +78,7 @@ const KILL: Command = Command {
     summary: "Terminates a function during execution.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
     run: |call| kill_one(call, Kind::Function),
+    route: Route::AllGroups(Needs::Any),
     ..ROW
 };
 

@@ -11,6 +11,7 @@ use crate::node::scripts::Known;
 use crate::script::{Failure, Libraries, Library, LoadedLibrary};
 use crate::store::{Deadline, FUNCTIONS, KeyRef, Keys, Mode, Scope};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Returns the current libraries, loading those that have changed. `keys` must be the scope of a
 /// script.
@@ -105,6 +106,7 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
         let key = KeyRef::new(FUNCTIONS, name.as_bytes());
         call.keys.lock(key);
         call.keys.set_text(key, text, Deadline::Clear);
+        note_change(call.node);
     }
     let version = Some(call.node.keyspace.functions_version());
     call.node.scripts.set_libraries(Known { version, libraries: Arc::new(after) });
@@ -114,7 +116,16 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
 pub fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
     let key = KeyRef::new(FUNCTIONS, name);
     call.keys.lock(key);
-    call.keys.delete(key)
+    let existed = call.keys.delete(key);
+    note_change(call.node);
+    existed
+}
+
+/// Notes that a library has just changed, so that no forwarded FCALL overtakes the change.
+fn note_change(node: &Node) {
+    if let Some(cluster) = &node.cluster {
+        cluster.functions_drain.fetch_max(cluster.progress.ticket(), Ordering::SeqCst);
+    }
 }
 
 /// Returns the libraries for statistics, without waiting. Changed ones are loaded first unless a

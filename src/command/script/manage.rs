@@ -1,10 +1,10 @@
 //! SCRIPT: manages the script cache, and kills a running script.
 
 use super::BASE;
-use super::eval::{known, load};
-use crate::command::shared::lua::digest;
+use super::eval::known;
+use crate::command::shared::lua::{digest, load};
 use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, Reach};
+use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
 use crate::command::{Call, CommandError, busy};
 use crate::node::NotKilled;
 use crate::node::scripts::Kind;
@@ -14,6 +14,7 @@ const ROW: Command = Command {
     arity: 2,
     flags: Flags::NOSCRIPT,
     keys: &[],
+    route: Route::Local,
     reach: Reach::Keys,
     complexity: "O(1)",
     ..BASE
@@ -59,6 +60,7 @@ const FLUSH: Command = Command {
     syntax: "[ASYNC | SYNC]",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: flush,
+    route: Route::AllGroups(Needs::Own),
     ..ROW
 };
 
@@ -70,6 +72,7 @@ const KILL: Command = Command {
     summary: "Terminates a server-side Lua script during execution.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
     run: |call| kill_one(call, Kind::Script),
+    route: Route::AllGroups(Needs::Any),
     ..ROW
 };
 
@@ -82,6 +85,7 @@ const LOAD: Command = Command {
     syntax: "script",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: script_load,
+    route: Route::AllGroups(Needs::Own),
     ..ROW
 };
 
@@ -156,7 +160,7 @@ pub fn kill_one(call: &mut Call<'_, '_>, kind: Kind) -> Result<(), CommandError>
 }
 
 fn script_load(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let script = load(call, &call.args[2])?;
+    let script = load(call.node, &call.args[2])?;
     call.reply.bulk(&script.digest);
     Ok(())
 }

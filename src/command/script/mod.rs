@@ -6,7 +6,7 @@ mod function;
 mod libraries;
 mod manage;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Reach, ScriptName};
+use super::table::{Command, Flags, Group, KeySpec, Place, Reach, Route, ScriptName};
 use function::FUNCTION;
 pub use libraries::look_at_functions;
 use manage::SCRIPT;
@@ -32,7 +32,7 @@ const BASE: Command = Command {
     group: Group::Scripting,
     since: "2.6.0",
     complexity: "Depends on the script that is executed.",
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 const EVAL: Command = Command {

@@ -18,7 +18,7 @@ mod slowlog;
 
 pub use shutdown::SHUTDOWN_REFUSED;
 
-use super::table::{Command, Flags, Group};
+use super::table::{Command, Flags, Group, Route};
 use super::{Call, CommandError};
 use crate::node::clock;
 
@@ -46,7 +46,7 @@ pub const ROWS: &[Command] = &[
 ];
 
 /// Defaults for the rows of this family.
-const BASE: Command = Command { arity: -2, group: Group::Server, ..Command::BASE };
+const BASE: Command = Command { arity: -2, group: Group::Server, ..Command::routed(Route::Local) };
 
 /// Flags of the commands that work in every state of the server.
 const ALWAYS: Flags = Flags::LOADING.or(Flags::STALE);

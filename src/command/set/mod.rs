@@ -12,7 +12,7 @@ mod saddex;
 mod scan;
 
 use super::Call;
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
 const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
@@ -49,7 +49,7 @@ const STORES_RW: &[KeySpec] = &[
     KeySpec { place: FROM_SECOND, access: &["RO", "access"] },
 ];
 
-const BASE: Command = Command { group: Group::Set, ..Command::BASE };
+const BASE: Command = Command { group: Group::Set, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

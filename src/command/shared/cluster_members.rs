@@ -12,7 +12,7 @@
 use crate::command::Session;
 use crate::node::Node;
 use crate::node::clients::flag;
-use crate::replication::{ClientAddress, Health, PeerStatus, Service, Status};
+use crate::replication::{ClientAddress, PeerStatus, Service, Status};
 
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
@@ -108,7 +108,7 @@ pub fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<
     is_known.then(|| format!("{host}:{}", primary.clients.port_for(uses_tls)))
 }
 
-/// Where to pass on the requests for keys of a group: the `cluster-port` of its primary.
+/// The `cluster-port` of a group's primary, or of this node for its own group.
 #[must_use]
 pub fn address_of(status: &Status, group: &str) -> Option<String> {
     if group == status.group {
@@ -124,13 +124,10 @@ pub fn address_of(status: &Status, group: &str) -> Option<String> {
 
 #[must_use]
 pub fn of_peer(peer: &PeerStatus) -> Member<'_> {
-    // A process that has ended closes its connections long before the failure detector marks it
-    // down.
-    let is_reached = peer.health == Health::Alive && peer.in_up() && peer.out_up();
     Member {
         node: peer.node,
         clients: &peer.clients,
-        state: if is_reached { state(peer.service) } else { MemberState::Failed },
+        state: if peer.is_reached() { state(peer.service) } else { MemberState::Failed },
     }
 }
 
@@ -145,6 +142,7 @@ fn state(service: Service) -> MemberState {
 #[cfg(test)]
 pub mod tests {
     use super::*;
+    use crate::replication::Health;
 
     /// A healthy peer.
     pub fn peer(node: u32) -> PeerStatus {
@@ -212,8 +210,8 @@ pub mod tests {
 
     #[test]
     fn each_group_is_a_shard() {
-        let abroad = PeerStatus { group: "b".to_owned(), ..peer(1) };
-        let status = status(2, Service::Since(5), vec![abroad, peer(3)]);
+        let remote = PeerStatus { group: "b".to_owned(), ..peer(1) };
+        let status = status(2, Service::Since(5), vec![remote, peer(3)]);
         let shown = shards(&status, false);
         let (main, b) = (&shown[0], &shown[1]);
         assert_eq!(

@@ -1,9 +1,9 @@
 //! The Lua state of each thread, and the classification of scripts before they run.
 
-use crate::command::Args;
 use crate::command::registry::Entry;
 use crate::command::shared::script_lookup::{find_by_body, find_by_digest};
 use crate::command::table::{Flags, ScriptName};
+use crate::command::{Args, CommandError};
 use crate::node::scripts::Running;
 use crate::node::{Node, REDIS_VERSION, Scripts};
 use crate::script::{Digest, Engine, Failure, Script, Settings};
@@ -89,6 +89,28 @@ pub fn may_write(scripts: &Scripts, entry: &Entry, args: Args<'_>) -> bool {
         return !function.is_some_and(|(_, function)| function.flags.rules().no_writes);
     }
     !script_of(scripts, entry, args).is_some_and(|script| script.flags.no_writes)
+}
+
+/// Compiles a script and adds it to the cache.
+///
+/// # Errors
+/// The script is invalid.
+pub fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError> {
+    let script = Script::new(body).map_err(|why| CommandError::text(format!("ERR {why}")))?;
+    let script = Arc::new(script);
+    with_engine(node, |engine| engine.compile(&script)).map_err(CommandError::Script)?;
+    node.scripts.add(script.clone());
+    Ok(script)
+}
+
+/// Returns the script that another node needs for a request whose first argument is `word`. The
+/// script of EVAL is cached here too, as if this node ran it.
+pub fn script_to_forward(node: &Node, name: ScriptName, word: &[u8]) -> Option<Arc<Script>> {
+    if name == ScriptName::Text && find_by_body(&node.scripts, word).is_none() {
+        // The other node reports an invalid script.
+        let _ = load(node, word);
+    }
+    (name == ScriptName::Digest).then(|| find_by_digest(&node.scripts, word)).flatten()
 }
 
 /// Returns the script of a request, or `None` if it is unknown or invalid, or a function.

@@ -13,7 +13,7 @@ mod remove;
 mod reply;
 mod scan;
 
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 use crate::store::Edge;
 
 const READ: Flags = Flags::READONLY;
@@ -52,7 +52,7 @@ const STORES_COUNTED: &[KeySpec] = &[
     KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RO", "access"] },
 ];
 
-const BASE: Command = Command { group: Group::SortedSet, ..Command::BASE };
+const BASE: Command = Command { group: Group::SortedSet, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

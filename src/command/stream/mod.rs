@@ -18,7 +18,7 @@ mod xread;
 
 pub use xread::{has_news, serve};
 
-use super::table::{Command, Flags, Group, KeySpec, Place, help};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route, help};
 use super::{Call, CommandError};
 use crate::command::shared::known_types;
 use crate::store::{EventClasses, KeyRef, Kind};
@@ -42,7 +42,7 @@ const UPDATES_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "u
 const INSERTS_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "insert"] }];
 const DELETES_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "delete"] }];
 
-const BASE: Command = Command { group: Group::Stream, ..Command::BASE };
+const BASE: Command = Command { group: Group::Stream, ..Command::routed(Route::ByKey) };
 const HELP: Command = Command { since: "5.0.0", group: Group::Stream, ..help::HELP };
 
 const RANDOM: &[&str] = &["nondeterministic_output"];

@@ -15,7 +15,7 @@ mod size_limit;
 mod value;
 
 use super::shared::time_unit::TimeOption;
-use super::table::{Command, Flags, Group, KeySpec, Place};
+use super::table::{Command, Flags, Group, KeySpec, Place, Route, Split};
 
 const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
 const READ_TWO: &[KeySpec] = &[over(1, 2, &["RO", "access"])];
@@ -44,7 +44,7 @@ const SUBSTRING_COST: &str = "O(N) where N is the length of the returned string.
     determined by the returned length, but because creating a substring from an existing \
     string is very cheap, it can be considered O(1) for small strings.";
 
-const BASE: Command = Command { group: Group::String, ..Command::BASE };
+const BASE: Command = Command { group: Group::String, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {
@@ -270,6 +270,7 @@ pub const ROWS: &[Command] = &[
         tips: &["request_policy:multi_shard"],
         direct_each: Some(direct::mget),
         run: many::mget,
+        route: Route::Split(Split::Values),
         ..BASE
     },
     Command {
@@ -284,6 +285,7 @@ pub const ROWS: &[Command] = &[
         syntax: "key value [key value ...]",
         tips: &["request_policy:multi_shard", "response_policy:all_succeeded"],
         run: many::mset,
+        route: Route::Split(Split::Pairs),
         ..BASE
     },
     Command {

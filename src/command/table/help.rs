@@ -1,6 +1,6 @@
 //! HELP, a subcommand of all commands with subcommands.
 
-use crate::command::table::{Command, Flags};
+use crate::command::table::{Command, Flags, Route};
 use crate::command::{Call, CommandError, registry};
 
 /// The row of HELP, to which a container adds `since` and its group.
@@ -10,7 +10,7 @@ pub const HELP: Command = Command {
     flags: Flags::LOADING.or(Flags::STALE),
     summary: "Returns helpful text about the different subcommands.",
     run: reply_help,
-    ..Command::BASE
+    ..Command::routed(Route::Local)
 };
 
 /// The subcommands of all commands: a section for each.

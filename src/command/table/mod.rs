@@ -6,6 +6,9 @@ pub mod help;
 pub mod key_range;
 pub mod reference;
 pub mod registry;
+mod route;
+
+pub use route::{Needs, Route, Split, check_routes};
 
 use super::call::CommandFn;
 use super::shared::direct::RunDirectly;
@@ -27,6 +30,8 @@ pub struct Command {
     pub channels: Option<Channels>,
     /// The parts of the keyspace that `run` accesses beyond these keys.
     pub reach: Reach,
+    /// Where requests are executed if several groups divide the keys.
+    pub route: Route,
     /// How requests name the script that they run, if the command runs scripts.
     pub script: Option<ScriptName>,
     /// Translates requests on linearizable keys. `None` if the command does not work on them.
@@ -57,30 +62,35 @@ pub struct Command {
 }
 
 impl Command {
-    /// The defaults of a row's fields. A family that changes some of them has a `BASE` of its own.
-    pub const BASE: Command = Command {
-        name: "",
-        arity: 1,
-        flags: Flags::NONE,
-        keys: &[],
-        access: None,
-        channels: None,
-        reach: Reach::Keys,
-        script: None,
-        linearizable: None,
-        group: Group::Generic,
-        since: "",
-        summary: "",
-        complexity: "O(1)",
-        syntax: "",
-        categories: &[],
-        tips: &[],
-        redact: None,
-        subcommands: &[],
-        run: |_| Err(CommandError::SYNTAX),
-        direct: None,
-        direct_each: None,
-    };
+    /// The defaults of a row's fields, of which the route has none. A family that changes some of
+    /// them has a `BASE` of its own.
+    #[must_use]
+    pub const fn routed(route: Route) -> Command {
+        Command {
+            name: "",
+            arity: 1,
+            flags: Flags::NONE,
+            keys: &[],
+            access: None,
+            channels: None,
+            reach: Reach::Keys,
+            route,
+            script: None,
+            linearizable: None,
+            group: Group::Generic,
+            since: "",
+            summary: "",
+            complexity: "O(1)",
+            syntax: "",
+            categories: &[],
+            tips: &[],
+            redact: None,
+            subcommands: &[],
+            run: |_| Err(CommandError::SYNTAX),
+            direct: None,
+            direct_each: None,
+        }
+    }
 
     /// Returns how a request accesses the keys of `spec`.
     #[must_use]

@@ -3,14 +3,14 @@
 //! The dispatcher (`dispatch/exec.rs`) queues the commands after MULTI and runs them at EXEC. The
 //! functions here only handle what these five commands do outside of that.
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Reach};
+use super::table::{Command, Flags, Group, KeySpec, Place, Reach, Route};
 use super::{Call, CommandError};
 
 pub const ROWS: &[Command] = &[DISCARD, EXEC, MULTI, UNWATCH, WATCH];
 
 /// Defaults for the rows of this family.
 const BASE: Command =
-    Command { arity: 1, flags: FAST, group: Group::Transactions, ..Command::BASE };
+    Command { arity: 1, flags: FAST, group: Group::Transactions, ..Command::routed(Route::Local) };
 
 const BARE: Flags = Flags::NOSCRIPT.or(Flags::LOADING).or(Flags::STALE);
 const FAST: Flags = BARE.or(Flags::FAST).or(Flags::ALLOW_BUSY);
@@ -55,6 +55,7 @@ const WATCH: Command = Command {
     complexity: "O(1) for every key.",
     syntax: "key [key ...]",
     run: watch,
+    route: Route::ByKey,
     ..BASE
 };
 

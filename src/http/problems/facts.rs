@@ -78,7 +78,7 @@ impl Facts {
                 figures(|it| it.loading_bytes.load(Relaxed)),
             ),
             busy_script: busy_script(node),
-            clients: node.clients.all().len(),
+            clients: node.clients.len(),
             certificate_expires_s: node.tls.contexts().and_then(|contexts| contexts.expires_s),
             used_bytes: memory::used_bytes(),
             uncounted_bytes: node.log_buffer_bytes(),

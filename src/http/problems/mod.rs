@@ -150,7 +150,7 @@ fn vitals(node: &Node, problem: Option<Worst>) -> Vitals {
         commands_per_second: node.stats.rates().commands_per_second,
         memory_bytes: memory_use::used_bytes(),
         memory_max_bytes: node.config().maxmemory_bytes,
-        clients: node.clients.all().len() as u64,
+        clients: node.clients.len() as u64,
         problem,
     }
 }

@@ -109,7 +109,7 @@ impl Engine {
         self.merger.delay_if_planted(deltas);
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         let marks = marks.unwrap_or_default();
-        // The upper bound has to cover what the sender passes on before it is in the store.
+        // The upper bound has to cover what the sender forwards before it is in the store.
         self.versions.expect(&marks.may);
         let misfits = self.merge(keyspace, deltas, now);
         let within = VersionVector::from([(sender, head.seq)]);

@@ -317,17 +317,15 @@ impl Engine {
     pub(super) fn report_progress(&mut self) {
         let (me, stream) = (self.me(), self.outbound.stream());
         // A peer that has sent no version report yet has confirmed nothing.
-        let confirmed = |peer: &Peer| match peer.version_report() {
-            Some(_) => Confirmed {
-                has: stream.drain_of(peer.has(me)),
-                keeps: stream.drain_of(peer.holds(me)),
-            },
-            None => Confirmed { has: 0, keeps: 0 },
+        let confirmed = |(&node, peer): (&u32, &Peer)| {
+            let (has, keeps) = match peer.version_report() {
+                Some(_) => (stream.drain_of(peer.has(me)), stream.drain_of(peer.holds(me))),
+                None => (0, 0),
+            };
+            Confirmed { node, is_in_my_group: self.view.is_in_my_group(node), has, keeps }
         };
         let members = self.peers.iter().filter(|(node, _)| self.view.is_member(**node));
-        // Nodes of other groups have nothing of what clients write here.
-        let members = members.filter(|(node, _)| self.view.is_in_my_group(**node));
-        self.progress.set_confirmed(members.map(|(_, peer)| confirmed(peer)).collect());
+        self.progress.set_confirmed(members.map(confirmed).collect());
     }
 
     /// Updates what DUMP and RESTORE see of the members.

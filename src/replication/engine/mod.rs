@@ -1,4 +1,4 @@
-//! The replication engine. It owns the parts of this folder and wires them together: it passes on
+//! The replication engine. It owns the parts of this folder and wires them together: it forwards
 //! to each what the others have found out, and to the caller what is to be sent, dialled, closed
 //! and written. The rules of replication are the parts' business.
 //!

@@ -13,11 +13,7 @@ use crate::replication::groups::{Division, HandingOver, Home, Phase, SlotMap, St
 use crate::replication::journal::Journal;
 use crate::replication::wire::VersionVector;
 use crate::replication::wire::message::MoveProgress;
-use crate::store::{Keyspace, SlotSet};
-
-/// Longest time for which commands wait until the new group of a slot has all that the old one had
-/// answered with.
-const SETTLING_MS: u64 = 200;
+use crate::store::{Keyspace, Kind, SlotSet};
 
 /// How far this node has come with the present step.
 #[derive(Debug, Default)]
@@ -73,7 +69,7 @@ impl Engine {
         Ok(count)
     }
 
-    /// Merges what is known of the slot map, and passes it on if it is news. The frame goes ahead
+    /// Merges what is known of the slot map, and forwards it if it has changed. The frame goes ahead
     /// of everything that this node does by the new map.
     pub(super) fn learn_slot_map(&mut self, keyspace: &Keyspace, slot_map: &SlotMap) {
         if self.view.merge_slot_map(slot_map) {
@@ -96,19 +92,15 @@ impl Engine {
 
     /// Tells commands for which slots this node answers.
     pub(super) fn publish_slots(&self) {
-        let (slot_map, group) = (self.view.slot_map(), &*self.settings().group);
-        let stage = self.moves.stage;
-        let for_clients = slot_map.slots(|home| match (home.phase(), stage) {
-            (Phase::HandingOver, Stage::Announced) => home.from() == group,
-            (Phase::HandingOver, Stage::Settling) => false,
-            _ => home.owner() == group,
-        });
-        // Another node may know already that the new group answers.
-        let for_peers = slot_map.slots(|home| match (home.phase(), stage) {
-            (Phase::HandingOver, Stage::Announced) => home.is_kept_by(group),
-            _ => home.owner() == group,
-        });
-        self.slot_table.publish((slot_map, stage), &for_clients, &for_peers);
+        self.slot_table.publish(self.view.slot_map(), self.moves.stage, &self.settings().group);
+    }
+
+    /// Whether a peer runs a release that executes the requests of other groups. These came with
+    /// the same release as limits.
+    #[must_use]
+    pub fn knows_groups(&self, node: u32) -> bool {
+        let types = self.peers.get(&node).and_then(|peer| peer.types);
+        types.is_none_or(|types| types > Kind::Limit as u8)
     }
 
     /// The key slots that a node keeps; `None` if all nodes keep all keys.
@@ -198,10 +190,11 @@ impl Engine {
     }
 
     /// Has the new groups answer once they have all that the old ones had answered with. If that
-    /// takes long, clients wait no longer.
+    /// takes so long that a member has probably failed, clients wait no longer.
     fn settle(&mut self, now: Now) {
+        let patience_ms = self.settings().node_timeout_ms / 3;
         let is_late =
-            self.moves.step.is_some_and(|step| now.mono_ms >= step.since_ms + SETTLING_MS);
+            self.moves.step.is_some_and(|step| now.mono_ms >= step.since_ms + patience_ms);
         let have_all = self.moves.progress >= MoveProgress::Delivered
             && self.reports().have_moved(MoveProgress::Delivered);
         if self.moves.stage == Stage::Settling && (have_all || is_late) {

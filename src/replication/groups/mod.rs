@@ -2,9 +2,11 @@
 //! what that means for this node. docs/design/groups.md explains it.
 
 mod division;
+mod owners;
 mod slot_map;
 mod slot_table;
 
 pub use division::Division;
+pub use owners::{Owner, Owners, Sender, Stage};
 pub use slot_map::{HandingOver, Home, Phase, Run, SlotMap};
-pub use slot_table::{Sender, SlotTable, Stage};
+pub use slot_table::SlotTable;

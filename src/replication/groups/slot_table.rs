@@ -1,21 +1,13 @@
 //! Which key slots a node answers for, as the command dispatcher reads it for every request,
 //! without the engine's lock.
 
-use super::slot_map::{Phase, Run, SlotMap};
+use super::owners::{Owners, Sender, Stage};
+use super::slot_map::SlotMap;
 use crate::base::KEY_SLOTS;
 use crate::store::SlotSet;
 use parking_lot::RwLock;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-
-/// Who has sent a request to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sender {
-    Client,
-    /// A node that passes on the requests of its clients. It may be one step of a move ahead of
-    /// this node, or behind it.
-    Peer,
-}
 
 /// The slots for which a node answers.
 #[derive(Debug)]
@@ -31,20 +23,7 @@ pub struct SlotTable {
 #[derive(Debug, Default)]
 struct Published {
     slot_map: Arc<SlotMap>,
-    stage: Stage,
-}
-
-/// How far the present step of all moves has come, as far as commands have to know it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Stage {
-    /// Some members may not have heard of the step, so the old groups still answer.
-    #[default]
-    Announced,
-    /// All have heard of it, and some lack what others had written until then. Commands on slots
-    /// that are handed over wait for a moment.
-    Settling,
-    /// The new groups answer.
-    Settled,
+    owners: Arc<Owners>,
 }
 
 #[derive(Debug)]
@@ -102,41 +81,22 @@ impl SlotTable {
         self.published.read().slot_map.clone()
     }
 
-    /// The group that answers for a slot.
+    /// The present owners of all slots.
     #[must_use]
-    pub fn group_of(&self, slot: u16) -> String {
-        let published = self.published.read();
-        let home = published.slot_map.home(slot);
-        let is_early = home.phase() == Phase::HandingOver && published.stage == Stage::Announced;
-        if is_early { home.from().to_owned() } else { home.owner().to_owned() }
+    pub fn owners(&self) -> Arc<Owners> {
+        self.published.read().owners.clone()
     }
 
-    /// Whether commands on this slot have to wait until its new group has all that the old one had
-    /// answered with.
-    #[must_use]
-    pub fn is_settling(&self, slot: u16) -> bool {
-        let published = self.published.read();
-        let phase = published.slot_map.home(slot).phase();
-        published.stage == Stage::Settling && phase == Phase::HandingOver
-    }
-
-    /// Whether commands on any slot have to wait.
-    #[must_use]
-    pub fn is_any_settling(&self) -> bool {
-        let published = self.published.read();
-        let is_handed_over = |run: Run<'_>| run.home.phase() == Phase::HandingOver;
-        published.stage == Stage::Settling && published.slot_map.runs().any(is_handed_over)
-    }
-
-    pub(in crate::replication) fn publish(
-        &self,
-        (slot_map, stage): (&SlotMap, Stage),
-        for_clients: &SlotSet,
-        for_peers: &SlotSet,
-    ) {
-        *self.published.write() = Published { slot_map: Arc::new(slot_map.clone()), stage };
-        self.for_clients.set(for_clients);
-        self.for_peers.set(for_peers);
+    /// Tells commands for which slots a node of `group` answers.
+    pub(in crate::replication) fn publish(&self, slot_map: &SlotMap, stage: Stage, group: &str) {
+        let slots = |sender| slot_map.slots(|home| stage.answers(home, group, sender));
+        let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
+        // The bits change under the lock, so that no reader gets owners that are ahead of them.
+        let mut published = self.published.write();
+        let owners = Owners::new(slot_map, stage, group, published.owners.version + 1);
+        *published = Published { slot_map: Arc::new(slot_map.clone()), owners: Arc::new(owners) };
+        self.for_clients.set(&for_clients);
+        self.for_peers.set(&for_peers);
         self.is_partial.store(!for_clients.others().is_empty(), Ordering::Release);
     }
 }

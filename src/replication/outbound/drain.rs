@@ -149,7 +149,7 @@ impl Outbound {
     /// (see `together`).
     fn add_companions(&mut self, drain: &Drain<'_>, draft: &mut Draft<'_>, may: &VersionVector) {
         #[cfg(debug_assertions)]
-        if planted::is(Bug::PassedOnAlone) {
+        if planted::is(Bug::ForwardedAlone) {
             return;
         }
         let (keyspace, wall_ms) = (drain.keyspace, drain.now.wall_ms);

@@ -65,6 +65,13 @@ impl PeerStatus {
     pub fn in_up(&self) -> bool {
         self.in_age_ms.is_some()
     }
+
+    /// Whether the peer is alive and both connections are open. A process that has ended closes its
+    /// connections long before the failure detector marks it down.
+    #[must_use]
+    pub fn is_reached(&self) -> bool {
+        self.health == Health::Alive && self.in_up() && self.out_up()
+    }
 }
 
 /// The status of replication on this node.

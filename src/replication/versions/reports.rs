@@ -136,7 +136,7 @@ impl<'a> VersionReports<'a> {
     }
 
     /// Whether a stream has ended, because its node is no member or writes in another epoch. Only
-    /// members that have batches of an ended stream can still pass them on.
+    /// members that have batches of an ended stream can still forward them.
     pub fn has_ended(&self, stream: Replica) -> bool {
         if self.is_me(stream.node) {
             return stream != self.identity.replica();

@@ -8,13 +8,14 @@
 //! | acceptor | Welcome | the acceptor's greeting and the batch to resume after, authenticated |
 //! | or acceptor | Refusal | the reason, authenticated unless the secrets differ |
 //!
-//! A node that passes on the commands of its clients opens a *session* instead, as a client of the
-//! other node:
+//! A node that forwards the commands of its clients opens a *link* instead. Nodes of the first
+//! release with groups open a *session* for each client, and close a connection that asks for a
+//! link.
 //!
 //! | sender | frame | content |
 //! |---|---|---|
-//! | dialler | Session | the dialler's node id, authenticated |
-//! | acceptor | Admitted | nothing, authenticated. From here on both speak RESP |
+//! | dialler | Link or Session | the dialler's node id, authenticated |
+//! | acceptor | Admitted | nothing, authenticated. The frames of a link, or RESP, follow |
 //!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the
@@ -55,6 +56,7 @@ mod kind {
     pub const REFUSAL: u8 = 0xF4;
     pub const SESSION: u8 = 0xF5;
     pub const ADMITTED: u8 = 0xF6;
+    pub const LINK: u8 = 0xF7;
 }
 
 /// Why a handshake has failed.
@@ -79,23 +81,30 @@ struct Welcome {
 /// What a dialler wants, authenticated by its proof.
 pub trait Purpose: Serialize {
     /// The kind of the frame with the proof.
-    const KIND: u8;
+    fn kind(&self) -> u8;
 }
 
 /// The dialler sends its stream, as a peer.
 impl Purpose for Greeting {
-    const KIND: u8 = kind::PROOF;
+    fn kind(&self) -> u8 {
+        kind::PROOF
+    }
 }
 
-/// The dialler passes on the commands of a client.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Session {
+/// The dialler forwards the commands of its clients.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Forwarder {
     /// The dialler's node id.
     pub node: u32,
+    /// Whether the connection is a link for all clients of a thread, or a session for one.
+    #[serde(skip)]
+    pub is_link: bool,
 }
 
-impl Purpose for Session {
-    const KIND: u8 = kind::SESSION;
+impl Purpose for Forwarder {
+    fn kind(&self) -> u8 {
+        if self.is_link { kind::LINK } else { kind::SESSION }
+    }
 }
 
 /// The dialling side before it has received anything.
@@ -144,13 +153,13 @@ impl<P: Purpose> HandshakeClient<P> {
     pub fn challenged(self, frame: &Frame) -> Result<(Challenged, SealedFrame), HandshakeError> {
         let acceptor = read_opening(kind::CHALLENGE, frame)?;
         let exchange = Exchange { secret: self.secret, dialler: self.nonce, acceptor };
-        let proof = exchange.prove(P::KIND, &self.purpose);
+        let proof = exchange.prove(self.purpose.kind(), &self.purpose);
         Ok((Challenged(exchange), proof))
     }
 }
 
 impl Challenged {
-    /// Reads the acceptor's reply to the proof of a session.
+    /// Reads the acceptor's reply to the proof of a [`Forwarder`].
     ///
     /// # Errors
     /// As for [`Challenged::answered`].
@@ -206,19 +215,20 @@ impl Acceptor {
 }
 
 impl Greeted {
-    /// Whether the dialler wants a session.
+    /// Whether the dialler wants to forward commands.
     #[must_use]
-    pub fn is_session(frame: &Frame) -> bool {
-        frame.kind == kind::SESSION
+    pub fn is_forwarder(frame: &Frame) -> bool {
+        matches!(frame.kind, kind::LINK | kind::SESSION)
     }
 
-    /// Verifies the proof of a session. Returns the dialler's node id, and the reply.
+    /// Verifies the proof of a dialler that forwards commands, and returns it with the reply.
     ///
     /// # Errors
     /// As for [`Greeted::proven`].
-    pub fn session(self, frame: &Frame) -> Result<(u32, SealedFrame), Rejected> {
-        let Session { node } = self.verify(kind::SESSION, frame)?;
-        Ok((node, self.0.prove(kind::ADMITTED, &())))
+    pub fn forwarder(self, frame: &Frame) -> Result<(Forwarder, SealedFrame), Rejected> {
+        let is_link = frame.kind == kind::LINK;
+        let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
+        Ok((Forwarder { node, is_link }, self.0.prove(kind::ADMITTED, &())))
     }
 
     fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &Frame) -> Result<T, Rejected> {

@@ -23,7 +23,7 @@ pub struct Marks {
     seq: u64,
     /// Positions of the keys in the batch.
     positions: Vec<u32>,
-    /// Upper bound of the states that the batch passes on for other nodes.
+    /// Upper bound of the states that the batch forwards for other nodes.
     pub may: VersionVector,
 }
 

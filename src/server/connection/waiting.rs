@@ -3,15 +3,15 @@
 //! Only the connection of the command waits. While it waits for peers or keys, it keeps reading, so
 //! that it notices a client that disconnects, and buffers the requests that arrive.
 
+use super::blocked::encode;
 use super::{Connection, End, add};
-use crate::command::{After, Args, AwaitConfirmed, SHUTDOWN_REFUSED, blocking};
+use crate::command::{After, SHUTDOWN_REFUSED};
 use crate::config::AppendFsync;
 use crate::node::clients::flag;
-use crate::node::{Disk, Unblock, clock};
+use crate::node::{Disk, Unblock};
 use crate::resp::ReplyWriter;
 use crate::server::io_buffers::append_input;
-use crate::store::Waiter;
-use std::convert::Infallible;
+use crate::server::link::ServedChannel;
 use std::future::{pending, poll_fn};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -20,23 +20,18 @@ use tokio::time::timeout;
 /// How long CLUSTER MEET waits for the other node to answer.
 const MEETING: Duration = Duration::from_secs(3);
 
-/// Minimum time between two looks for entries that a blocked client can claim.
-const CLAIM_PAUSE: Duration = Duration::from_millis(10);
-
-const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
-
 impl Connection<'_> {
     /// Does the work that the last command left to the connection, such as waiting.
     pub(super) async fn finish_command(&mut self) -> Result<(), End> {
         match std::mem::take(&mut self.session.after) {
-            After::Nothing | After::Repeat => Ok(()),
+            // `forward_round` has run already, and needs nothing more.
+            After::Nothing | After::Repeat | After::AwaitRound => Ok(()),
             After::Close | After::Shutdown => Err(self.close().await),
             // `sleep` has run already, before the reply was sent.
             After::SleepMs(_) => Ok(()),
             // Boxed, because few connections wait and the others need no room for these futures.
             After::AwaitConfirmed(wait) => Box::pin(self.await_confirmed(wait)).await,
             After::AwaitLinearizable => Box::pin(self.await_linearizable()).await,
-            After::AwaitPassedOn => Box::pin(self.await_passed_on()).await,
             After::AwaitVoters { silent } => Box::pin(self.await_voters(silent)).await,
             After::AwaitMeeting { silent } => Box::pin(self.await_meeting(silent)).await,
             After::AwaitScript { silent } => Box::pin(self.await_script(silent)).await,
@@ -100,44 +95,16 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Waits until enough nodes have confirmed this connection's writes, and replies with their
-    /// number (WAIT, WAITAOF).
-    pub(super) async fn await_confirmed(&mut self, wait: AwaitConfirmed) -> Result<(), End> {
-        let (client, node) = (self.session.client.clone(), &self.shared.node);
-        let (wrote, begun) = (self.session.wrote, Instant::now());
-        client.begin_waiting();
-        let ended = tokio::select! {
-            () = node.confirmed(wait.what, wrote) => Ok(()),
-            () = elapsed(wait.timeout_ms) => Ok(()),
-            ended = self.listen() => ended,
-        };
-        let unblocked = client.end_waiting();
-        ended?;
-        let confirmed = match unblocked {
-            None if !self.session.wrote_in.is_empty() => {
-                self.confirmed_everywhere(wait, begun).await?
-            }
-            _ => wait.confirmed(node, wrote),
-        };
-        self.put_back_held();
-        self.await_disk().await?;
-        if !wait.silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match unblocked {
-                None | Some(Unblock::TimeOut) => wait.answer(&confirmed, &mut reply),
-                Some(Unblock::Error) => self.say_unblocked(&mut reply),
-            }
-        }
-        self.send().await
-    }
-
     /// Has the script thread run a script, and sends its reply. Once a script exceeds
     /// `busy-reply-threshold`, those that wait in the queue are answered with BUSY.
     pub(super) async fn await_script(&mut self, silent: bool) -> Result<(), End> {
         let Some(request) = self.session.script.take() else { return Ok(()) };
         let ran = self.shared.scripts.run(*request, &self.shared.node);
         let done = self.wait_for(flag::BLOCKED, ran).await?;
+        if let Some(request) = &done.moved {
+            self.repeat(encode(request), silent);
+            return Ok(());
+        }
         self.session.wrote = self.session.wrote.max(done.wrote);
         self.session.dumped = self.session.dumped.max(done.dumped);
         if !silent {
@@ -146,62 +113,6 @@ impl Connection<'_> {
         self.await_disk().await?;
         self.send().await?;
         if done.closes { Err(self.close().await) } else { Ok(()) }
-    }
-
-    /// Waits for keys, as BLPOP does, until a thread has served this client or the time is over.
-    pub(super) async fn await_keys(&mut self, timeout_ms: u64, silent: bool) -> Result<(), End> {
-        let Some(waiter) = self.session.waiter() else { return Ok(()) };
-        let (client, node) = (self.session.client.clone(), &self.shared.node);
-        let ended = tokio::select! {
-            () = poll_fn(|context| waiter.poll_served(context)) => Ok(()),
-            () = elapsed(timeout_ms) => Ok(()),
-            never = look_for_claims(&waiter) => match never {},
-            ended = self.listen() => ended,
-        };
-        let served = self.session.stop_waiting(&node.keyspace);
-        let unblocked = client.end_waiting();
-        ended?;
-        self.put_back_held();
-        if served.is_none()
-            && unblocked.is_none()
-            && let Some(group) = blocking::group_of(node, &waiter.requester)
-        {
-            let request = Args::of(&waiter.requester.request);
-            self.session.passed_on.go_on_waiting(group, request, silent);
-            return self.await_passed_on().await;
-        }
-        if let Some(served) = &served {
-            self.session.wrote = served.wrote.max(self.session.wrote);
-        }
-        if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match (served, unblocked) {
-                (Some(served), _) => {
-                    if served.reply.starts_with(b"-") {
-                        self.note_failure();
-                    }
-                    reply.written(&served.reply);
-                }
-                (None, None | Some(Unblock::TimeOut)) => reply.null_array(),
-                (None, Some(Unblock::Error)) => self.say_unblocked(&mut reply),
-            }
-        }
-        self.await_disk().await?;
-        self.send().await
-    }
-
-    pub(super) fn say_unblocked(&self, reply: &mut ReplyWriter<'_>) {
-        self.shared.node.stats.error(UNBLOCKED);
-        self.note_failure();
-        reply.error(UNBLOCKED);
-    }
-
-    /// Counts the command that waited as failed.
-    fn note_failure(&self) {
-        if let Some(command) = self.session.client.activity.last_command() {
-            self.shared.recorder.failed(command);
-        }
     }
 
     /// Replies to CLUSTER MEET. As in Redis, the reply is OK if the other node cannot be reached
@@ -285,7 +196,7 @@ impl Connection<'_> {
     }
 
     /// Returns replies that waited for the disk to the thread's buffer, before any later reply.
-    fn put_back_held(&mut self) {
+    pub(super) fn put_back_held(&mut self) {
         if !self.held.is_empty() {
             let held = std::mem::take(&mut self.held);
             self.shared.io_buffers.borrow_mut().replies.bytes = held;
@@ -293,10 +204,13 @@ impl Connection<'_> {
     }
 
     /// Buffers input until CLIENT UNBLOCK ends the waiting, or the connection ends.
-    async fn listen(&mut self) -> Result<(), End> {
+    pub(super) async fn listen(&mut self) -> Result<(), End> {
         loop {
             if self.events.must_end() {
                 return Err(End::Ended);
+            }
+            if self.stream.channel().is_some_and(ServedChannel::is_cancelled) {
+                self.session.client.unblock(Unblock::TimeOut);
             }
             if self.session.client.is_unblocked() {
                 return Ok(());
@@ -345,19 +259,8 @@ impl Awaited {
     }
 }
 
-/// Has a blocked client served whenever it may be able to claim an entry (XREADGROUP CLAIM), for
-/// time alone makes an entry old enough.
-async fn look_for_claims(waiter: &Waiter) -> Infallible {
-    while let Some(at_ms) = waiter.claims_next_ms() {
-        let wait_ms = at_ms.saturating_sub(clock::unix_ms());
-        tokio::time::sleep(CLAIM_PAUSE.max(Duration::from_millis(wait_ms))).await;
-        waiter.look_again();
-    }
-    pending().await
-}
-
 /// Returns after `timeout_ms` milliseconds; 0 means never.
-async fn elapsed(timeout_ms: u64) {
+pub(super) async fn elapsed(timeout_ms: u64) {
     match timeout_ms {
         0 => pending().await,
         timeout_ms => tokio::time::sleep(Duration::from_millis(timeout_ms)).await,

@@ -51,7 +51,7 @@ const IMPURE: &[&[&str]] = &[
 ];
 
 /// Folders that exist to be used by their siblings.
-const SHARED: &[&str] = &["command/request", "command/shared", "command/table"];
+const SHARED: &[&str] = &["command/request", "command/shared", "command/table", "server/link"];
 
 type Module = Vec<String>;
 

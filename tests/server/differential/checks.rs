@@ -211,7 +211,12 @@ impl<'h> Deriver<'h, '_> {
         }
         codes.extend((tags.union(&doubtful_tags).count() > 1).then_some("CROSSSLOT"));
         let is_refused = has_code(reply, "EXECABORT")
-            && codes.iter().any(|code| print::text(reply).contains(&format!(" {code} ")));
+            && codes.iter().any(|code| {
+                // As in Redis, the reason of EXECABORT keeps every code but ERR.
+                let mark =
+                    if *code == "ERR" { "is not allowed while several groups" } else { code };
+                print::text(reply).contains(&format!(" {mark} "))
+            });
         let has_lost_watch = may_have_lost_watch
             && matches!(reply, Reply::Null | Reply::NullArray)
             && exceptions::has_kind(self.topology, "lost WATCH");

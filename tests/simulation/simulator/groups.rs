@@ -1,4 +1,4 @@
-//! Groups of nodes that divide the keys among them: clients' commands are passed on to a node that
+//! Groups of nodes that divide the keys among them: clients' commands are forwarded to a node that
 //! has the key, and operators move keys between the groups.
 
 use super::node::Node;
@@ -77,7 +77,7 @@ impl World<'_> {
         self.follow_up(on);
     }
 
-    /// The node that executes a client's command, which a node of another group passes on; `None`
+    /// The node that executes a client's command, which a node of another group forwards; `None`
     /// if no such node can be reached.
     pub fn answers(&self, client_of: NodeIndex, command: &Command) -> Option<NodeIndex> {
         if self.plan.setting.groups.iter().all(|group| *group == 0) {

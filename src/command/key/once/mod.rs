@@ -13,7 +13,7 @@ mod user_token;
 
 use crate::command::registry::Entry;
 use crate::command::request::refusal::{Refusal, resolve};
-use crate::command::table::{Command, Flags, KeySpec, Place, Reach};
+use crate::command::table::{Command, Flags, KeySpec, Place, Reach, Route};
 use crate::command::{Args, Call, CommandError, ResolvedRequest, request::permission};
 use crate::resp::ReplyWriter;
 use counted::Counted;
@@ -35,7 +35,7 @@ pub const ONCE: Command = Command {
     complexity: "That of the command, and O(1).",
     syntax: "token command [arg [arg ...]]",
     run: once,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 const ANOTHER_COMMAND: CommandError =

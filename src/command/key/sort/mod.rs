@@ -3,8 +3,9 @@
 mod lookup;
 mod order;
 
+use crate::base::{hash_tag, key_slot};
 use crate::command::shared::sort_options::{self, By, Options};
-use crate::command::table::{Command, Flags, KeySpec, Place, Reach};
+use crate::command::table::{Command, Flags, KeySpec, Place, Reach, Route};
 use crate::command::{Call, CommandError, ResolvedRequest, registry, request::permission};
 use crate::store::{EventClasses, KeyRef, Kind};
 use std::ops::Range;
@@ -25,7 +26,7 @@ pub const SORT: Command = Command {
     syntax: "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
     categories: &["set", "sortedset", "list", "dangerous"],
     run: sort,
-    ..Command::BASE
+    ..Command::routed(Route::ByKey)
 };
 
 pub const SORT_RO: Command = Command {
@@ -71,8 +72,33 @@ fn permit(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError
     }
 }
 
+/// With several groups, a node has only those keys for certain that are in the slot of the sorted
+/// key. So patterns need its hash tag, as in Redis Cluster.
+fn check_slots(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
+    let Some(cluster) = &call.node.cluster else { return Ok(()) };
+    let slot = key_slot(&call.args[1]);
+    let may_leave_slot = |pattern: &[u8]| {
+        let Some(star) = pattern.iter().position(|byte| *byte == b'*') else { return false };
+        hash_tag(&pattern[..star]).is_none_or(|_| key_slot(pattern) != slot)
+    };
+    let option = match options.by {
+        By::Pattern(pattern) if may_leave_slot(pattern) => "BY",
+        _ if options.gets.iter().any(|pattern| may_leave_slot(pattern)) => "GET",
+        _ => return Ok(()),
+    };
+    cluster.cross_slot.count(SORT.name);
+    match cluster.slot_table.is_partial() {
+        false => Ok(()),
+        true => Err(CommandError::text(format!(
+            "ERR {option} option of SORT denied in Cluster mode when keys formed by the pattern may \
+             be in different slots."
+        ))),
+    }
+}
+
 fn run(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
     permit(call, options)?;
+    check_slots(call, options)?;
     let rows = rows(call, options)?;
     // As in Redis, missing keys cause `keymiss` events here, although SORT may write.
     call.keys.notify_missed(true);

@@ -90,6 +90,7 @@ pub fn is_local(client: &ClientHandle) -> bool {
 fn resetstat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.node.stats.reset();
     call.node.clients.reset_evicted();
+    call.node.cluster.iter().for_each(|cluster| cluster.cross_slot.reset());
     call.node.background.reset();
     call.node.keyspace.reset_stats();
     call.reply.ok();

@@ -28,6 +28,7 @@ pub fn replication(node: &Node, report: &mut Report) {
     if let Some(cluster) = &node.cluster {
         let status = cluster.status(&node.keyspace);
         write(&status, node.config().cluster_clock_warning_ms.into(), report);
+        report.field("cross_slot_commands", cluster.cross_slot.to_text());
         let posts = &cluster.posts;
         report.field("pubsub_sent_to_peers", posts.sent.load(Relaxed));
         report.field("pubsub_dropped_for_peers", posts.dropped.load(Relaxed));

@@ -66,7 +66,7 @@ pub fn clients(node: &Node, report: &mut Report) {
         clients.iter().map(|client| bytes(client)).max().unwrap_or(0)
     };
     let blocked = clients.iter().filter(|client| client.has(flag::BLOCKED)).count();
-    report.field("connected_clients", clients.len());
+    report.field("connected_clients", node.clients.len());
     report.field("cluster_connections", 0);
     report.field("maxclients", node.config().maxclients);
     report.field(

@@ -9,10 +9,10 @@ mod search;
 mod units;
 
 use super::{GROW, READ, READS, UPDATES};
-use crate::command::table::{Command, Flags, Group, KeySpec, Place};
+use crate::command::table::{Command, Flags, Group, KeySpec, Place, Route};
 use query::Form;
 
-const BASE: Command = Command { group: Group::Geo, ..Command::BASE };
+const BASE: Command = Command { group: Group::Geo, ..Command::routed(Route::ByKey) };
 
 const GROW_MOVABLE: Flags = GROW.or(Flags::MOVABLEKEYS);
 

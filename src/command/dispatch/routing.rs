@@ -1,0 +1,320 @@
+//! Decides where a request is executed, by the route in its command's row, and adds it to the
+//! session's round if that is another node (docs/design/forwarding.md).
+
+use super::*;
+use crate::base::key_slot;
+use crate::command::request::merge::Merge;
+use crate::command::request::round::{
+    Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write,
+};
+use crate::command::shared::cluster_members::client_address_of;
+use crate::command::shared::lua::script_to_forward;
+use crate::command::shared::stream_keys;
+use crate::command::table::{Group, Needs, Route, ScriptName, Split};
+use crate::replication::{Owner, Owners, Phase, SlotTable};
+use std::sync::Arc;
+
+pub(super) const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
+
+/// Where a request has to be executed.
+pub(super) enum Destination {
+    Here,
+    /// That is decided after the session's round, which the request must not overtake.
+    Later,
+    /// In the group with this index in the round's owners.
+    Group(usize),
+    /// In these groups: one for each key.
+    Split(Split, Vec<usize>),
+    AllGroups(Needs),
+    /// Nowhere, for the reason that this error gives.
+    Refused(String),
+}
+
+impl<'b> Batch<'b, '_> {
+    /// Which keys this node answers for; `None` if it has all, and the session has no round.
+    #[inline]
+    pub(super) fn slot_table(&self, session: &Session) -> Option<&'b SlotTable> {
+        let table = &*self.node.cluster.as_ref()?.slot_table;
+        (table.is_partial() || session.forwarding.round.is_some()).then_some(table)
+    }
+
+    /// Whether the node still answers for the keys of a request. They may have moved away between
+    /// its dispatch and the moment at which they were locked.
+    pub(super) fn is_still_here(&self, request: &ResolvedRequest<'_>, session: &Session) -> bool {
+        let is_here = |table: &SlotTable| {
+            let needs_all = request.entry.command.route == Route::AllGroups(Needs::All);
+            (session.is_forwarded || !needs_all)
+                && request.keys().all(|key| table.answers(key_slot(key), session.sender()))
+        };
+        // After MULTI only WATCH gets here with keys, and it is refused wherever they are.
+        self.slot_table(session).is_none_or(is_here) || session.is_in_transaction()
+    }
+
+    /// Counts a request that needs one group to have all keys.
+    pub(super) fn count_cross_slot(&self, entry: &Entry) {
+        self.node.cluster.iter().for_each(|cluster| cluster.cross_slot.count(entry.command.name));
+    }
+
+    #[inline]
+    pub(super) fn destination(
+        &mut self,
+        request: &ResolvedRequest<'_>,
+        session: &mut Session,
+    ) -> Destination {
+        match self.node.cluster {
+            None => Destination::Here,
+            Some(_) => self.route(request, session),
+        }
+    }
+
+    fn route(&mut self, request: &ResolvedRequest<'_>, session: &mut Session) -> Destination {
+        let (entry, route) = (request.entry, request.entry.command.route);
+        let refusal = match route {
+            Route::ByKey if request.key_arguments.len() > 1 && only_slot(request).is_none() => {
+                Some(CROSS_SLOT.to_owned())
+            }
+            Route::Refused(reason) => Some(refusal_with_groups(entry, reason)),
+            _ => None,
+        };
+        if refusal.is_some() {
+            self.count_cross_slot(entry);
+        }
+        let Some(table) = self.slot_table(session) else { return Destination::Here };
+        match (refusal, route, request.keys().next()) {
+            (Some(text), ..) => Destination::Refused(text),
+            (_, Route::Split(split), _) if only_slot(request).is_none() => {
+                split_by_keys(request, split, table, session)
+            }
+            (_, _, Some(key)) => self.route_slot(key_slot(key), table, session),
+            // MULTI changes nothing that the requests of a round depend on.
+            _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
+                Destination::Later
+            }
+            (_, Route::AllGroups(needs), _) if !session.is_forwarded => {
+                session.forwarding.round(table);
+                Destination::AllGroups(needs)
+            }
+            _ => Destination::Here,
+        }
+    }
+
+    fn route_slot(&mut self, slot: u16, table: &SlotTable, session: &mut Session) -> Destination {
+        let located = locate(slot, table, session);
+        let Destination::Group(group) = located else { return located };
+        match self.redirection(slot, group, table, session) {
+            Some(address) => Destination::Refused(format!("MOVED {slot} {address}")),
+            None => located,
+        }
+    }
+
+    /// Where a client has to ask for a slot itself; `None` if the node forwards its commands. While
+    /// the slot is handed over, the other node may not have heard of it.
+    fn redirection(
+        &mut self,
+        slot: u16,
+        group: usize,
+        table: &SlotTable,
+        session: &Session,
+    ) -> Option<String> {
+        let may_redirect = !session.is_forwarded && !session.forwarding.is_resumed;
+        if !(may_redirect && self.config.get(&self.node.config).cluster_member.redirects)
+            || table.slot_map().home(slot).phase() == Phase::HandingOver
+        {
+            return None;
+        }
+        let owners = &session.forwarding.round.as_ref()?.owners;
+        client_address_of(self.node, session, owners.name(group))
+    }
+
+    /// Handles a request that this node does not execute now. `out` has the replies of the batch.
+    pub(super) fn dispatch_elsewhere(
+        &mut self,
+        request: &ResolvedRequest<'_>,
+        destination: Destination,
+        session: &mut Session,
+        out: &mut Vec<u8>,
+    ) {
+        let ResolvedRequest { entry, args, .. } = *request;
+        let parts = match destination {
+            Destination::Here | Destination::Later => return session.after = After::Repeat,
+            Destination::Refused(text) => {
+                if !take_silence(session) {
+                    ReplyWriter::new(out, session.protocol).error(&text);
+                }
+                self.recorder.rejected(entry.index);
+                return self.node.stats.error(&text);
+            }
+            Destination::Group(group) => self.add_whole(request, group, session),
+            Destination::Split(split, groups) => add_split(request, split, &groups, session),
+            Destination::AllGroups(needs) => add_for_all(request, needs, session),
+        };
+        let silent = take_silence(session);
+        let (Some(round), Some(parts)) = (&mut session.forwarding.round, parts) else { return };
+        // The command is counted where this node executes its own piece.
+        let is_own = |part: &usize| round.parts[*part].group == Owners::OWN_GROUP;
+        if !matches!(&parts, Parts::Several(several) if several.0.iter().any(is_own)) {
+            self.stopwatch.before(entry, false, self.recorder);
+            self.stopwatch.after(entry, false, false, self.recorder);
+        }
+        round.requests.push(Forwarded { entry, position: out.len(), silent, parts });
+        if self.node.monitors.any() && !entry.command.flags.has(Flags::ADMIN) {
+            self.feed_monitors(entry, session, args);
+        }
+    }
+
+    /// Adds a request that one group executes to the session's round.
+    fn add_whole(
+        &self,
+        request: &ResolvedRequest<'_>,
+        group: usize,
+        session: &mut Session,
+    ) -> Option<Parts> {
+        let ResolvedRequest { entry, args, .. } = *request;
+        let round = session.forwarding.round.as_mut()?;
+        let (index, part) = round.part_for(group);
+        part.push(args.iter(), may_write(entry));
+        self.note_script(entry, args, part);
+        if may_block(request) {
+            (round.last, session.after) = (Last::Blocking, After::AwaitRound);
+        } else if entry.command.group == Group::Transactions {
+            (round.last, session.after) = (Last::Watch, After::AwaitRound);
+            let slot = only_slot(request)?;
+            let first = RemoteWatch { slot, other_slot: None, holder: Holder::Pending };
+            let watch = session.forwarding.watch.get_or_insert(first);
+            watch.other_slot = watch.other_slot.or((watch.slot != slot).then_some(slot));
+        }
+        Some(Parts::One(index))
+    }
+
+    /// Notes the script or function that the other node needs for a request, if there is one.
+    #[inline]
+    pub(super) fn note_script(&self, entry: &Entry, args: Args<'_>, part: &mut Part) {
+        let Some(name) = entry.command.script else { return };
+        part.calls_functions |= name == ScriptName::Function;
+        let script = args.get(1).and_then(|word| script_to_forward(self.node, name, word));
+        let is_new = |script: &_| !part.scripts.iter().any(|known| Arc::ptr_eq(known, script));
+        if let Some(script) = script.filter(is_new) {
+            part.scripts.push(script);
+        }
+    }
+}
+
+/// Finds out where the requests for a slot are executed, and begins a round unless that is here.
+pub(super) fn locate(slot: u16, table: &SlotTable, session: &mut Session) -> Destination {
+    if session.runs_here(slot, table) {
+        return Destination::Here;
+    }
+    let sender = session.sender();
+    let round = session.forwarding.round(table);
+    match round.owners.of(slot, sender) {
+        Owner::Group(group) => Destination::Group(group),
+        Owner::ThisNode => Destination::Later,
+        Owner::Settling => {
+            round.awaits_move = true;
+            Destination::Later
+        }
+    }
+}
+
+/// The slot of a request's keys; `None` if they are in several, or there are none.
+fn only_slot(request: &ResolvedRequest<'_>) -> Option<u16> {
+    let mut slots = request.keys().map(key_slot);
+    slots.next().filter(|first| slots.all(|slot| slot == *first))
+}
+
+/// The error for a command that needs one group to have all keys.
+pub(super) fn refusal_with_groups(entry: &Entry, reason: &str) -> String {
+    let name = entry.command.name.to_ascii_uppercase();
+    format!("ERR {name} is not allowed while several groups of nodes divide the keys: {reason}")
+}
+
+/// Whether a request may wait for a key.
+fn may_block(request: &ResolvedRequest<'_>) -> bool {
+    let command = request.entry.command;
+    command.flags.has(Flags::BLOCKING)
+        && (command.group != Group::Stream || stream_keys::timeouts(request.args).next().is_some())
+}
+
+/// Finds the group of each key of a request.
+fn split_by_keys(
+    request: &ResolvedRequest<'_>,
+    split: Split,
+    table: &SlotTable,
+    session: &mut Session,
+) -> Destination {
+    if !(request.args.len() - 1).is_multiple_of(split.step()) {
+        let name = &request.entry.full_name;
+        return Destination::Refused(format!("ERR wrong number of arguments for '{name}' command"));
+    }
+    if request.keys().all(|key| session.runs_here(key_slot(key), table)) {
+        return Destination::Here;
+    }
+    let sender = session.sender();
+    let round = session.forwarding.round(table);
+    let group_of = |key| match round.owners.of(key_slot(key), sender) {
+        Owner::ThisNode => Some(Owners::OWN_GROUP),
+        Owner::Group(group) => Some(group),
+        Owner::Settling => None,
+    };
+    let Some(groups) = request.keys().map(group_of).collect::<Option<Vec<usize>>>() else {
+        round.awaits_move = true;
+        return Destination::Later;
+    };
+    match groups[..] {
+        [first, ..] if groups.iter().any(|group| *group != first) => {
+            Destination::Split(split, groups)
+        }
+        [Owners::OWN_GROUP, ..] | [] => Destination::Later,
+        [only, ..] => Destination::Group(only),
+    }
+}
+
+/// Adds a piece with its keys for each of `groups` to the session's round.
+fn add_split(
+    request: &ResolvedRequest<'_>,
+    split: Split,
+    groups: &[usize],
+    session: &mut Session,
+) -> Option<Parts> {
+    let (round, args) = (session.forwarding.round.as_mut()?, request.args);
+    let (mut pieces, mut sources) = (Vec::<(usize, Vec<&[u8]>)>::new(), Vec::new());
+    for (group, at) in groups.iter().zip((1..args.len()).step_by(split.step())) {
+        let known = pieces.iter().position(|(known, _)| known == group);
+        let piece = known.unwrap_or_else(|| {
+            pieces.push((*group, args.first(1).iter().collect()));
+            pieces.len() - 1
+        });
+        pieces[piece].1.extend(args.from(at).first(split.step()).iter());
+        sources.push(piece);
+    }
+    let add = |(group, words): (usize, Vec<&[u8]>)| {
+        let (index, part) = round.part_for(group);
+        part.push(words.into_iter(), may_write(request.entry));
+        index
+    };
+    let parts = pieces.into_iter().map(add).collect();
+    let merge = match split {
+        Split::Sum => Merge::Sum,
+        Split::Values => Merge::Values(sources),
+        Split::Pairs => Merge::Alike(Needs::All),
+    };
+    Some(Parts::Several(Box::new((parts, merge))))
+}
+
+/// Adds a request for this node and for every other group that keeps keys to the session's round.
+fn add_for_all(
+    request: &ResolvedRequest<'_>,
+    needs: Needs,
+    session: &mut Session,
+) -> Option<Parts> {
+    let round = session.forwarding.round.as_mut()?;
+    let groups = round.owners.groups.len();
+    let add = |group| {
+        let (index, part) = round.part_for(group);
+        part.push(request.args.iter(), may_write(request.entry));
+        index
+    };
+    let parts = (0..groups).map(add).collect();
+    session.after = After::AwaitRound;
+    Some(Parts::Several(Box::new((parts, Merge::Alike(needs)))))
+}

@@ -1,0 +1,125 @@
+//! Derives the reply to a request from the replies of several groups.
+
+use crate::base::number::parse_i64;
+use crate::command::table::Needs;
+use crate::resp::{Protocol, ReplyWriter, items};
+
+/// How the reply to a request follows from those to its pieces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Merge {
+    /// The replies are integers, which are added up.
+    Sum,
+    /// The replies are arrays of values. For each key of the request, this has the index of the
+    /// reply with its value.
+    Values(Vec<usize>),
+    /// The replies are alike. The first one is that of this node, if it has a piece.
+    Alike(Needs),
+}
+
+impl Merge {
+    /// Whether the request fails unless all of its pieces succeed.
+    #[must_use]
+    pub fn needs_all(&self) -> bool {
+        !matches!(self, Merge::Alike(Needs::Own | Needs::Any))
+    }
+
+    /// Appends the reply to `out`. `writes` says whether a piece that has succeeded has changed
+    /// data, which the error of another piece must not deny.
+    pub fn write(&self, replies: &[Vec<u8>], writes: bool, out: &mut Vec<u8>) {
+        let mut reply = ReplyWriter::new(out, Protocol::Resp2);
+        let mut errors = replies.iter().filter(|reply| is_error(reply));
+        let success = replies.iter().find(|reply| !is_error(reply));
+        let chosen = match (self, errors.clone().next()) {
+            (Merge::Alike(Needs::Own), _) | (Merge::Alike(_), None) => replies.first(),
+            (Merge::Alike(Needs::Any), first) => {
+                success.or(errors.find(|error| !error.starts_with(b"-NOTBUSY"))).or(first)
+            }
+            (_, Some(error)) if writes && success.is_some() => {
+                return reply.error(&in_part(error));
+            }
+            (_, first @ Some(_)) => errors.find(|error| error.starts_with(b"-UNKNOWN ")).or(first),
+            (Merge::Sum, None) => {
+                return reply.integer(replies.iter().filter_map(|reply| integer(reply)).sum());
+            }
+            (Merge::Values(sources), None) => {
+                let mut values: Vec<_> = replies.iter().map(|reply| items(reply)).collect();
+                reply.array(sources.len());
+                for source in sources {
+                    let value = values.get_mut(*source).and_then(Iterator::next);
+                    reply.written(value.unwrap_or(b"$-1\r\n"));
+                }
+                return;
+            }
+        };
+        reply.written(chosen.map_or(&[], Vec::as_slice));
+    }
+}
+
+/// The error for a write that has succeeded in some groups, and failed with `error` in another.
+fn in_part(error: &[u8]) -> String {
+    let text = error_text(error);
+    let cause = text.strip_suffix(NOTHING_DONE).unwrap_or(&text);
+    format!("UNKNOWN the command has taken effect in some groups, but another has failed: {cause}")
+}
+
+/// The end of every error that says that a forwarded request was not executed.
+pub const NOTHING_DONE: &str = "; nothing was done";
+
+#[must_use]
+pub fn is_error(reply: &[u8]) -> bool {
+    reply.starts_with(b"-")
+}
+
+/// The text of an encoded error, beginning with its code.
+#[must_use]
+pub fn error_text(reply: &[u8]) -> String {
+    String::from_utf8_lossy(reply.get(1..).unwrap_or_default().trim_ascii_end()).into_owned()
+}
+
+fn integer(reply: &[u8]) -> Option<i64> {
+    parse_i64(reply.strip_prefix(b":")?.strip_suffix(b"\r\n")?)
+}
+
+/// The integers of a reply that is one, or an array of some.
+#[must_use]
+pub fn integers(reply: &[u8]) -> Vec<i64> {
+    integer(reply).into_iter().chain(items(reply).filter_map(integer)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn merged(merge: &Merge, writes: bool, replies: &[&str]) -> String {
+        let replies: Vec<Vec<u8>> = replies.iter().map(|reply| reply.as_bytes().to_vec()).collect();
+        let mut out = Vec::new();
+        merge.write(&replies, writes, &mut out);
+        String::from_utf8(out).expect("UTF-8")
+    }
+
+    #[test]
+    fn values_come_in_the_order_of_the_keys() {
+        let replies = ["*2\r\n$1\r\na\r\n$-1\r\n", "*1\r\n$1\r\nb\r\n"];
+        let values = merged(&Merge::Values(vec![0, 1, 0]), false, &replies);
+        assert_eq!(values, "*3\r\n$1\r\na\r\n$1\r\nb\r\n$-1\r\n");
+        assert_eq!(merged(&Merge::Sum, true, &[":2\r\n", ":5\r\n"]), ":7\r\n");
+    }
+
+    #[test]
+    fn an_error_does_not_deny_what_another_group_has_done() {
+        let down = "-UNAVAILABLE group 'b' is down; nothing was done\r\n";
+        assert_eq!(merged(&Merge::Sum, false, &[":2\r\n", down]), down);
+        assert_eq!(merged(&Merge::Sum, true, &[down, down]), down);
+        let in_part = merged(&Merge::Sum, true, &[":2\r\n", down]);
+        assert!(in_part.starts_with("-UNKNOWN ") && !in_part.contains("nothing"), "{in_part}");
+        assert_eq!(merged(&Merge::Sum, true, &[down, "-UNKNOWN lost\r\n"]), "-UNKNOWN lost\r\n");
+    }
+
+    #[test]
+    fn a_script_is_killed_wherever_it_runs() {
+        let kill = |replies: &[&str]| merged(&Merge::Alike(Needs::Any), false, replies);
+        assert_eq!(kill(&["-NOTBUSY\r\n", "+OK\r\n"]), "+OK\r\n");
+        assert_eq!(kill(&["-NOTBUSY\r\n", "-UNKILLABLE\r\n"]), "-UNKILLABLE\r\n");
+        assert_eq!(kill(&["-NOTBUSY\r\n", "-NOTBUSY\r\n"]), "-NOTBUSY\r\n");
+    }
+}

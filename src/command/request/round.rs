@@ -1,0 +1,221 @@
+//! A round: the requests of one batch that other nodes execute (docs/design/forwarding.md).
+//!
+//! The dispatcher collects them while it executes the batch's other requests. Each remembers its
+//! place among the replies of those. The connection then sends one part to each group, and merges
+//! the replies into their places.
+
+use crate::command::registry::{self, Entry};
+use crate::command::request::merge::Merge;
+use crate::command::request::queue::Queue;
+use crate::command::table::Flags;
+use crate::replication::{Owner, Owners, Sender, SlotTable};
+use crate::resp::{Protocol, ReplyWriter};
+use crate::script::Script;
+use std::sync::{Arc, LazyLock};
+
+/// The name by which MULTI is called, which `rename-command` may have changed.
+static MULTI: LazyLock<&str> = LazyLock::new(|| {
+    let multi = registry::all().iter().find(|entry| entry.full_name == "multi");
+    multi.map_or("multi", |entry| entry.called)
+});
+
+/// Capacity with which the buffer of a part begins.
+const PART_BYTES: usize = 1024;
+
+/// What a session has to do with other nodes.
+#[derive(Default)]
+pub struct Forwarding {
+    /// The requests of the present batch that are forwarded.
+    pub round: Option<Box<Round>>,
+    /// The keys that the client watches on another node.
+    pub watch: Option<RemoteWatch>,
+    /// Whether other nodes have executed writes of the client, so that WAIT has to ask them.
+    pub has_written: bool,
+    /// Whether the next request has been waiting for keys that have moved. It is forwarded even
+    /// where others get MOVED, because it remembers what it has waited for.
+    pub is_resumed: bool,
+    /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
+    pub is_own_part: bool,
+    /// How often the requests have been forwarded on their way to this node.
+    pub hops: u8,
+}
+
+impl Forwarding {
+    /// Returns the present round, or begins one.
+    pub fn round(&mut self, table: &SlotTable) -> &mut Round {
+        self.round.get_or_insert_with(|| Box::new(Round::new(table.owners())))
+    }
+}
+
+/// Watched keys of another group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RemoteWatch {
+    pub slot: u16,
+    /// A second slot, if keys of several are watched. EXEC is refused then.
+    pub other_slot: Option<u16>,
+    pub holder: Holder,
+}
+
+/// Where a [`RemoteWatch`] is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// WATCH has not been answered yet.
+    Pending,
+    /// The other end of the channel with this id.
+    Channel(u64),
+    /// Changes of the keys may go unnoticed, so EXEC has to fail.
+    Lost,
+}
+
+/// The forwarded requests of one batch.
+pub struct Round {
+    /// All requests of a round are routed by one snapshot, so those for a slot keep their order.
+    pub owners: Arc<Owners>,
+    pub requests: Vec<Forwarded>,
+    pub parts: Vec<Part>,
+    pub last: Last,
+    /// Whether the request after the round has to wait until a hand-over has settled.
+    pub awaits_move: bool,
+    /// Whether this node executes one of the parts. Later requests must not overtake it.
+    has_own_part: bool,
+}
+
+/// What the last request of a round needs besides its reply. Only an ordinary one can be followed
+/// by further requests.
+#[derive(Default)]
+pub enum Last {
+    #[default]
+    Ordinary,
+    /// The request may wait for a key.
+    Blocking,
+    Watch,
+    /// EXEC, as the only request of its round.
+    Transaction {
+        /// The channel on which the keys are watched, if any are.
+        watched_on: Option<u64>,
+        /// The queue, if this node has to run some of its commands afterwards.
+        rest: Option<Box<Queue>>,
+    },
+}
+
+/// One request of a round.
+pub struct Forwarded {
+    pub entry: &'static Entry,
+    /// How many bytes of the batch's own replies precede the reply.
+    pub position: usize,
+    /// Whether CLIENT REPLY suppresses the reply.
+    pub silent: bool,
+    pub parts: Parts,
+}
+
+/// The parts that have a piece of a request, by their indexes.
+pub enum Parts {
+    One(usize),
+    Several(Box<(Vec<usize>, Merge)>),
+}
+
+/// What one group executes.
+pub struct Part {
+    /// The group's index in [`Owners::groups`].
+    pub group: usize,
+    /// The encoded commands of all pieces.
+    pub bytes: Vec<u8>,
+    pub pieces: Vec<Piece>,
+    /// The scripts that the pieces name by their digests, as far as this node knows them.
+    pub scripts: Vec<Arc<Script>>,
+    pub calls_functions: bool,
+}
+
+/// What a part has of one request.
+#[derive(Clone, Copy)]
+pub struct Piece {
+    /// The end of the piece in [`Part::bytes`].
+    pub end: usize,
+    /// Number of commands, and so of replies. Only a transaction has more than one.
+    pub commands: usize,
+    /// Whether the piece may change data.
+    pub writes: bool,
+}
+
+impl Round {
+    fn new(owners: Arc<Owners>) -> Round {
+        let (requests, parts) = (Vec::new(), Vec::new());
+        let last = Last::Ordinary;
+        Round { owners, requests, parts, last, awaits_move: false, has_own_part: false }
+    }
+
+    /// Whether this node may execute a request for a slot before the round has been answered.
+    #[must_use]
+    pub fn may_overtake(&self, slot: u16, sender: Sender) -> bool {
+        !self.has_own_part && self.owners.of(slot, sender) == Owner::ThisNode
+    }
+
+    /// Returns the part of a group with its index, and adds it if there is none.
+    pub fn part_for(&mut self, group: usize) -> (usize, &mut Part) {
+        self.has_own_part |= group == Owners::OWN_GROUP;
+        let known = self.parts.iter().position(|part| part.group == group);
+        let index = known.unwrap_or_else(|| {
+            self.parts.push(Part::new(group));
+            self.parts.len() - 1
+        });
+        (index, &mut self.parts[index])
+    }
+}
+
+impl Part {
+    #[must_use]
+    pub fn new(group: usize) -> Part {
+        let (bytes, pieces) = (Vec::with_capacity(PART_BYTES), Vec::new());
+        Part { group, bytes, pieces, scripts: Vec::new(), calls_functions: false }
+    }
+
+    /// Adds a command as a piece of its own.
+    pub fn push<'a>(&mut self, words: impl ExactSizeIterator<Item = &'a [u8]>, writes: bool) {
+        self.write(words);
+        self.pieces.push(Piece { end: self.bytes.len(), commands: 1, writes });
+    }
+
+    /// Adds the commands of a transaction that are executed where its keys are, as one piece.
+    pub fn push_transaction(&mut self, queue: &Queue, exec: &Entry) {
+        let (mut commands, mut writes) = (2, false);
+        self.write([MULTI.as_bytes()].into_iter());
+        for request in queue.requests().iter().filter(|request| request.goes_with_keys()) {
+            self.write(queue.args(request).iter());
+            commands += 1;
+            writes |= may_write(request.entry);
+        }
+        self.write([exec.called.as_bytes()].into_iter());
+        self.pieces.push(Piece { end: self.bytes.len(), commands, writes });
+    }
+
+    fn write<'a>(&mut self, words: impl ExactSizeIterator<Item = &'a [u8]>) {
+        let mut request = ReplyWriter::new(&mut self.bytes, Protocol::Resp2);
+        request.array(words.len());
+        words.for_each(|word| request.bulk(word));
+    }
+
+    /// The encoded commands of the piece with this index, and of all later ones.
+    #[must_use]
+    pub fn bytes_from(&self, piece: usize) -> &[u8] {
+        let before = piece.checked_sub(1).and_then(|before| self.pieces.get(before));
+        self.bytes.get(before.map_or(0, |before| before.end)..).unwrap_or_default()
+    }
+
+    /// Removes the pieces whose indexes meet a condition.
+    pub fn remove(&mut self, is_removed: impl Fn(usize) -> bool) {
+        let (bytes, mut start) = (std::mem::take(&mut self.bytes), 0);
+        for (index, piece) in std::mem::take(&mut self.pieces).into_iter().enumerate() {
+            let range = std::mem::replace(&mut start, piece.end)..piece.end;
+            if !is_removed(index) {
+                self.bytes.extend_from_slice(bytes.get(range).unwrap_or_default());
+                self.pieces.push(Piece { end: self.bytes.len(), ..piece });
+            }
+        }
+    }
+}
+
+/// Whether a command may change data.
+#[must_use]
+pub fn may_write(entry: &Entry) -> bool {
+    entry.command.flags.has(Flags::WRITE) || entry.command.flags.has(Flags::MAY_WRITE)
+}

@@ -1,0 +1,128 @@
+//! Which nodes requests can be forwarded to. The peers' thread derives this from the failure
+//! detector, and serving threads read it, or wait for its changes, without the engine's lock.
+
+use crate::replication::{Engine, Health, Now, PeerStatus, Service};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use tokio::sync::watch;
+
+/// Shortest time between two regular updates.
+const UPDATE_MS: u64 = 20;
+
+/// The other members, while there are several groups.
+#[derive(Default)]
+pub struct Directory {
+    listings: watch::Sender<Listings>,
+    /// When the listings were last updated (monotonic ms).
+    updated_ms: AtomicU64,
+}
+
+/// The content of the [`Directory`].
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Listings {
+    pub members: Vec<Listing>,
+    /// The version of the slots' owners. It is listed so that their changes, too, wake the readers.
+    pub owners_version: u64,
+}
+
+/// One other member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listing {
+    pub node: u32,
+    pub group: String,
+    /// The address of its `cluster-port`.
+    pub address: String,
+    pub presence: Presence,
+    /// Whether its release executes forwarded requests.
+    pub knows_groups: bool,
+}
+
+/// Whether requests are forwarded to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// The node has served clients since this time on its own clock, as in [`Service::Since`].
+    Online { since_ms: u64 },
+    /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
+    /// no new requests, and may still answer those that it has.
+    Offline { since_ms: u64 },
+    /// The node is marked down, or has been offline for `cluster-node-timeout`. No reply of it is
+    /// awaited.
+    Down,
+}
+
+impl Listings {
+    #[must_use]
+    pub fn presence_of(&self, node: u32) -> Option<Presence> {
+        self.members.iter().find(|member| member.node == node).map(|member| member.presence)
+    }
+
+    pub fn of_group(&self, group: &str) -> impl Iterator<Item = &Listing> {
+        self.members.iter().filter(move |member| member.group == group)
+    }
+
+    /// The node that executes what is forwarded to a group: the one that has served clients for
+    /// longest, which cluster clients know as the primary.
+    #[must_use]
+    pub fn primary(&self, group: &str) -> Option<&Listing> {
+        let online = self.of_group(group).filter_map(|member| match member.presence {
+            Presence::Online { since_ms } if member.knows_groups => Some((since_ms, member)),
+            _ => None,
+        });
+        online.min_by_key(|(since_ms, member)| (*since_ms, member.node)).map(|(_, member)| member)
+    }
+}
+
+impl Directory {
+    /// Calls `read` with the listings. It must return soon, because updates wait for it.
+    pub fn read<R>(&self, read: impl FnOnce(&Listings) -> R) -> R {
+        read(&self.listings.borrow())
+    }
+
+    /// Waits until the listings meet a condition, which is checked now and after each change.
+    pub async fn until(&self, is_met: impl FnMut(&Listings) -> bool) {
+        // The sender lives as long as `self`, so waiting cannot fail.
+        let _ = self.listings.subscribe().wait_for(is_met).await;
+    }
+
+    /// Updates the listings unless that has just been done. The peers' thread calls this.
+    pub fn update_if_due(&self, engine: &Engine, now: Now) {
+        if now.mono_ms >= self.updated_ms.load(Relaxed) + UPDATE_MS {
+            self.update(engine, now);
+        }
+    }
+
+    pub(super) fn update(&self, engine: &Engine, now: Now) {
+        self.updated_ms.store(now.mono_ms, Relaxed);
+        if !engine.slot_map().is_divided() {
+            return;
+        }
+        let (status, timeout_ms) =
+            (engine.status_without_keys(now), engine.settings().node_timeout_ms);
+        let owners_version = engine.slot_table().owners().version;
+        self.listings.send_if_modified(|listings| {
+            let listing = |peer: PeerStatus| Listing {
+                presence: presence(&peer, listings.presence_of(peer.node), now.mono_ms, timeout_ms),
+                knows_groups: engine.knows_groups(peer.node),
+                node: peer.node,
+                group: peer.group,
+                address: peer.address,
+            };
+            let members = status.peers.into_iter().map(listing).collect();
+            let updated = Listings { members, owners_version };
+            std::mem::replace(listings, updated) != *listings
+        });
+    }
+}
+
+fn presence(peer: &PeerStatus, before: Option<Presence>, now_ms: u64, timeout_ms: u64) -> Presence {
+    match (peer.service, before) {
+        (Service::Since(since_ms), _) if peer.is_reached() => Presence::Online { since_ms },
+        _ if peer.health == Health::Down => Presence::Down,
+        (_, Some(Presence::Offline { since_ms })) if now_ms >= since_ms + timeout_ms => {
+            Presence::Down
+        }
+        (_, Some(Presence::Offline { since_ms })) => Presence::Offline { since_ms },
+        (_, Some(Presence::Down)) => Presence::Down,
+        (_, Some(Presence::Online { .. }) | None) => Presence::Offline { since_ms: now_ms },
+    }
+}

@@ -1,0 +1,79 @@
+//! Opens and accepts the connections on which nodes forward commands. They use the `cluster-port`,
+//! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
+
+use super::dial::{connect, set_options};
+use super::secure;
+use super::shared::Shared;
+use super::wire::{LinkError, Wire};
+use crate::net::Stream;
+use crate::node::Node;
+use crate::replication::handshake::{Forwarder, HandshakeClient};
+use std::io;
+use std::time::Duration;
+use tokio::io::copy_bidirectional;
+use tokio::time::timeout;
+
+/// Time to reach the other node and to run both handshakes.
+const OPENING: Duration = Duration::from_secs(2);
+
+/// Opens a link to the node at this address of a `cluster-port`. Returns `None` if the node runs a
+/// release that accepts only sessions.
+///
+/// # Errors
+/// The node cannot be reached, or refuses this one.
+pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
+    match open(node, address, true).await {
+        Ok(stream) => Ok(Some(stream)),
+        Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
+        Err(error) => Err(io::Error::other(error)),
+    }
+}
+
+/// Opens a session with the node at this address of a `cluster-port`. What is sent on the returned
+/// connection are requests of a client that may do everything.
+///
+/// # Errors
+/// The node cannot be reached, or refuses this one.
+pub async fn open_session(node: &Node, address: &str) -> io::Result<Stream> {
+    open(node, address, false).await.map_err(io::Error::other)
+}
+
+async fn open(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkError> {
+    timeout(OPENING, dial(node, address, is_link)).await.unwrap_or(Err(LinkError::Slow))
+}
+
+async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkError> {
+    let config = node.config();
+    let mut reached = Err(io::Error::from(io::ErrorKind::AddrNotAvailable));
+    for socket in tokio::net::lookup_host(address).await? {
+        reached = connect(socket, config.bind_source_addr).await;
+        if reached.is_ok() {
+            break;
+        }
+    }
+    let stream = reached?;
+    set_options(&stream, &config)?;
+    let mut wire = Wire::new(secure::dial(node, config.tls.cluster, stream).await?);
+    let forwarder = Forwarder { node: node.keyspace.me().node, is_link };
+    let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), forwarder);
+    wire.begin_forwarding(dialler).await?;
+    Ok(wire.into_parts().0)
+}
+
+/// Has this node's server execute what another node forwards.
+pub async fn serve(shared: &Shared, forwarder: Forwarder, mut stream: Stream) {
+    let served = match stream {
+        Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
+            // The state of TLS cannot leave this thread, which therefore copies what is sent.
+            Ok(mut server) => copy_bidirectional(&mut stream, &mut server).await.map(drop),
+            Err(error) => Err(error),
+        },
+        plain => match plain.release() {
+            Ok(socket) => shared.connector.hand_over(forwarder, socket).await,
+            Err(error) => Err(error),
+        },
+    };
+    if let Err(error) = served {
+        tracing::debug!("Node {:08x} has stopped forwarding: {error}", forwarder.node);
+    }
+}

@@ -1,0 +1,125 @@
+//! A snapshot of which group answers for each key slot, as one node sees it.
+
+use super::slot_map::{Home, Phase, SlotMap};
+use crate::base::FIRST_GROUP;
+
+/// Who has sent a request to this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sender {
+    Client,
+    /// A node that forwards the requests of its clients. It may be one step of a move ahead of this
+    /// node, or behind it.
+    Peer,
+}
+
+/// How far the present step of all moves has come, as far as commands have to know it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Stage {
+    /// Some members may not have heard of the step, so the old groups still answer.
+    #[default]
+    Announced,
+    /// All have heard of it, and some lack what others had written until then. Commands on slots
+    /// that are handed over wait for a moment.
+    Settling,
+    /// The new groups answer.
+    Settled,
+}
+
+impl Stage {
+    /// Whether the nodes of `group` execute the requests of this sender for a slot.
+    pub(in crate::replication) fn answers(self, home: &Home, group: &str, sender: Sender) -> bool {
+        match (home.phase(), self, sender) {
+            (Phase::HandingOver, Stage::Announced, Sender::Client) => home.from() == group,
+            // Another node may know already that the new group answers.
+            (Phase::HandingOver, Stage::Announced, Sender::Peer) => home.is_kept_by(group),
+            (Phase::HandingOver, Stage::Settling, Sender::Client) => false,
+            _ => home.owner() == group,
+        }
+    }
+}
+
+/// Where the requests for a slot are executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    ThisNode,
+    /// The group with this index in [`Owners::groups`].
+    Group(usize),
+    /// No group answers until the new one has all that the old one had answered with.
+    Settling,
+}
+
+/// The owners of all slots at one moment.
+#[derive(Debug)]
+pub struct Owners {
+    /// This node's group, and then all others that keep any slot.
+    pub groups: Vec<String>,
+    /// Rises with each snapshot.
+    pub version: u64,
+    runs: Vec<OwnedRun>,
+}
+
+/// Consecutive slots with the same owner.
+#[derive(Debug)]
+struct OwnedRun {
+    last: u16,
+    for_clients: Owner,
+    for_peers: Owner,
+}
+
+impl Default for Owners {
+    fn default() -> Owners {
+        Owners::new(&SlotMap::default(), Stage::Settled, FIRST_GROUP, 0)
+    }
+}
+
+impl Owners {
+    /// The index of this node's group in [`Owners::groups`].
+    pub const OWN_GROUP: usize = 0;
+
+    pub(super) fn new(slot_map: &SlotMap, stage: Stage, own_group: &str, version: u64) -> Owners {
+        let mut groups = vec![own_group.to_owned()];
+        let mut index_of = |name: &str| {
+            groups.iter().position(|known| known == name).unwrap_or_else(|| {
+                groups.push(name.to_owned());
+                groups.len() - 1
+            })
+        };
+        let mut runs = Vec::new();
+        for run in slot_map.runs() {
+            let home = run.home;
+            let to = index_of(home.to());
+            let from = if home.is_moving() { index_of(home.from()) } else { to };
+            let owner = |sender| match (home.phase(), stage) {
+                _ if stage.answers(home, own_group, sender) => Owner::ThisNode,
+                (Phase::Copying, _) | (Phase::HandingOver, Stage::Announced) => Owner::Group(from),
+                (Phase::HandingOver, Stage::Settling) => Owner::Settling,
+                _ => Owner::Group(to),
+            };
+            let (for_clients, for_peers) = (owner(Sender::Client), owner(Sender::Peer));
+            runs.push(OwnedRun { last: run.last, for_clients, for_peers });
+        }
+        Owners { groups, version, runs }
+    }
+
+    /// Where the requests of this sender for a slot are executed.
+    #[must_use]
+    pub fn of(&self, slot: u16, sender: Sender) -> Owner {
+        let run = self.runs.get(self.runs.partition_point(|run| run.last < slot));
+        run.map_or(Owner::ThisNode, |run| match sender {
+            Sender::Client => run.for_clients,
+            Sender::Peer => run.for_peers,
+        })
+    }
+
+    /// The name of the group with this index.
+    #[must_use]
+    pub fn name(&self, group: usize) -> &str {
+        self.groups.get(group).map_or("", String::as_str)
+    }
+
+    /// Whether commands on any slot have to wait.
+    #[must_use]
+    pub fn is_any_settling(&self) -> bool {
+        self.runs.iter().any(|run| run.for_clients == Owner::Settling)
+    }
+}

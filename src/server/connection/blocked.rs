@@ -1,0 +1,146 @@
+//! Waits for keys of this node, as BLPOP does, and takes the request elsewhere if they move.
+
+use super::waiting::elapsed;
+use super::{Connection, End};
+use crate::command::{Args, ReplyMode, blocking};
+use crate::node::clients::flag;
+use crate::node::{ClientHandle, Node, Unblock, clock};
+use crate::resp::{Protocol, ReplyWriter, Words};
+use crate::store::Waiter;
+use std::convert::Infallible;
+use std::future::{pending, poll_fn};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// Minimum time between two looks for entries that a blocked client can claim.
+const CLAIM_PAUSE: Duration = Duration::from_millis(10);
+/// Pause between two looks at the slot table, while slots are handed over.
+const SETTLING_PAUSE: Duration = Duration::from_millis(1);
+
+pub(super) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+
+impl Connection<'_> {
+    /// Waits until a thread has served this client, its time is over, or its keys have moved.
+    pub(super) async fn await_keys(&mut self, timeout_ms: u64, silent: bool) -> Result<(), End> {
+        let Some(waiter) = self.session.waiter() else { return Ok(()) };
+        let (client, node, begun) =
+            (self.session.client.clone(), &self.shared.node, Instant::now());
+        let ended = tokio::select! {
+            () = poll_fn(|context| waiter.poll_served(context)) => Ok(true),
+            () = moved(node, &client, &waiter) => Ok(true),
+            () = elapsed(timeout_ms) => Ok(false),
+            never = look_for_claims(&waiter) => match never {},
+            ended = self.listen() => ended.map(|()| false),
+        };
+        let served = self.session.stop_waiting(&node.keyspace);
+        let unblocked = client.end_waiting();
+        let request = || {
+            let waited_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let left_ms = timeout_ms.saturating_sub(waited_ms).max(timeout_ms.min(1));
+            encode(&blocking::resumed_request(&waiter, left_ms))
+        };
+        let is_stopping = served.is_none() && node.shutdown.requested().is_some();
+        if let Some(channel) = self.stream.channel().filter(|_| is_stopping) {
+            // The client goes on waiting on another node of this group.
+            channel.resume(&request());
+            return Err(End::Idle);
+        }
+        let has_moved = ended? && served.is_none() && unblocked.is_none();
+        self.put_back_held();
+        if has_moved {
+            self.send().await?;
+            self.await_settled().await?;
+            self.resume(request(), silent);
+            return Ok(());
+        }
+        if let Some(served) = &served {
+            self.session.wrote = served.wrote.max(self.session.wrote);
+        }
+        if !silent {
+            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
+            let mut reply = ReplyWriter::new(replies, self.session.protocol);
+            match (served, unblocked) {
+                (Some(served), _) => {
+                    if served.reply.starts_with(b"-") {
+                        self.note_failure();
+                    }
+                    reply.written(&served.reply);
+                }
+                (None, None | Some(Unblock::TimeOut)) => reply.null_array(),
+                (None, Some(Unblock::Error)) => self.say_unblocked(&mut reply),
+            }
+        }
+        self.await_disk().await?;
+        self.send().await
+    }
+
+    /// Has a blocked request go on waiting where its keys are now. The client's own node finds out
+    /// where that is, so that the request does not depend on the nodes on which it has waited.
+    pub(super) fn resume(&mut self, request: Vec<u8>, silent: bool) {
+        match self.stream.channel() {
+            Some(channel) => channel.resume(&request),
+            None => self.repeat(request, silent),
+        }
+    }
+
+    /// Dispatches an encoded request once more, before all that have arrived after it.
+    pub(super) fn repeat(&mut self, request: Vec<u8>, silent: bool) {
+        self.requests.prepend(&mut self.input, request);
+        self.session.forwarding.is_resumed = true;
+        if silent && self.session.reply_mode == ReplyMode::On {
+            self.session.reply_mode = ReplyMode::SkipNext;
+        }
+    }
+
+    /// Waits until the new groups of all slots that are handed over answer for them.
+    pub(super) async fn await_settled(&mut self) -> Result<(), End> {
+        let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
+        let settled = async {
+            while cluster.slot_table.owners().is_any_settling() {
+                sleep(SETTLING_PAUSE).await;
+            }
+        };
+        self.wait_for(flag::AWAITS_REPLY, settled).await
+    }
+
+    pub(super) fn say_unblocked(&self, reply: &mut ReplyWriter<'_>) {
+        self.shared.node.stats.error(UNBLOCKED);
+        self.note_failure();
+        reply.error(UNBLOCKED);
+    }
+
+    /// Counts the command that waited as failed.
+    fn note_failure(&self) {
+        if let Some(command) = self.session.client.activity.last_command() {
+            self.shared.recorder.failed(command);
+        }
+    }
+}
+
+/// Encodes a request in RESP.
+pub(super) fn encode(request: &Words) -> Vec<u8> {
+    let (mut bytes, words) = (Vec::new(), Args::of(request).iter().collect::<Vec<_>>());
+    ReplyWriter::new(&mut bytes, Protocol::Resp2).request(&words);
+    bytes
+}
+
+/// Returns when the node no longer answers for the keys of a blocked client.
+async fn moved(node: &Node, client: &ClientHandle, waiter: &Waiter) {
+    match &node.cluster {
+        None => pending().await,
+        Some(cluster) => {
+            cluster.directory.until(|_| blocking::has_moved(node, client, &waiter.requester)).await;
+        }
+    }
+}
+
+/// Has a blocked client served whenever it may be able to claim an entry (XREADGROUP CLAIM), for
+/// time alone makes an entry old enough.
+async fn look_for_claims(waiter: &Waiter) -> Infallible {
+    while let Some(at_ms) = waiter.claims_next_ms() {
+        let wait_ms = at_ms.saturating_sub(clock::unix_ms());
+        sleep(CLAIM_PAUSE.max(Duration::from_millis(wait_ms))).await;
+        waiter.look_again();
+    }
+    pending().await
+}

@@ -1,0 +1,104 @@
+//! Waits until nodes have confirmed a client's writes (WAIT, WAITAOF).
+//!
+//! Each node that has executed writes of the client counts the confirmations in its own group, and
+//! the client gets the least number.
+
+use super::exchange::Writes;
+use super::waiting::elapsed;
+use super::{Connection, End};
+use crate::command::AwaitConfirmed;
+use crate::command::request::merge::integers;
+use crate::command::request::round::Part;
+use crate::node::Unblock;
+use crate::node::clients::flag;
+use crate::resp::ReplyWriter;
+use crate::server::link::{Channel, Received};
+use std::rc::Rc;
+use std::time::Instant;
+
+/// How long after the timeout the answer of another node is still awaited.
+const LATE_MS: u64 = 500;
+
+impl Connection<'_> {
+    /// Waits until enough nodes have confirmed this connection's writes, and replies with their
+    /// number.
+    pub(super) async fn await_confirmed(&mut self, wait: AwaitConfirmed) -> Result<(), End> {
+        let (node, wrote, begun) = (&self.shared.node, self.session.wrote, Instant::now());
+        let mut channels = Vec::new();
+        for handle in self.handles.iter_mut().filter(|handle| handle.writes != Writes::None) {
+            handle.writes = Writes::Reported;
+            channels.push(handle.channel.clone());
+        }
+        let (counts_here, mut unblocked) = (wrote > 0 || channels.is_empty(), None);
+        if counts_here {
+            let confirmed = async {
+                tokio::select! {
+                    () = node.confirmed(wait.what, wrote) => {}
+                    () = elapsed(wait.timeout_ms) => {}
+                }
+            };
+            unblocked = self.wait_or_unblock(confirmed).await?;
+        }
+        let mut all = Vec::new();
+        for channel in channels {
+            all.push(
+                self.ask_confirmed(&channel, wait.after(begun.elapsed()), &mut unblocked).await?,
+            );
+        }
+        let mut confirmed = wait.confirmed(node, wrote);
+        for (at, count) in confirmed.iter_mut().enumerate() {
+            let remote = all.iter().map(|counts| counts.get(at).copied().unwrap_or(0));
+            *count = remote.chain(counts_here.then_some(*count)).min().unwrap_or(0);
+        }
+        self.put_back_held();
+        self.await_disk().await?;
+        if !wait.silent {
+            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
+            let mut reply = ReplyWriter::new(replies, self.session.protocol);
+            match unblocked {
+                None | Some(Unblock::TimeOut) => wait.answer(&confirmed, &mut reply),
+                Some(Unblock::Error) => self.say_unblocked(&mut reply),
+            }
+        }
+        self.send().await
+    }
+
+    /// Has the target of a channel wait for confirmations, and returns its counts. There are none
+    /// if the channel has ended, because only its target knew what the client had written.
+    async fn ask_confirmed(
+        &mut self,
+        channel: &Rc<Channel>,
+        wait: AwaitConfirmed,
+        unblocked: &mut Option<Unblock>,
+    ) -> Result<Vec<i64>, End> {
+        let mut part = Part::new(0);
+        part.push(wait.words().iter().map(String::as_bytes), false);
+        channel.send_user(&self.session.account);
+        channel.send_round(&self.context(self.is_watched_on(channel)), &[], &part.bytes);
+        if unblocked.is_some() {
+            channel.cancel();
+        }
+        let client = self.session.client.clone();
+        let answered = async {
+            let mut reply = Vec::new();
+            loop {
+                match channel.receive(&mut reply) {
+                    Some(Received::Reply) => return Ok(integers(&reply)),
+                    Some(_) => return Ok(Vec::new()),
+                    None => self.await_blocked(channel, unblocked).await?,
+                }
+            }
+        };
+        let limit_ms = if wait.timeout_ms == 0 { 0 } else { wait.timeout_ms + LATE_MS };
+        tokio::select! {
+            biased;
+            counts = answered => counts,
+            () = elapsed(limit_ms) => {
+                client.end_waiting();
+                client.end_wait(flag::AWAITS_REPLY);
+                channel.abandon();
+                Ok(Vec::new())
+            }
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! The exchange with one group in a round: finds the target, sends the part, and takes its replies.
+//!
+//! What a target has not answered is sent again, to the node that is the target by then, only if
+//! that cannot do anything twice: the target has said that it has not executed the requests, or
+//! none of them writes.
+
+use super::{Connection, End};
+use crate::command::request::merge::NOTHING_DONE;
+use crate::command::request::round::{Holder, Part};
+use crate::node::Unblock;
+use crate::node::clients::flag;
+use crate::replication::Owners;
+use crate::resp::Protocol;
+use crate::server::link::{Channel, Context, Ending, Link, PATIENCE};
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::time::{Duration, Instant};
+use tokio::time::{sleep, timeout};
+
+/// Maximum number of times that a request is forwarded. A second time happens when its slot moves
+/// while it is under way. The limit ends a circle among nodes whose slot maps differ.
+const HOPS_MAX: u8 = 4;
+/// Pause before requests are sent again, in which the directory may name another target.
+const PAUSE: Duration = Duration::from_millis(10);
+
+const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
+     take effect; with a ONCE token it is safe to repeat it";
+
+/// A channel of the client, which stands for what its target holds for the client.
+pub(super) struct Handle {
+    pub channel: Rc<Channel>,
+    pub writes: Writes,
+}
+
+/// Whether a target has executed writes of the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Writes {
+    None,
+    /// It has, and no WAIT has asked for them since.
+    Unreported,
+    /// It has, and WAIT has told the client how many nodes have them.
+    Reported,
+}
+
+/// A part of a round, and how far it has been answered.
+pub(super) struct Exchange {
+    pub part: Part,
+    /// The index of the first piece that has not been answered.
+    pub next: usize,
+    pub state: Result<Rc<Channel>, Failure>,
+    /// When the first attempt failed.
+    troubled_since: Option<Instant>,
+}
+
+/// Why the remaining pieces of a part have no replies.
+#[derive(Clone, Debug)]
+pub(super) enum Failure {
+    /// They were not executed, for this reason.
+    NotExecuted(Rc<str>),
+    /// They may have been executed.
+    Unknown,
+}
+
+impl Failure {
+    /// The error for a client. Some libraries answer CLUSTERDOWN by sending a whole pipeline again,
+    /// so only a request that `is_alone` gets that code.
+    pub fn text(&self, is_alone: bool) -> String {
+        match self {
+            Failure::NotExecuted(why) if is_alone => format!("CLUSTERDOWN {why}{NOTHING_DONE}"),
+            Failure::NotExecuted(why) => format!("UNAVAILABLE {why}{NOTHING_DONE}"),
+            Failure::Unknown => UNKNOWN.to_owned(),
+        }
+    }
+}
+
+impl Connection<'_> {
+    /// Finds the channel for a part, without sending it yet.
+    pub(super) async fn begin_exchange(
+        &mut self,
+        owners: &Owners,
+        part: Part,
+    ) -> Result<Exchange, End> {
+        let state = match self.shared.links.find(owners, part.group) {
+            _ if self.session.forwarding.hops >= HOPS_MAX => {
+                Err(Failure::NotExecuted("the nodes disagree on which group has the keys".into()))
+            }
+            Some(link) if !part.calls_functions => Ok(self.channel_on(&link)),
+            _ => Box::pin(self.reach(owners, &part, Instant::now())).await?,
+        };
+        Ok(Exchange { part, next: 0, state, troubled_since: None })
+    }
+
+    /// Waits for a target that can execute a part.
+    async fn reach(
+        &mut self,
+        owners: &Owners,
+        part: &Part,
+        begun: Instant,
+    ) -> Result<Result<Rc<Channel>, Failure>, End> {
+        let shared = self.shared;
+        loop {
+            let reach = shared.links.reach(owners, part.group, begun);
+            let link = match self.wait_for(flag::AWAITS_REPLY, reach).await? {
+                Ok(link) => link,
+                Err(why) => return Ok(Err(Failure::NotExecuted(why.into()))),
+            };
+            if let Some((cluster, target)) = shared.node.cluster.as_ref().zip(link.target)
+                && part.calls_functions
+            {
+                let drain = cluster.functions_drain.load(SeqCst);
+                let has_libraries = async {
+                    loop {
+                        let confirmed = cluster.confirmed.notified();
+                        if !cluster.progress.lacks(target, drain) || !link.is_open() {
+                            break;
+                        }
+                        confirmed.await;
+                    }
+                };
+                // A target that stays behind runs the function as it has it.
+                let _ = self.wait_for(flag::AWAITS_REPLY, timeout(PATIENCE, has_libraries)).await?;
+            }
+            if link.is_open() {
+                return Ok(Ok(self.channel_on(&link)));
+            }
+        }
+    }
+
+    /// Returns the client's channel on an open link, and opens it if there is none.
+    fn channel_on(&mut self, link: &Rc<Link>) -> Rc<Channel> {
+        let mut open = self.handles.iter().map(|handle| &handle.channel).filter(|it| it.is_open());
+        if let Some(channel) = open.find(|channel| Rc::ptr_eq(&channel.link, link)) {
+            return channel.clone();
+        }
+        // One ended channel with writes is enough for WAIT to count nothing.
+        let ended = self.handles.iter().filter(|handle| !handle.channel.is_open());
+        let kept = ended.filter(|handle| handle.writes != Writes::None);
+        let kept = kept.max_by_key(|it| it.writes == Writes::Unreported).map(|it| it.channel.id);
+        self.handles.retain(|handle| handle.channel.is_open() || Some(handle.channel.id) == kept);
+        let channel = Channel::open(link);
+        self.handles.push(Handle { channel: channel.clone(), writes: Writes::None });
+        channel
+    }
+
+    /// Whether the client watches keys on this channel.
+    pub(super) fn is_watched_on(&self, channel: &Channel) -> bool {
+        let watch = self.session.forwarding.watch;
+        watch.is_some_and(|watch| watch.holder == Holder::Channel(channel.id))
+    }
+
+    /// The context in which the client's next requests are executed.
+    pub(super) fn context(&self, keeps_watch: bool) -> Context {
+        let session = &self.session;
+        let (db, is_resp3) = (session.db, session.protocol == Protocol::Resp3);
+        let hops = session.forwarding.hops + 1;
+        Context { db, is_resp3, no_touch: session.no_touch, keeps_watch, hops }
+    }
+
+    /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are
+    /// watched on the exchange's channel. If `with_scripts`, the target is sent the scripts first.
+    pub(super) fn send_part(&mut self, exchange: &Exchange, has_watch: bool, with_scripts: bool) {
+        let Exchange { part, next, state: Ok(channel), .. } = exchange else { return };
+        let Some(pieces @ [_, ..]) = part.pieces.get(*next..) else { return };
+        channel.send_user(&self.session.account);
+        let (sent, needed) =
+            if with_scripts { (&part.scripts[..], &[][..]) } else { (&[][..], &part.scripts[..]) };
+        sent.iter().for_each(|script| channel.send_script(script));
+        let context = self.context(has_watch || self.is_watched_on(channel));
+        channel.send_round(&context, needed, part.bytes_from(*next));
+        if pieces.iter().any(|piece| piece.writes) {
+            self.session.forwarding.has_written = true;
+            // The client knows that writes on an ended channel are unconfirmed, and has gone on.
+            self.handles.retain(|it| it.channel.is_open() || it.writes == Writes::Unreported);
+            let handle = self.handles.iter_mut().find(|handle| handle.channel.id == channel.id);
+            handle.into_iter().for_each(|handle| handle.writes = Writes::Unreported);
+        }
+    }
+
+    /// Handles the end of an exchange's channel: sends the remaining pieces to the next target, or
+    /// fails them. `may_wait` is set if the last piece may have been waiting at the target.
+    pub(super) async fn fail_over(
+        &mut self,
+        owners: &Owners,
+        exchange: &mut Exchange,
+        (ending, may_wait): (Ending, bool),
+    ) -> Result<(), End> {
+        let pieces = exchange.part.pieces.get(exchange.next..).unwrap_or_default();
+        let is_harmless = !may_wait && pieces.iter().all(|piece| !piece.writes);
+        if ending == Ending::Broken && !is_harmless {
+            exchange.state = Err(Failure::Unknown);
+            return Ok(());
+        }
+        let begun = *exchange.troubled_since.get_or_insert_with(Instant::now);
+        if begun.elapsed() > PATIENCE {
+            let group = owners.name(exchange.part.group);
+            let why = format!("no node of group '{group}', which has the keys, accepts commands");
+            exchange.state = Err(Failure::NotExecuted(why.into()));
+            return Ok(());
+        }
+        self.wait_for(flag::AWAITS_REPLY, sleep(PAUSE)).await?;
+        exchange.state = self.reach(owners, &exchange.part, begun).await?;
+        self.send_part(exchange, false, false);
+        Ok(())
+    }
+
+    /// Waits until more has arrived on a channel. `held_bytes` is what the round holds besides,
+    /// which counts against the client's limits too.
+    pub(super) async fn await_more(
+        &mut self,
+        channel: &Channel,
+        held_bytes: usize,
+    ) -> Result<(), End> {
+        let received_bytes = channel.received_bytes();
+        if received_bytes > 0 {
+            let limit_bytes = self.output_limit().hard_bytes;
+            if limit_bytes != 0 && (self.output.len() + received_bytes) as u64 > limit_bytes {
+                return Err(End::OutputBuffer);
+            }
+        }
+        self.session.client.activity.forwarded_bytes.store(held_bytes + received_bytes, Relaxed);
+        self.wait_for(flag::AWAITS_REPLY, poll_fn(|context| channel.poll_more(context))).await
+    }
+
+    /// Like [`Connection::await_more`], for a request that may be waiting at the target. If CLIENT
+    /// UNBLOCK ends that, the target still answers, since it may have served the request already.
+    pub(super) async fn await_blocked(
+        &mut self,
+        channel: &Channel,
+        unblocked: &mut Option<Unblock>,
+    ) -> Result<(), End> {
+        if unblocked.is_some() || channel.received_bytes() > 0 {
+            return self.await_more(channel, 0).await;
+        }
+        let account = self.session.account.clone();
+        let more = async {
+            tokio::select! {
+                () = poll_fn(|context| channel.poll_more(context)) => {}
+                never = channel.follow_user(&account) => match never {},
+            }
+        };
+        *unblocked = self.wait_or_unblock(more).await?;
+        if unblocked.is_some() {
+            channel.cancel();
+        }
+        Ok(())
+    }
+}

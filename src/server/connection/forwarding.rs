@@ -1,0 +1,379 @@
+//! Has other nodes execute the round of a batch, and merges their replies into the batch's own.
+//!
+//! Every request of the round gets exactly one reply or error, in its own place, whatever becomes of
+//! the other requests.
+
+use super::blocked::UNBLOCKED;
+use super::exchange::{Exchange, Failure};
+use super::{Connection, End, WRITE_BYTES};
+use crate::command::request::merge::{NOTHING_DONE, error_text, is_error};
+use crate::command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
+use crate::command::table::{Needs, Route};
+use crate::command::{ABORTED_BECAUSE, After, Batch};
+use crate::node::Unblock;
+use crate::node::clock::unix_ms;
+use crate::replication::Owners;
+use crate::resp::{Protocol, ReplyWriter};
+use crate::server::link::{Ending, Received};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Maximum length of a request that counts as sent alone. No library's buffer and no TCP segment is
+/// this short, so the request cannot be the beginning of a pipeline whose rest is under way.
+const ALONE_MAX_BYTES: usize = 512;
+
+/// How often FLUSHALL or FLUSHDB is executed again because slots have changed hands meanwhile.
+const FLUSH_REPEATS_MAX: usize = 2;
+
+/// Errors of a target that has done nothing, and that make some libraries send a whole pipeline
+/// again. Targets send them while they load their data, or if they run an older release.
+const RETRIED: [&str; 4] = [
+    "-LOADING Headcount is loading",
+    "-LOADING Redis is loading",
+    "-CLUSTERDOWN no node of group",
+    "-TRYAGAIN the keys are moving",
+];
+
+/// A round that has been sent.
+struct Flight {
+    owners: Arc<Owners>,
+    exchanges: Vec<Exchange>,
+    last: Last,
+    /// Whether the client has sent nothing but the round's only request.
+    is_alone: bool,
+    /// The replies in their order, as far as they have not been sent.
+    out: Vec<u8>,
+    /// Memory of the round's requests and of the batch's own replies.
+    held_bytes: usize,
+}
+
+impl Connection<'_> {
+    /// Sends the session's round, and leaves the last replies of the batch in the thread's buffer.
+    pub(super) async fn forward_round(&mut self) -> Result<(), End> {
+        let Some(round) = self.session.forwarding.round.take() else { return Ok(()) };
+        let Round { owners, requests, parts, last, awaits_move, .. } = *round;
+        // Replies are sent while the round is under way, among them the batch's own.
+        self.await_disk().await?;
+        let own = self.shared.io_buffers.borrow_mut().replies.bytes.split_off(0);
+        let is_alone = (1..=ALONE_MAX_BYTES).contains(&self.fresh_bytes)
+            && (requests.len(), own.len(), self.input.len()) == (1, 0, 0)
+            && !self.session.is_forwarded
+            && requests.iter().all(|request| !request.entry.is_exec());
+        let held_bytes = own.len() + parts.iter().map(|part| part.bytes.len()).sum::<usize>();
+        let (exchanges, out) = (Vec::new(), self.shared.io_buffers.borrow_mut().replies.spare());
+        let mut flight = Flight { owners, exchanges, last, is_alone, out, held_bytes };
+        for part in parts {
+            flight.exchanges.push(self.begin_exchange(&flight.owners, part).await?);
+        }
+        let withdrawn = self.send_round(&mut flight, &requests);
+        let mut copied = 0;
+        for (index, request) in requests.iter().enumerate() {
+            let position = std::mem::replace(&mut copied, request.position);
+            flight.out.extend_from_slice(own.get(position..copied).unwrap_or_default());
+            let is_last = index + 1 == requests.len();
+            let may_wait = is_last && matches!(flight.last, Last::Blocking);
+            if flight.out.len() >= WRITE_BYTES || may_wait {
+                self.flush(&mut flight.out).await?;
+            }
+            let start = flight.out.len();
+            match (withdrawn.get(index), &request.parts) {
+                (Some(Some(failure)), _) => flight.fail(failure),
+                (_, Parts::One(part)) => {
+                    self.take_reply(&mut flight, *part, (request, may_wait)).await?
+                }
+                (_, Parts::Several(_)) => {
+                    Box::pin(self.merge_replies(&mut flight, request)).await?
+                }
+            }
+            self.conclude(&mut flight, request, start, is_last);
+        }
+        flight.out.extend_from_slice(own.get(copied..).unwrap_or_default());
+        for channel in flight.exchanges.iter().filter_map(|exchange| exchange.state.as_ref().ok()) {
+            channel.end_round();
+        }
+        self.session.client.activity.forwarded_bytes.store(0, Relaxed);
+        if awaits_move {
+            Box::pin(self.await_settled()).await?;
+        }
+        self.shared.io_buffers.borrow_mut().replies.put_back(flight.out);
+        Ok(())
+    }
+
+    /// Sends all parts. A request that needs a group without a target is withdrawn from the others
+    /// first, so that it does nothing. Returns the failure of each such request, by its index.
+    fn send_round(&mut self, flight: &mut Flight, requests: &[Forwarded]) -> Vec<Option<Failure>> {
+        let is_any_down = flight.exchanges.iter().any(|exchange| exchange.state.is_err());
+        let withdrawn = if is_any_down { flight.withdraw(requests) } else { Vec::new() };
+        for exchange in &flight.exchanges {
+            match (&flight.last, &exchange.state) {
+                (Last::Transaction { watched_on: Some(id), .. }, Ok(channel)) => {
+                    if channel.id == *id {
+                        self.send_part(exchange, true, false);
+                    }
+                }
+                _ => self.send_part(exchange, false, false),
+            }
+        }
+        withdrawn
+    }
+
+    /// Sends the replies that are complete.
+    async fn flush(&mut self, out: &mut Vec<u8>) -> Result<(), End> {
+        self.shared.io_buffers.borrow_mut().replies.put_back(std::mem::take(out));
+        self.send().await
+    }
+
+    /// Appends the reply to the next piece of a part, or an error. Appends nothing if the request
+    /// has to be dispatched again.
+    async fn take_reply(
+        &mut self,
+        flight: &mut Flight,
+        part: usize,
+        (request, may_wait): (&Forwarded, bool),
+    ) -> Result<(), End> {
+        let (start, mut progress) = (flight.out.len(), Progress::default());
+        let watched_on = flight.watched_on();
+        loop {
+            let exchange = &mut flight.exchanges[part];
+            let channel = match &exchange.state {
+                Ok(channel) if watched_on.is_none_or(|id| id == channel.id) => channel.clone(),
+                Ok(_) => break flight.lose_watch(self.session.protocol),
+                Err(_) if progress.unblocked.is_some() => break,
+                Err(failure) => {
+                    let failure = failure.clone();
+                    break flight.fail(&failure);
+                }
+            };
+            let commands = exchange.part.pieces.get(exchange.next).map_or(1, |it| it.commands);
+            match channel.receive(&mut flight.out) {
+                Some(Received::Reply) if progress.is_complete(commands, &mut flight.out, start) => {
+                    break;
+                }
+                Some(Received::Reply) => {}
+                None if may_wait => self.await_blocked(&channel, &mut progress.unblocked).await?,
+                None => self.await_more(&channel, flight.held_bytes + flight.out.len()).await?,
+                Some(Received::NeedsScripts) => {
+                    self.send_part(exchange, watched_on.is_some(), true)
+                }
+                Some(Received::Resume(_) | Received::Ended(Ending::Closed))
+                    if progress.unblocked.is_some() =>
+                {
+                    break;
+                }
+                Some(Received::Resume(resumed)) => break self.resume(resumed, request.silent),
+                Some(Received::Ended(Ending::Closed)) if watched_on.is_some() => {
+                    break flight.lose_watch(self.session.protocol);
+                }
+                Some(Received::Ended(_)) if watched_on.is_some() => {
+                    exchange.state = Err(Failure::Unknown)
+                }
+                Some(Received::Ended(ending)) => {
+                    progress = Progress { unblocked: progress.unblocked, ..Progress::default() };
+                    // A blocked request is the last of its part, and may have begun to wait.
+                    let how = (ending, matches!(flight.last, Last::Blocking));
+                    Box::pin(self.fail_over(&flight.owners, exchange, how)).await?;
+                }
+            }
+        }
+        flight.exchanges[part].next += 1;
+        if let Some(how) = progress.unblocked {
+            unblock(how, self.session.protocol, &mut flight.out, start);
+        }
+        Ok(())
+    }
+
+    /// Appends the reply to a request of which several groups have a piece.
+    async fn merge_replies(&mut self, flight: &mut Flight, request: &Forwarded) -> Result<(), End> {
+        let Parts::Several(several) = &request.parts else { return Ok(()) };
+        let (parts, merge) = &**several;
+        let mut replies = Vec::new();
+        self.take_replies(flight, parts, request, &mut replies).await?;
+        let is_flush = request.entry.command.route == Route::AllGroups(Needs::All);
+        if let Some(cluster) = self.shared.node.cluster.as_ref().filter(|_| is_flush) {
+            // A key can reach its new group after that was flushed and before the old one is.
+            let mut owners = flight.owners.clone();
+            for _ in 0..FLUSH_REPEATS_MAX {
+                let is_same = cluster.slot_table.owners().version == owners.version;
+                if is_same && !owners.is_any_settling() || replies.iter().any(|it| is_error(it)) {
+                    break;
+                }
+                self.await_settled().await?;
+                owners = cluster.slot_table.owners();
+                for exchange in &mut flight.exchanges {
+                    exchange.next = 0;
+                    self.send_part(exchange, false, false);
+                }
+                self.take_replies(flight, parts, request, &mut replies).await?;
+            }
+        }
+        merge.write(&replies, may_write(request.entry), &mut flight.out);
+        Ok(())
+    }
+
+    /// Adds the reply to the next piece of each of `parts` to `replies`.
+    async fn take_replies(
+        &mut self,
+        flight: &mut Flight,
+        parts: &[usize],
+        request: &Forwarded,
+        replies: &mut Vec<Vec<u8>>,
+    ) -> Result<(), End> {
+        let held_bytes = flight.held_bytes;
+        for part in parts {
+            let start = flight.out.len();
+            self.take_reply(flight, *part, (request, false)).await?;
+            flight.disarm(start);
+            flight.held_bytes += flight.out.len() - start;
+            replies.push(flight.out.split_off(start));
+        }
+        flight.held_bytes = held_bytes;
+        Ok(())
+    }
+
+    /// Does what follows from a request's reply, which begins at `start`.
+    #[inline]
+    fn conclude(&mut self, flight: &mut Flight, request: &Forwarded, start: usize, is_last: bool) {
+        let has_failed = is_error(&flight.out[start..]);
+        if has_failed {
+            flight.disarm(start);
+            // This node has counted the errors of its own piece already.
+            let is_counted =
+                matches!(request.parts, Parts::Several(_)) && !flight.is_of_forwarding(start);
+            if !is_counted {
+                self.shared.node.stats.error(&error_text(&flight.out[start..]));
+                self.shared.recorder.failed(request.entry.index);
+            }
+        }
+        match (&flight.last, &request.parts) {
+            (Last::Watch, Parts::One(part)) if is_last => {
+                let channel = flight.exchanges[*part].state.as_ref().ok().filter(|_| !has_failed);
+                self.note_watch(channel.map(|channel| channel.id));
+            }
+            (Last::Transaction { rest: Some(queue), .. }, _)
+                if is_ok_array(&flight.out[start..]) =>
+            {
+                let (shared, remote) = (self.shared, flight.out.split_off(start));
+                let mut config = shared.config.borrow_mut();
+                let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, unix_ms());
+                self.session.after = After::Nothing;
+                batch.finish_transaction(queue, &remote, &mut self.session, &mut flight.out);
+                batch.finish();
+            }
+            _ => {}
+        }
+        if request.silent {
+            flight.out.truncate(start);
+        }
+    }
+
+    /// Notes on which channel WATCH has succeeded, if it has. All of a client's keys have to be
+    /// watched on the channel on which its EXEC is sent.
+    fn note_watch(&mut self, channel: Option<u64>) {
+        let Some(watch) = &mut self.session.forwarding.watch else { return };
+        watch.holder = match (watch.holder, channel) {
+            (Holder::Pending, Some(id)) => Holder::Channel(id),
+            (Holder::Channel(known), Some(id)) if known == id => Holder::Channel(id),
+            _ => Holder::Lost,
+        };
+    }
+}
+
+impl Flight {
+    /// The channel on which the keys of the round's transaction are watched, if they are.
+    fn watched_on(&self) -> Option<u64> {
+        match self.last {
+            Last::Transaction { watched_on, .. } => watched_on,
+            _ => None,
+        }
+    }
+
+    /// Answers EXEC as after a change of a watched key, so that the client repeats the transaction.
+    fn lose_watch(&mut self, protocol: Protocol) {
+        ReplyWriter::new(&mut self.out, protocol).null_array();
+    }
+
+    fn fail(&mut self, failure: &Failure) {
+        ReplyWriter::new(&mut self.out, Protocol::Resp2).error(&failure.text(self.is_alone));
+    }
+
+    /// Whether the error that begins at `start` is about forwarding, and not about the command.
+    fn is_of_forwarding(&self, start: usize) -> bool {
+        let codes: [&[u8]; 3] = [b"-CLUSTERDOWN ", b"-UNAVAILABLE ", b"-UNKNOWN "];
+        codes.iter().any(|code| self.out[start..].starts_with(code))
+    }
+
+    /// Changes the code of the reply that begins at `start` if it is one of [`RETRIED`].
+    fn disarm(&mut self, start: usize) {
+        let is_retried = RETRIED.iter().any(|text| self.out[start..].starts_with(text.as_bytes()));
+        if is_retried && !self.is_alone {
+            let text = error_text(&self.out.split_off(start));
+            let why = text.split_once(' ').map_or("", |(_, why)| why);
+            self.fail(&Failure::NotExecuted(why.trim_end_matches(NOTHING_DONE).into()));
+        }
+    }
+
+    /// Removes the pieces of those requests that need a group without a target, and returns the
+    /// failure of each request.
+    fn withdraw(&mut self, requests: &[Forwarded]) -> Vec<Option<Failure>> {
+        let mut is_removed = vec![Vec::new(); self.exchanges.len()];
+        let withdraw = |request: &Forwarded| {
+            let (parts, needs_all) = match &request.parts {
+                Parts::One(part) => (std::slice::from_ref(part), false),
+                Parts::Several(several) => (&several.0[..], several.1.needs_all()),
+            };
+            let mut failures = parts.iter().map(|part| self.exchanges[*part].state.as_ref().err());
+            let failure = failures.find_map(|failure| failure.filter(|_| needs_all).cloned());
+            parts.iter().for_each(|part| is_removed[*part].push(failure.is_some()));
+            failure
+        };
+        let failures = requests.iter().map(withdraw).collect();
+        for (exchange, is_removed) in self.exchanges.iter_mut().zip(is_removed) {
+            exchange.part.remove(|piece| is_removed.get(piece) == Some(&true));
+        }
+        failures
+    }
+}
+
+/// How far the replies to one piece have come.
+#[derive(Default)]
+struct Progress {
+    replies: usize,
+    /// The first error with which the target has refused to queue a command of a transaction.
+    refusal: Option<String>,
+    unblocked: Option<Unblock>,
+}
+
+impl Progress {
+    /// Counts the reply that begins at `start`, and returns whether it is the last of `commands`.
+    /// The earlier ones, which a transaction has, are removed: the client has had them already.
+    #[inline]
+    fn is_complete(&mut self, commands: usize, out: &mut Vec<u8>, start: usize) -> bool {
+        self.replies += 1;
+        if self.replies < commands {
+            if is_error(&out[start..]) && self.refusal.is_none() {
+                self.refusal = Some(error_text(&out[start..]));
+            }
+            out.truncate(start);
+        } else if let Some(refusal) = self.refusal.take().filter(|_| is_error(&out[start..])) {
+            out.truncate(start);
+            ReplyWriter::new(out, Protocol::Resp2).error(&format!("{ABORTED_BECAUSE}{refusal}"));
+        }
+        self.replies >= commands
+    }
+}
+
+/// Completes the reply of a request that CLIENT UNBLOCK has ended, unless it was served before.
+fn unblock(how: Unblock, protocol: Protocol, out: &mut Vec<u8>, start: usize) {
+    if matches!(&out[start..], b"" | b"*-1\r\n" | b"_\r\n") {
+        out.truncate(start);
+        match how {
+            Unblock::TimeOut => ReplyWriter::new(out, protocol).null_array(),
+            Unblock::Error => ReplyWriter::new(out, protocol).error(UNBLOCKED),
+        }
+    }
+}
+
+/// Whether EXEC has run its commands.
+fn is_ok_array(reply: &[u8]) -> bool {
+    reply.starts_with(b"*") && !reply.starts_with(b"*-")
+}

@@ -1,0 +1,137 @@
+//! Sends replies, and keeps what the client does not take, within its limits.
+
+use super::{Connection, End, add};
+use crate::config::BufferLimit;
+use crate::node::clients::flag;
+use crate::server::output::Stuck;
+use crate::server::queue::yield_to_ready_tasks;
+use std::future::poll_fn;
+use std::io;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
+
+/// Unread output above which a client must read before the server reads on. Below it the server
+/// keeps reading, or a client that writes its whole pipeline before it reads would deadlock.
+const UNREAD_MAX_BYTES: usize = 256 << 20;
+
+impl Connection<'_> {
+    /// Sends the replies of the last batch after the thread's other connections have executed their
+    /// input. So a burst of writes follows a burst of reads, and a client with many connections is
+    /// woken once, not once for each.
+    pub(super) async fn send_after_others(&mut self) -> Result<(), End> {
+        let held = self.shared.io_buffers.borrow_mut().replies.hold_back();
+        if let Some(held) = held {
+            yield_to_ready_tasks().await;
+            self.shared.io_buffers.borrow_mut().replies.put_back(held);
+        }
+        self.send().await
+    }
+
+    /// Sends the replies of the last batch, or appends them to the unsent output.
+    pub(super) async fn send(&mut self) -> Result<(), End> {
+        let shared = self.shared;
+        {
+            let replies = &mut shared.io_buffers.borrow_mut().replies;
+            let count = replies.bytes.len();
+            if count == 0 {
+                return Ok(());
+            }
+            // As in Redis, the limit also applies to a reply that the client could read at once.
+            let limit = self.output_limit().hard_bytes;
+            if limit != 0 && (self.output.len() + count) as u64 > limit {
+                replies.bytes = Vec::new();
+                return Err(End::OutputBuffer);
+            }
+            shared.recorder.wrote(count);
+            add(&self.session.client.activity.written_bytes, count);
+            if !self.has_unsent() {
+                let sent = match self.stream.try_write(&replies.bytes) {
+                    Ok(sent) => sent,
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
+                    Err(error) => {
+                        replies.clear();
+                        return Err(End::Io(error));
+                    }
+                };
+                if sent == count && !self.stream.is_unflushed() {
+                    replies.clear();
+                    return Ok(());
+                }
+                self.output.begin(std::mem::take(&mut replies.bytes), sent);
+            } else {
+                self.output.append(&mut replies.bytes);
+            }
+        }
+        self.send_some().await
+    }
+
+    /// Sends as much as the socket accepts, and waits for the client above `UNREAD_MAX_BYTES`.
+    async fn send_some(&mut self) -> Result<(), End> {
+        // Another node has sent all requests of its round, and takes replies when it has room.
+        let unread_max_bytes = if self.stream.channel().is_some() { 0 } else { UNREAD_MAX_BYTES };
+        poll_fn(|context| match self.poll_send(context) {
+            Poll::Pending if self.output.len() < unread_max_bytes => Poll::Ready(Ok(())),
+            Poll::Pending => self.events.poll_end(context).map(|()| Err(End::Ended)),
+            sent => sent,
+        })
+        .await
+    }
+
+    pub(super) fn has_unsent(&self) -> bool {
+        !self.output.is_empty() || self.stream.is_unflushed()
+    }
+
+    /// Sends unsent output; ready when none is left.
+    pub(super) fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<Result<(), End>> {
+        let (client, limit) = (&self.session.client, self.output_limit());
+        let sent =
+            self.output.poll_send(context, self.stream.writer(), limit, client.inbox_bytes());
+        let activity = &client.activity;
+        activity.output_bytes.store(self.output.len(), Relaxed);
+        activity.output_capacity_bytes.store(self.output.capacity(), Relaxed);
+        self.measure_memory();
+        sent.map_err(|stuck| match stuck {
+            Stuck::OverLimit => End::OutputBuffer,
+            Stuck::Io(error) => End::Io(error),
+        })
+    }
+
+    /// Updates the memory of this client, which `maxmemory-clients` limits.
+    pub(super) fn measure_memory(&self) {
+        let limit_bytes =
+            self.shared.with_config(|config| config.maxmemory_clients.of(config.maxmemory_bytes));
+        self.shared.node.clients.measure(&self.session.client, limit_bytes);
+    }
+
+    pub(super) fn output_limit(&self) -> BufferLimit {
+        if self.stream.channel().is_some() {
+            // The client's own node applies its limit.
+            return BufferLimit { hard_bytes: 0, soft_bytes: 0, soft_s: 0 };
+        }
+        let is_subscriber = self.session.client.has(flag::PUBSUB);
+        self.shared.with_config(|config| {
+            let limits = &config.client_output_buffer_limit;
+            if is_subscriber { limits.pubsub } else { limits.normal }
+        })
+    }
+
+    /// Sends unsent output, then waits until the client is killed or the server stops.
+    pub(super) async fn stay(&mut self) -> End {
+        poll_fn(|context| match self.poll_send(context) {
+            Poll::Ready(Err(end)) => Poll::Ready(end),
+            _ => self.events.poll_end(context).map(|()| End::Ended),
+        })
+        .await
+    }
+
+    /// Sends all unsent output, then ends the connection.
+    pub(super) async fn close(&mut self) -> End {
+        let sent = poll_fn(|context| match self.poll_send(context) {
+            Poll::Pending => self.events.poll_end(context).map(|()| Err(End::Ended)),
+            sent => sent,
+        });
+        let end = sent.await.err().unwrap_or(End::Closed);
+        self.stream.send_close_notify();
+        end
+    }
+}

@@ -1,0 +1,138 @@
+//! The frames of a link.
+//!
+//! A frame is its kind (1 byte), its channel and the length of its payload (8 bytes each, little
+//! endian), and the payload.
+
+use crate::script::Digest;
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use std::io;
+
+/// Bytes of replies that the target may send for a round before it needs credit.
+pub const WINDOW_BYTES: usize = 256 << 10;
+
+const HEADER_BYTES: usize = 17;
+
+/// The kinds of frames.
+pub mod kind {
+    /// From the origin: a client begins to use the link.
+    pub const OPEN: u8 = 1;
+    /// From the origin: the client's user from now on, as [`Permissions`](super::Permissions).
+    pub const USER: u8 = 2;
+    /// From the origin: a script for the target's cache.
+    pub const SCRIPT: u8 = 3;
+    /// From the origin: a [`Context`](super::Context), and requests in RESP.
+    pub const ROUND: u8 = 4;
+    /// From the origin: the number of further bytes of replies that the target may send.
+    pub const CREDIT: u8 = 5;
+    /// From the origin: the round's last request has to stop waiting, as by CLIENT UNBLOCK.
+    pub const CANCEL: u8 = 6;
+    /// From the origin: the client has disconnected.
+    pub const CLOSE: u8 = 7;
+    /// The first frame of the origin, which the target echoes once a serving thread has taken the
+    /// link over. The target must not begin, or the origin might read that with the handshake.
+    pub const READY: u8 = 15;
+    /// From the target: the next bytes of the round's replies.
+    pub const REPLIES: u8 = 16;
+    /// From the target: it lacks one of the round's scripts, and has executed nothing.
+    pub const NEEDS_SCRIPTS: u8 = 17;
+    /// From the target: the round's last request has to go on waiting elsewhere, in this form.
+    pub const RESUME: u8 = 18;
+    /// From the target: the channel is closed, and what was not answered was not executed.
+    pub const CLOSED: u8 = 19;
+    /// From the target: the channel is closed, and what was not answered may have been executed.
+    pub const BROKEN: u8 = 20;
+    /// From the target: it stops. All channels are closed, as by [`CLOSED`].
+    pub const GOODBYE: u8 = 21;
+}
+
+/// All of a client's state that the requests of a round depend on, except for its user.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Context {
+    pub db: u16,
+    pub is_resp3: bool,
+    pub no_touch: bool,
+    /// Whether the client still watches the keys that it has watched on this channel.
+    pub keeps_watch: bool,
+    /// How often the requests have been forwarded, including this time.
+    pub hops: u8,
+}
+
+/// The digests of the scripts that a round needs, one after the other. They follow its context.
+pub type Digests = SmallVec<[u8; 2 * size_of::<Digest>()]>;
+
+/// A user, as far as the target has to know it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Permissions {
+    pub name: Vec<u8>,
+    /// The rules in the syntax of ACL SETUSER; `None` if the user may do everything.
+    pub rules: Option<Vec<Vec<u8>>>,
+}
+
+/// A frame that has arrived.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Frame<'a> {
+    pub kind: u8,
+    pub channel: u64,
+    pub payload: &'a [u8],
+}
+
+impl<'a> Frame<'a> {
+    /// Takes the frame at the start of `bytes`; `None` if it is incomplete.
+    pub fn take(bytes: &mut &'a [u8]) -> Option<Frame<'a>> {
+        let (&kind, rest) = bytes.split_first()?;
+        let (channel, rest) = rest.split_first_chunk()?;
+        let (length, rest) = rest.split_first_chunk()?;
+        let (payload, rest) =
+            rest.split_at_checked(usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
+        *bytes = rest;
+        Some(Frame { kind, channel: u64::from_le_bytes(*channel), payload })
+    }
+
+    /// Decodes the value at the start of the payload, and returns it with the rest.
+    ///
+    /// # Errors
+    /// The payload is invalid.
+    pub fn decode<T: Deserialize<'a>>(&self) -> io::Result<(T, &'a [u8])> {
+        postcard::take_from_bytes(self.payload).map_err(|_| self.invalid())
+    }
+
+    /// The error that ends a link on which this frame makes no sense.
+    pub fn invalid(&self) -> io::Error {
+        io::Error::other(format!("an invalid frame of kind {}", self.kind))
+    }
+}
+
+/// Appends a frame whose payload is the encoding of `head`, followed by `tail`.
+pub fn append(out: &mut Vec<u8>, kind: u8, channel: u64, head: &impl Serialize, tail: &[u8]) {
+    out.push(kind);
+    out.extend_from_slice(&channel.to_le_bytes());
+    out.extend_from_slice(&[0; HEADER_BYTES - 9]);
+    let payload = out.len();
+    // Writing these types to memory cannot fail.
+    let _ = postcard::to_io(head, &mut *out);
+    out.extend_from_slice(tail);
+    let length = (out.len() - payload) as u64;
+    out[payload - 8..payload].copy_from_slice(&length.to_le_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Nodes of different releases have to agree on these bytes.
+    #[test]
+    fn a_round_has_the_documented_format() {
+        let context = Context { db: 3, is_resp3: true, hops: 1, ..Context::default() };
+        let mut bytes = Vec::new();
+        append(&mut bytes, kind::ROUND, 7, &(&context, &b""[..]), b"PING\r\n");
+        let header = [4, 7, 0, 0, 0, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(bytes, [&header[..], &[3, 1, 0, 0, 1, 0], b"PING\r\n"].concat());
+        for end in 0..bytes.len() {
+            assert_eq!(Frame::take(&mut &bytes[..end]), None, "{end} bytes");
+        }
+        let frame = Frame::take(&mut &bytes[..]).expect("a whole frame");
+        let decoded = frame.decode::<(Context, &[u8])>().expect("a round");
+        assert_eq!(decoded, ((context, &b""[..]), &b"PING\r\n"[..]));
+    }
+}

@@ -1,0 +1,237 @@
+//! The links of one serving thread: which node is the target for a group, and connecting to it.
+
+use super::legacy;
+use super::origin::{Ending, Link};
+use super::pipe::Duplex;
+use super::target::{Executor, Target};
+use crate::node::{Cluster, Listing, Listings, Node, Presence};
+use crate::peer::open_link;
+use crate::replication::Owners;
+use std::cell::RefCell;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// How long a request looks for a target although the directory names one that it cannot use.
+pub const PATIENCE: Duration = Duration::from_secs(3);
+/// How long after its last node went offline a group still counts as recovering. Meanwhile its
+/// requests wait, for connections between nodes may end and come back at any time.
+const RECOVERY_MS: u64 = 1000;
+/// Pause between two attempts to find a target.
+const PAUSE: Duration = Duration::from_millis(20);
+/// Capacity of a connection within this thread, in each direction.
+const DUPLEX_BYTES: usize = 64 << 10;
+
+/// The links that a thread has opened.
+pub struct Links {
+    node: Arc<Node>,
+    /// Executes requests on this node.
+    executor: Executor,
+    /// Each link with the presence that its target had. A node that serves clients again, for
+    /// example after a restart, gets a new link.
+    links: RefCell<Vec<(Option<Presence>, Rc<Link>)>>,
+    tasks: RefCell<JoinSet<()>>,
+}
+
+/// What the directory says of a group.
+enum Choice {
+    Target(Listing),
+    /// No node is online, but that may change in a moment.
+    Wait,
+    Down,
+}
+
+impl Links {
+    pub fn new(node: Arc<Node>, executor: Executor) -> Links {
+        Links { node, executor, links: RefCell::default(), tasks: RefCell::default() }
+    }
+
+    /// Returns the link to the target for a group if it is open already.
+    pub fn find(&self, owners: &Owners, group: usize) -> Option<Rc<Link>> {
+        if group == Owners::OWN_GROUP {
+            return Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
+                .filter(|link| link.is_open());
+        }
+        let link = self.node.cluster.as_ref()?.directory.read(|listings| {
+            let target = listings.primary(owners.name(group))?;
+            self.known(Some(target.node), Some(target.presence))
+        });
+        link.filter(|link| link.is_open())
+    }
+
+    /// Returns an open link to the target for a group. The client has been looking for one since
+    /// `begun`.
+    ///
+    /// # Errors
+    /// Says why there is none.
+    pub async fn reach(
+        &self,
+        owners: &Owners,
+        group: usize,
+        begun: Instant,
+    ) -> Result<Rc<Link>, String> {
+        let name = owners.name(group);
+        let Some(cluster) = &self.node.cluster else { return Err(unreachable(name)) };
+        loop {
+            let link = match choose(cluster, name) {
+                _ if group == Owners::OWN_GROUP => {
+                    Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
+                }
+                Choice::Target(target) => {
+                    let known = self.known(Some(target.node), Some(target.presence));
+                    Some(known.unwrap_or_else(|| self.connect(target)))
+                }
+                Choice::Wait => None,
+                Choice::Down => return Err(cluster.directory.read(|all| refusal(all, name))),
+            };
+            if let Some(link) = link {
+                let _ = timeout(PATIENCE, link.settled()).await;
+                if link.is_open() {
+                    return Ok(link);
+                }
+            }
+            if begun.elapsed() > PATIENCE {
+                return Err(unreachable(name));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Executes what the node `origin` forwards on a link, until the link ends or the failure
+    /// detector gives that node up. Its blocked requests must not take elements that nobody gets.
+    pub async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
+        let Some(cluster) = &self.node.cluster else { return };
+        let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
+        let goes_down = async {
+            cluster.directory.until(|listings| !is_down(listings)).await;
+            cluster.directory.until(is_down).await;
+        };
+        let target = Target::new(self.node.clone(), Some(origin), self.executor.clone());
+        let reason = tokio::select! {
+            error = target.run(stream) => error,
+            () = goes_down => io::Error::other("it is down"),
+        };
+        tracing::debug!("The link from node {origin:08x} has ended: {reason}");
+    }
+
+    fn known(&self, target: Option<u32>, presence: Option<Presence>) -> Option<Rc<Link>> {
+        let links = self.links.borrow();
+        let mut usable =
+            links.iter().filter(|(known, link)| *known == presence && !link.is_closed());
+        usable.find(|(_, link)| link.target == target).map(|(_, link)| link.clone())
+    }
+
+    /// Begins to open a link to this node itself, for its part of requests that several groups
+    /// execute.
+    fn connect_own(&self) -> Rc<Link> {
+        let (link, target) =
+            (Link::new(None), Target::new(self.node.clone(), None, self.executor.clone()));
+        let running = link.clone();
+        self.spawn(None, link, async move {
+            run_in_thread(&running, &target).await;
+        })
+    }
+
+    /// Begins to open a link to another node.
+    fn connect(&self, target: Listing) -> Rc<Link> {
+        let (link, node) = (Link::new(Some(target.node)), self.node.clone());
+        let running = link.clone();
+        self.spawn(Some(target.presence), link, async move {
+            let Some(cluster) = &node.cluster else { return };
+            let is_over = |listings: &Listings| match listings.presence_of(target.node) {
+                Some(Presence::Offline { .. }) => !running.is_open(),
+                presence => presence != Some(target.presence),
+            };
+            let reason = tokio::select! {
+                biased;
+                error = run_remote(&running, &node, &target) => error,
+                () = cluster.directory.until(is_over) => io::Error::other("it is down"),
+            };
+            tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
+        })
+    }
+
+    /// Runs the task of a link, and closes the link when that ends.
+    fn spawn(
+        &self,
+        presence: Option<Presence>,
+        link: Rc<Link>,
+        task: impl Future<Output = ()> + 'static,
+    ) -> Rc<Link> {
+        let (mut links, mut tasks) = (self.links.borrow_mut(), self.tasks.borrow_mut());
+        links.retain(|(_, link)| !link.is_closed());
+        links.push((presence, link.clone()));
+        while tasks.try_join_next().is_some() {}
+        let closer = Closer(link.clone());
+        tasks.spawn_local(async move {
+            let _closer = closer;
+            task.await;
+        });
+        link
+    }
+}
+
+/// Closes a link however its task ends, so that no client waits for it.
+struct Closer(Rc<Link>);
+
+impl Drop for Closer {
+    fn drop(&mut self) {
+        self.0.close(Ending::Broken);
+    }
+}
+
+async fn run_remote(link: &Link, node: &Arc<Node>, target: &Listing) -> io::Error {
+    match open_link(node, &target.address).await {
+        Ok(Some(stream)) => link.run(stream).await,
+        Ok(None) => {
+            let executor = legacy::executor(node.clone(), target.address.clone());
+            run_in_thread(link, &Target::new(node.clone(), None, executor)).await
+        }
+        Err(error) => error,
+    }
+}
+
+/// Runs both ends of a link.
+async fn run_in_thread(link: &Link, target: &Target) -> io::Error {
+    let (near, far) = tokio::io::duplex(DUPLEX_BYTES);
+    tokio::select! {
+        biased;
+        error = link.run(near) => error,
+        error = target.run(far) => error,
+    }
+}
+
+fn choose(cluster: &Cluster, group: &str) -> Choice {
+    let now_ms = cluster.now().mono_ms;
+    let is_recovering = |member: &Listing| matches!(member.presence, Presence::Offline { since_ms } if now_ms < since_ms + RECOVERY_MS);
+    let read = |listings: &Listings| match listings.primary(group) {
+        Some(target) => Choice::Target(target.clone()),
+        None if listings.of_group(group).any(is_recovering) => Choice::Wait,
+        None => Choice::Down,
+    };
+    match cluster.directory.read(read) {
+        // The directory may be some milliseconds behind what INFO has told a client already.
+        Choice::Down => cluster.update_directory(),
+        choice => return choice,
+    }
+    cluster.directory.read(read)
+}
+
+/// Says why a group has no target.
+fn refusal(listings: &Listings, group: &str) -> String {
+    let is_online = |member: &&Listing| matches!(member.presence, Presence::Online { .. });
+    match listings.of_group(group).find(is_online) {
+        None => unreachable(group),
+        Some(Listing { node, .. }) => format!(
+            "node {node:08x} of group '{group}', which has the keys, runs a release without groups \
+             and has to be upgraded"
+        ),
+    }
+}
+
+fn unreachable(group: &str) -> String {
+    format!("no node of group '{group}', which has the keys, can be reached")
+}

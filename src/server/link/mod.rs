@@ -1,0 +1,26 @@
+//! Links: the connections on which the clients of a serving thread reach other nodes.
+//!
+//! A link carries one *channel* for each client that has used it. The *origin* is the node to which
+//! the client is connected, and the *target* executes the requests. The origin sends one round of
+//! requests at a time on a channel, together with their context, and the target answers with their
+//! replies, as far as the origin has given it credit. So a client that blocks, or reads slowly,
+//! holds up no other. docs/design/forwarding.md has the protocol.
+//!
+//! | file | |
+//! |---|---|
+//! | `frame`, `pipe` | the frames, and the transfer of their bytes |
+//! | `links` | a thread's links: chooses the target for a group, and connects to it |
+//! | `origin`, `target` | the two ends of a link and of its channels |
+//! | `legacy` | stands in for a target whose release has no links |
+
+mod frame;
+mod legacy;
+mod links;
+mod origin;
+mod pipe;
+mod target;
+
+pub use frame::Context;
+pub use links::{Links, PATIENCE};
+pub use origin::{Channel, Ending, Link, Received};
+pub use target::{Executor, ServedChannel};

@@ -1,0 +1,275 @@
+//! The end of a link at which clients send their requests.
+
+use super::frame::{Context, Digests, Frame, Permissions, WINDOW_BYTES, kind};
+use super::pipe::{Duplex, Pipe};
+use crate::acl::User;
+use crate::command::request::permission::catalog;
+use crate::node::Account;
+use crate::resp::ReplyScanner;
+use crate::script::Script;
+use hashbrown::HashMap;
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::task::{self, Poll, Waker};
+use tokio::sync::Notify;
+
+/// Capacity that the buffer of a channel keeps between rounds.
+const KEPT_BYTES: usize = 4 << 10;
+
+thread_local! {
+    /// The id of the thread's last channel. No id is used twice, so it can stand for what the
+    /// target holds for a client.
+    static LAST_CHANNEL: Cell<u64> = const { Cell::new(0) };
+}
+
+/// A link to one target.
+pub struct Link {
+    /// The target's node id; `None` if it is this node.
+    pub target: Option<u32>,
+    pipe: Pipe,
+    channels: RefCell<HashMap<u64, Weak<Channel>, foldhash::fast::FixedState>>,
+    /// Whether the target has said that it serves the link. A node that is stopping may complete
+    /// the handshake and then close it, which would leave the effect of a round in doubt.
+    is_connected: Cell<bool>,
+    /// Notified (all waiters) when the link is connected or closed.
+    changed: Notify,
+}
+
+/// The share of one client in a link. Dropping it releases what the target holds for the client.
+pub struct Channel {
+    pub id: u64,
+    pub link: Rc<Link>,
+    /// The rules of the user as the target knows them.
+    user: RefCell<Option<Arc<User>>>,
+    inbox: RefCell<Inbox>,
+}
+
+/// What has arrived on a channel.
+#[derive(Default)]
+struct Inbox {
+    bytes: Vec<u8>,
+    /// The start of the next reply in `bytes`.
+    start: usize,
+    scanner: ReplyScanner,
+    /// Number of bytes that have arrived and for which the target has not got credit again.
+    uncredited: usize,
+    /// What the target has sent instead of the remaining replies.
+    instead: Option<Received>,
+    ending: Option<Ending>,
+    /// Whether anything has arrived since [`Channel::receive`] last found nothing.
+    has_more: bool,
+    waker: Option<Waker>,
+}
+
+/// What [`Channel::receive`] has found.
+pub enum Received {
+    Reply,
+    /// The target has executed nothing of the round, because it lacks a script.
+    NeedsScripts,
+    /// The round's last request, in RESP, with which the client has to go on waiting elsewhere.
+    Resume(Vec<u8>),
+    Ended(Ending),
+}
+
+/// How a channel has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// What was not answered was not executed.
+    Closed,
+    /// What was not answered may have been executed.
+    Broken,
+}
+
+impl Link {
+    pub(super) fn new(target: Option<u32>) -> Rc<Link> {
+        let (pipe, channels, is_connected) = Default::default();
+        Rc::new(Link { target, pipe, channels, is_connected, changed: Notify::new() })
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.is_connected.get() && !self.is_closed()
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.pipe.is_closed()
+    }
+
+    /// Waits until the link is open or closed.
+    pub(super) async fn settled(&self) {
+        while !self.is_connected.get() && !self.is_closed() {
+            self.changed.notified().await;
+        }
+    }
+
+    /// Transfers the link's frames. Returns why it has ended.
+    pub(super) async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
+        self.pipe.send(kind::READY, 0, &(), &[]);
+        self.pipe.run(stream, |frame| self.receive(&frame)).await
+    }
+
+    fn receive(&self, frame: &Frame<'_>) -> io::Result<()> {
+        if frame.kind == kind::READY {
+            self.is_connected.set(true);
+            self.changed.notify_waiters();
+            return Ok(());
+        }
+        if frame.kind == kind::GOODBYE {
+            self.close(Ending::Closed);
+            return Err(io::Error::other("the other node stops"));
+        }
+        // The client may have disconnected.
+        let channel = self.channels.borrow().get(&frame.channel).and_then(Weak::upgrade);
+        let Some(channel) = channel else { return Ok(()) };
+        let inbox = &mut *channel.inbox.borrow_mut();
+        match frame.kind {
+            kind::REPLIES => {
+                inbox.bytes.extend_from_slice(frame.payload);
+                inbox.uncredited += frame.payload.len();
+            }
+            kind::NEEDS_SCRIPTS => inbox.instead = Some(Received::NeedsScripts),
+            kind::RESUME => inbox.instead = Some(Received::Resume(frame.payload.to_vec())),
+            kind::CLOSED => inbox.ending = Some(Ending::Closed),
+            kind::BROKEN => inbox.ending = Some(Ending::Broken),
+            _ => return Err(frame.invalid()),
+        }
+        inbox.wake();
+        Ok(())
+    }
+
+    /// Closes the link, and ends all channels that have not ended yet.
+    pub(super) fn close(&self, ending: Ending) {
+        self.pipe.close();
+        self.changed.notify_waiters();
+        for channel in self.channels.take().values().filter_map(Weak::upgrade) {
+            let inbox = &mut *channel.inbox.borrow_mut();
+            inbox.ending.get_or_insert(ending);
+            inbox.wake();
+        }
+    }
+}
+
+impl Inbox {
+    fn wake(&mut self) {
+        self.has_more = true;
+        self.waker.take().into_iter().for_each(Waker::wake);
+    }
+}
+
+impl Channel {
+    /// Opens a channel on a link, which has to be open.
+    pub fn open(link: &Rc<Link>) -> Rc<Channel> {
+        LAST_CHANNEL.set(LAST_CHANNEL.get() + 1);
+        let (id, link, (user, inbox)) = (LAST_CHANNEL.get(), link.clone(), Default::default());
+        let channel = Rc::new(Channel { id, link, user, inbox });
+        channel.link.channels.borrow_mut().insert(id, Rc::downgrade(&channel));
+        channel.link.pipe.send(kind::OPEN, id, &(), &[]);
+        channel
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.inbox.borrow().ending.is_none()
+    }
+
+    /// Tells the target the client's user, unless it has its present rules. Returns whether it had
+    /// to be told.
+    pub fn send_user(&self, account: &Account) -> bool {
+        let user = account.user();
+        if self.user.borrow().as_ref().is_some_and(|known| Arc::ptr_eq(known, &user)) {
+            return false;
+        }
+        let rules = (!user.is_unrestricted()).then(|| user.permissions(catalog()));
+        let permissions = Permissions { name: account.name.clone(), rules };
+        self.link.pipe.send(kind::USER, self.id, &permissions, &[]);
+        self.user.replace(Some(user));
+        true
+    }
+
+    /// Keeps the target informed of the user's rules while a request waits there. Never returns.
+    pub async fn follow_user(&self, account: &Account) -> std::convert::Infallible {
+        loop {
+            let changed = account.changed.notified();
+            if self.send_user(account) {
+                // The frame should be on its way before ACL SETUSER is answered.
+                self.link.pipe.flush();
+            }
+            changed.await;
+        }
+    }
+
+    pub fn send_script(&self, script: &Script) {
+        self.link.pipe.send(kind::SCRIPT, self.id, &(), &script.body);
+    }
+
+    /// Sends requests, which the target executes if it has all `scripts`. The last round has to be
+    /// over.
+    pub fn send_round(&self, context: &Context, scripts: &[Arc<Script>], requests: &[u8]) {
+        let digests: Digests = scripts.iter().flat_map(|script| script.digest).collect();
+        self.link.pipe.send(kind::ROUND, self.id, &(context, &digests[..]), requests);
+        self.end_round();
+    }
+
+    /// Releases the replies of the last round.
+    pub fn end_round(&self) {
+        let inbox = &mut *self.inbox.borrow_mut();
+        inbox.bytes.clear();
+        inbox.bytes.shrink_to(KEPT_BYTES);
+        (inbox.start, inbox.uncredited, inbox.scanner) = Default::default();
+    }
+
+    /// Has the round's last request stop waiting. The target still answers it.
+    pub fn cancel(&self) {
+        self.link.pipe.send(kind::CANCEL, self.id, &(), &[]);
+    }
+
+    /// Ends the channel without waiting for the replies to its round.
+    pub fn abandon(&self) {
+        self.inbox.borrow_mut().ending.get_or_insert(Ending::Broken);
+        self.link.channels.borrow_mut().remove(&self.id);
+        self.link.pipe.send(kind::CLOSE, self.id, &(), &[]);
+    }
+
+    /// Appends the next reply to `out`, or returns what has come instead. If nothing has, the
+    /// caller waits for [`Channel::poll_more`].
+    pub fn receive(&self, out: &mut Vec<u8>) -> Option<Received> {
+        let inbox = &mut *self.inbox.borrow_mut();
+        let rest = inbox.bytes.get(inbox.start..).unwrap_or_default();
+        if let Some(length) = inbox.scanner.find_end(rest) {
+            out.extend_from_slice(&rest[..length]);
+            (inbox.start, inbox.scanner) = (inbox.start + length, ReplyScanner::default());
+            return Some(Received::Reply);
+        }
+        inbox.has_more = false;
+        inbox.bytes.drain(..std::mem::take(&mut inbox.start));
+        // Credit is given only for a reply that is awaited, so replies wait at the target while
+        // the client does not read.
+        if inbox.uncredited >= WINDOW_BYTES / 2 {
+            let credit = std::mem::take(&mut inbox.uncredited);
+            self.link.pipe.send(kind::CREDIT, self.id, &credit, &[]);
+        }
+        inbox.instead.take().or(inbox.ending.map(Received::Ended))
+    }
+
+    /// Ready when something has arrived since [`Channel::receive`] has returned `None`.
+    pub fn poll_more(&self, context: &mut task::Context<'_>) -> Poll<()> {
+        let inbox = &mut *self.inbox.borrow_mut();
+        if inbox.has_more {
+            return Poll::Ready(());
+        }
+        inbox.waker = Some(context.waker().clone());
+        Poll::Pending
+    }
+
+    /// Size of what has arrived and has not been taken.
+    pub fn received_bytes(&self) -> usize {
+        let inbox = self.inbox.borrow();
+        inbox.bytes.len() - inbox.start
+    }
+}
+
+impl Drop for Channel {
+    fn drop(&mut self) {
+        self.abandon();
+    }
+}

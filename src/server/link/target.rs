@@ -1,0 +1,286 @@
+//! The end of a link at which requests are executed. Each channel is served like the connection of
+//! a client, by a task of its own.
+
+use super::frame::{Context, Frame, Permissions, WINDOW_BYTES, kind};
+use super::pipe::{Duplex, Pipe};
+use crate::acl::{RuleContext, User};
+use crate::command::request::permission::catalog;
+use crate::node::{Account, ClientHandle, Node};
+use crate::script::{Digest, Script};
+use hashbrown::HashMap;
+use std::cell::{Cell, RefCell};
+use std::future::{pending, poll_fn};
+use std::io;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{self, Poll, Waker};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::task::JoinSet;
+
+/// Capacity that the buffer of a channel keeps between rounds.
+const KEPT_BYTES: usize = 4 << 10;
+
+/// Executes what arrives on a channel, until it ends.
+pub type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output = ()>>>>;
+
+/// A link as its target sees it.
+pub(super) struct Target {
+    node: Arc<Node>,
+    /// The origin's node id; `None` if it is this node, whose clients are registered already.
+    origin: Option<u32>,
+    executor: Executor,
+    pipe: Rc<Pipe>,
+    channels: RefCell<HashMap<u64, Rc<State>, foldhash::fast::FixedState>>,
+    tasks: RefCell<JoinSet<()>>,
+}
+
+/// What a link shares with the task of a channel.
+struct State {
+    client: Arc<ClientHandle>,
+    /// The requests of the present round, and how many of their bytes were read.
+    input: RefCell<Vec<u8>>,
+    read: Cell<usize>,
+    /// The context of the present round, until it is taken.
+    context: Cell<Option<Context>>,
+    /// The client's user, if it has changed since it was last taken.
+    account: Cell<Option<Arc<Account>>>,
+    /// Bytes of replies that may still be sent.
+    credit: Cell<usize>,
+    is_cancelled: Cell<bool>,
+    waker: Cell<Option<Waker>>,
+}
+
+/// A channel as its executor sees it: it reads requests, and writes replies.
+pub struct ServedChannel {
+    id: u64,
+    state: Rc<State>,
+    pipe: Rc<Pipe>,
+    node: Arc<Node>,
+    /// Whether the origin is this node.
+    pub is_own: bool,
+    /// Whether everything that was executed has been answered. The executor sets this before it
+    /// drops the channel.
+    pub is_clean: bool,
+}
+
+impl Target {
+    pub fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> Target {
+        let (pipe, channels, tasks) = Default::default();
+        Target { node, origin, executor, pipe, channels, tasks }
+    }
+
+    /// Serves the link, and returns why it has ended. Its channels end when `self` is dropped.
+    pub async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
+        let error = tokio::select! {
+            biased;
+            error = self.pipe.run(stream, |frame| self.receive(&frame)) => error,
+            never = self.leave_at_shutdown() => match never {},
+        };
+        self.pipe.close();
+        error
+    }
+
+    /// Lets the channels end when the server stops. The origin then closes the link.
+    async fn leave_at_shutdown(&self) -> std::convert::Infallible {
+        self.node.shutdown.wait().await;
+        self.channels.borrow().values().for_each(|state| state.client.wake.notify_one());
+        let next =
+            |context: &mut task::Context<'_>| self.tasks.borrow_mut().poll_join_next(context);
+        while poll_fn(next).await.is_some() {}
+        self.pipe.send(kind::GOODBYE, 0, &(), &[]);
+        pending().await
+    }
+
+    fn receive(&self, frame: &Frame<'_>) -> io::Result<()> {
+        if frame.kind == kind::READY {
+            self.pipe.send(kind::READY, 0, &(), &[]);
+            return Ok(());
+        }
+        if frame.kind == kind::OPEN {
+            self.open(frame.channel);
+            return Ok(());
+        }
+        // The origin may have abandoned the channel.
+        let Some(state) = self.channels.borrow().get(&frame.channel).cloned() else {
+            return Ok(());
+        };
+        match frame.kind {
+            kind::ROUND => self.begin_round(frame, &state)?,
+            kind::USER => {
+                let account = account_of(frame.decode()?.0);
+                // A blocked request is checked against the user that the client's handle names.
+                state.client.edit_names(|names| names.account = Some(account.clone()));
+                state.account.set(Some(account));
+            }
+            kind::SCRIPT => {
+                let script = Script::new(frame.payload).map_err(|_| frame.invalid())?;
+                self.node.scripts.add(Arc::new(script));
+            }
+            kind::CREDIT => state.credit.set(state.credit.get().saturating_add(frame.decode()?.0)),
+            kind::CANCEL => {
+                state.is_cancelled.set(true);
+                state.client.wake.notify_one();
+            }
+            kind::CLOSE => {
+                self.channels.borrow_mut().remove(&frame.channel);
+                state.client.kill();
+            }
+            _ => return Err(frame.invalid()),
+        }
+        state.waker.take().into_iter().for_each(Waker::wake);
+        Ok(())
+    }
+
+    fn open(&self, id: u64) {
+        let (node, tasks) = (self.node.clone(), &mut *self.tasks.borrow_mut());
+        let client = match self.origin {
+            Some(origin) => node.clients.register_forwarded(origin),
+            None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node)),
+        };
+        let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
+        let state = State { client, input, read, context, account, credit, is_cancelled, waker };
+        let (state, pipe, is_own) = (Rc::new(state), self.pipe.clone(), self.origin.is_none());
+        self.channels.borrow_mut().insert(id, state.clone());
+        let is_stopping = node.shutdown.requested().is_some();
+        let channel = ServedChannel { id, state, pipe, node, is_own, is_clean: is_stopping };
+        if !is_stopping {
+            while tasks.try_join_next().is_some() {}
+            tasks.spawn_local((self.executor)(channel));
+        }
+    }
+
+    fn begin_round(&self, frame: &Frame<'_>, state: &State) -> io::Result<()> {
+        let ((context, digests), requests) = frame.decode::<(Context, &[u8])>()?;
+        let (digests, _): (&[Digest], _) = digests.as_chunks();
+        if digests.iter().any(|digest| self.node.scripts.find(digest).is_none()) {
+            self.pipe.send(kind::NEEDS_SCRIPTS, frame.channel, &(), &[]);
+        } else if self.origin.is_some() && self.node.is_loading() {
+            // The origin looks for another node then.
+            state.client.kill();
+        } else {
+            state.input.borrow_mut().extend_from_slice(requests);
+            state.context.set(Some(context));
+            state.credit.set(WINDOW_BYTES);
+            state.is_cancelled.set(false);
+        }
+        Ok(())
+    }
+}
+
+/// Creates the user that the origin has described. If its rules cannot be read, it may do nothing.
+fn account_of(Permissions { name, rules }: Permissions) -> Arc<Account> {
+    let context = RuleContext { catalog: catalog(), all_channels: false, keeps_unknown: true };
+    let with_rules = |rules: Vec<Vec<u8>>| {
+        let mut user = User::new(false);
+        let is_valid = rules.iter().all(|rule| user.set(rule, context).is_ok());
+        if is_valid { user } else { User::new(false) }
+    };
+    Arc::new(Account::new(&name, rules.map_or_else(|| User::default_user(None), with_rules)))
+}
+
+impl ServedChannel {
+    /// The stand-in for the client on this node.
+    pub fn client(&self) -> &Arc<ClientHandle> {
+        &self.state.client
+    }
+
+    /// Takes the context of a round whose first bytes have just been read, and the client's user if
+    /// that has changed.
+    pub fn take_context(&self) -> Option<(Context, Option<Arc<Account>>)> {
+        Some((self.state.context.take()?, self.state.account.take()))
+    }
+
+    /// Whether the round's last request has to stop waiting.
+    pub fn is_cancelled(&self) -> bool {
+        self.state.is_cancelled.get()
+    }
+
+    /// Whether the round has requests that were not read yet.
+    pub(super) fn has_input(&self) -> bool {
+        !self.state.input.borrow().is_empty()
+    }
+
+    /// Waits until the round's last request is cancelled, or the client's user is no longer this one.
+    pub(super) async fn interrupted(&self, account: &Arc<Account>) {
+        poll_fn(|context| {
+            self.state.waker.set(Some(context.waker().clone()));
+            let goes_on = !self.is_cancelled() && self.state.client.is_of(account);
+            if goes_on { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
+    }
+
+    /// Tells the origin that the round's last request has to go on waiting elsewhere, in this form.
+    pub fn resume(&self, request: &[u8]) {
+        self.pipe.send(kind::RESUME, self.id, &(), request);
+    }
+
+    /// Sends as many bytes of replies as the credit allows.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::WouldBlock`] if there is no credit.
+    pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
+        let count = bytes.len().min(self.state.credit.get());
+        if count == 0 {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        self.state.credit.set(self.state.credit.get() - count);
+        self.pipe.send(kind::REPLIES, self.id, &(), &bytes[..count]);
+        Ok(count)
+    }
+}
+
+impl Drop for ServedChannel {
+    fn drop(&mut self) {
+        self.node.clients.remove(self.state.client.id);
+        self.pipe.send(if self.is_clean { kind::CLOSED } else { kind::BROKEN }, self.id, &(), &[]);
+    }
+}
+
+impl AsyncRead for ServedChannel {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut task::Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let (state, input) = (&self.state, &mut *self.state.input.borrow_mut());
+        let Some(rest @ [_, ..]) = input.get(state.read.get()..) else {
+            state.waker.set(Some(context.waker().clone()));
+            return Poll::Pending;
+        };
+        let count = rest.len().min(buffer.remaining());
+        buffer.put_slice(&rest[..count]);
+        state.read.set(state.read.get() + count);
+        if state.read.get() == input.len() {
+            state.read.set(0);
+            input.clear();
+            input.shrink_to(KEPT_BYTES);
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for ServedChannel {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut task::Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.try_write(bytes).map_or_else(
+            |_| {
+                self.state.waker.set(Some(context.waker().clone()));
+                Poll::Pending
+            },
+            |count| Poll::Ready(Ok(count)),
+        )
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut task::Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut task::Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}

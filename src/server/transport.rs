@@ -1,0 +1,65 @@
+//! What a connection reads requests from and writes replies to.
+
+use super::link::ServedChannel;
+use crate::net::Stream;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// A client's socket, or the channel on which another node forwards a client's requests.
+pub enum Transport {
+    Socket(Stream),
+    Channel(ServedChannel),
+}
+
+impl Transport {
+    #[inline]
+    pub fn channel(&self) -> Option<&ServedChannel> {
+        match self {
+            Transport::Socket(_) => None,
+            Transport::Channel(channel) => Some(channel),
+        }
+    }
+
+    /// See [`Stream::try_write`].
+    #[inline]
+    pub fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self {
+            Transport::Socket(stream) => stream.try_write(bytes),
+            Transport::Channel(channel) => channel.try_write(bytes),
+        }
+    }
+
+    /// See [`Stream::is_unflushed`].
+    #[inline]
+    pub fn is_unflushed(&self) -> bool {
+        matches!(self, Transport::Socket(stream) if stream.is_unflushed())
+    }
+
+    /// See [`Stream::send_close_notify`].
+    pub fn send_close_notify(&mut self) {
+        if let Transport::Socket(stream) = self {
+            stream.send_close_notify();
+        }
+    }
+
+    #[inline]
+    pub fn poll_read(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match self {
+            Transport::Socket(stream) => Pin::new(stream).poll_read(context, buffer),
+            Transport::Channel(channel) => Pin::new(channel).poll_read(context, buffer),
+        }
+    }
+
+    pub fn writer(&mut self) -> &mut (dyn AsyncWrite + Unpin) {
+        match self {
+            Transport::Socket(stream) => stream,
+            Transport::Channel(channel) => channel,
+        }
+    }
+}

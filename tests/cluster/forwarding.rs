@@ -1,0 +1,129 @@
+//! Commands on keys of another group: each gets its own reply, with its user's permissions and its
+//! connection's state, and an error tells the truth about its effect.
+//!
+//! Node 0 is the client's node, and its group has the hash tag `{b}`. Node 1 is the primary of the
+//! group that has `{a}`.
+
+mod faults;
+mod permissions;
+mod waiting;
+
+use headcount::client::Client;
+
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::support::{eventually, show, words};
+
+/// Starts nodes in these groups, and gives the upper half of the slots to the group of node 1.
+fn divided(groups: &[&str]) -> Cluster {
+    let mut cluster = Cluster::planned(&[]);
+    let first = cluster.network.address(0).to_string();
+    for (node, group) in groups.iter().enumerate() {
+        cluster.run_with(node, &["--cluster-peer", &first, "--cluster-group", group]);
+        // Each node serves clients before the next one starts, so the earliest is the primary.
+        cluster.connect(node);
+    }
+    cluster.wait_for_links();
+    give(&cluster, (8_192, 16_383), 1);
+    cluster
+}
+
+fn send(client: &mut Client, commands: &[&str]) {
+    let commands: Vec<Vec<Vec<u8>>> = commands.iter().map(|line| words::split(line)).collect();
+    client.send(&commands.iter().map(Vec::as_slice).collect::<Vec<_>>()).expect("a connection");
+}
+
+/// Returns the next reply as redis-cli prints it.
+fn reply(client: &mut Client) -> String {
+    show(&client.receive())
+}
+
+fn pipeline(client: &mut Client, commands: &[&str]) -> Vec<String> {
+    send(client, commands);
+    commands.iter().map(|_| reply(client)).collect()
+}
+
+/// Sends a pipeline, and returns its last reply.
+fn last(client: &mut Client, commands: &[&str]) -> String {
+    pipeline(client, commands).pop().expect("a command")
+}
+
+fn call(client: &mut Client, command: &str) -> String {
+    last(client, &[command])
+}
+
+#[track_caller]
+fn assert_error(reply: &str, start: &str) {
+    assert!(reply.starts_with(&format!("(error) {start}")), "{reply}");
+}
+
+fn await_blocked(cluster: &Cluster, node: usize, count: usize) {
+    eventually("the clients wait", || {
+        cluster.server(node).info("blocked_clients") == Some(count.to_string())
+    });
+}
+
+#[test]
+fn commands_without_keys_in_a_transaction_stay_on_the_clients_node() {
+    let cluster = divided(&["main", "b"]);
+    let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());
+    let queued = ["SELECT 3", "SET {a}x 1", "CLIENT SETNAME ann", "CONFIG SET hz 9", "GET {a}x"];
+    let replies = last(near, &[&["MULTI"], &queued[..], &["EXEC"]].concat());
+    assert_eq!(replies, "1) OK\n2) OK\n3) OK\n4) OK\n5) \"1\"");
+    assert_eq!(pipeline(near, &["GET {a}x", "CLIENT GETNAME"]), ["\"1\"", "\"ann\""]);
+    assert_eq!(last(near, &["SELECT 0", "SET {a}y 2"]), "OK");
+    assert_eq!(call(far, "MGET {a}x {a}y"), "1) (nil)\n2) \"2\"");
+    assert_eq!(call(near, "CONFIG GET hz"), "1) \"hz\"\n2) \"9\"");
+    assert_eq!(call(far, "CONFIG GET hz"), "1) \"hz\"\n2) \"10\"");
+    assert_error(&last(near, &["MULTI", "HELLO 3", "INCR {a}y", "EXEC"]), "EXECABORT");
+    assert_error(&last(near, &["MULTI", "WATCH {a}y"]), "ERR WATCH inside MULTI");
+    assert_eq!(call(far, "GET {a}y"), "\"2\"");
+}
+
+#[test]
+fn no_command_works_on_one_group_and_says_ok() {
+    let cluster = divided(&["main", "b"]);
+    let near = &mut cluster.server(0).connect();
+    pipeline(near, &["MSET {a}x 1 {b}x 2", "RPUSH {b}names {a}x {b}x", "RPUSH {a}names x"]);
+    assert_error(&call(near, "SWAPDB 0 1"), "ERR SWAPDB is not allowed");
+    assert_error(&last(near, &["MULTI", "FLUSHDB", "EXEC"]), "EXECABORT");
+    assert_error(&call(near, "EVAL \"redis.call('FLUSHALL')\" 0"), "ERR FLUSHALL is not allowed");
+    assert_error(&call(near, "SORT {b}names BY nosort GET *"), "ERR GET option of SORT denied");
+    assert_error(&call(near, "MSET {a}x 7 {b}x"), "ERR wrong number of arguments");
+    assert_eq!(call(near, "SORT {a}names BY nosort GET {a}*"), "1) \"1\"");
+    assert_eq!(call(near, "MGET {a}x {b}x"), "1) \"1\"\n2) \"2\"");
+    assert_eq!(last(near, &["MSET {a}x 3 {b}x 4", "GET {b}x"]), "\"4\"", "in the order sent");
+    assert_eq!(last(near, &["FLUSHALL", "EXISTS {a}x {b}x"]), "(integer) 0");
+}
+
+#[test]
+fn what_the_clients_node_has_loaded_runs_in_any_group() {
+    let cluster = divided(&["main", "b"]);
+    let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());
+    // The SHA-1 of `return 1`.
+    let digest = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
+    call(near, "EVAL \"return 1\" 1 {b}x");
+    assert_eq!(call(near, &format!("EVALSHA {digest} 1 {{a}}x")), "(integer) 1");
+    pipeline(far, &["SCRIPT FLUSH"]);
+    call(near, "EVAL \"return 1\" 1 {a}x");
+    assert_eq!(call(near, &format!("EVALSHA {digest} 1 {{b}}x")), "(integer) 1");
+    for version in 0..20 {
+        let code = format!("redis.register_function('f', function() return {version} end)");
+        let load = format!("FUNCTION LOAD REPLACE \"#!lua name=lib\\n{code}\"");
+        assert_eq!(last(near, &[&load, "FCALL f 1 {a}x"]), format!("(integer) {version}"));
+    }
+}
+
+#[test]
+fn replies_count_against_the_limits_of_their_client_only() {
+    let cluster = divided(&["main", "b"]);
+    let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());
+    call(far, "CONFIG SET maxclients 1");
+    call(near, "SETRANGE {a}large 1000000 x");
+    assert_eq!(call(near, "GET {a}large").matches("\\x00").count(), 1_000_000);
+    call(near, "CONFIG SET client-output-buffer-limit \"normal 4mb 0 0\"");
+    let unread = &mut cluster.server(0).connect();
+    send(unread, &[&["GET {a}large"; 300][..], &["INCR {a}after"]].concat());
+    eventually("the client is closed", || cluster.log(0).contains("output buffer limits"));
+    assert_eq!(call(near, "INCR {a}after"), "(integer) 1", "its requests waited for it to read");
+}
