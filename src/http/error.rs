@@ -37,10 +37,8 @@ impl Failure {
             "ERR" if reason.contains("under this token") => StatusCode::UNPROCESSABLE_ENTITY,
             "ERR" if reason.contains("once-tokens-max") => StatusCode::INSUFFICIENT_STORAGE,
             "ERR" => StatusCode::BAD_REQUEST,
-            // The command may have taken effect, so it must not be repeated as blindly as after 503.
-            "UNKNOWN" => StatusCode::GATEWAY_TIMEOUT,
-            // LOADING, BUSY, MISCONF, NOQUORUM, CLUSTERDOWN, UNAVAILABLE and the like: nothing was
-            // done, and a later attempt may succeed.
+            // LOADING, BUSY, MISCONF, NOQUORUM, CLUSTERDOWN, UNAVAILABLE, UNKNOWN and the like: a
+            // later attempt may succeed.
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         Failure { status, reason }
@@ -82,11 +80,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_outcome_has_another_status_than_a_refusal() {
+    fn failures_of_other_nodes_are_temporary() {
         let status = |text: &str| Failure::of_reply(text.as_bytes()).status.as_u16();
         assert_eq!(
             ["CLUSTERDOWN no", "UNAVAILABLE no", "UNKNOWN maybe"].map(status),
-            [503, 503, 504]
+            [503, 503, 503]
         );
     }
 }
