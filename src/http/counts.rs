@@ -2,7 +2,8 @@
 //!
 //! The keys are read by *source*: this node, each other group, and the voters of linearizable keys.
 //! A source that does not answer keeps the connection on which it was asked, and the others go on
-//! with a new one. So a reader has one connection while all is well, and at most one for each source.
+//! with a new one. So a reader has one connection while all is well, and at most one for each
+//! source.
 
 use super::access::Credentials;
 use super::error::Failure;

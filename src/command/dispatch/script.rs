@@ -162,7 +162,8 @@ struct Calls<'s, 'b, 'c> {
     is_out_of_memory: bool,
     /// On a node of a cluster, the slot of the script's first declared key.
     slot: Option<u16>,
-    /// Whether the script has used a key of another slot, which may belong to another group one day.
+    /// Whether the script has used a key of another slot, which may belong to another group one
+    /// day.
     has_left_slot: bool,
 }
 

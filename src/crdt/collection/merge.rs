@@ -88,7 +88,8 @@ impl<V: Value> Collection<V> {
             self.finish_change(place, &name, member, before, gc_epoch);
         }
         if self.live().next().is_none() {
-            // As after a local DEL, a stream of the same name must not inherit the order of arrival.
+            // As after a local DEL, a stream of the same name must not inherit the order of
+            // arrival.
             self.index = V::Index::default();
         }
         for (name, mut tombstone) in std::mem::take(&mut self.tombstones) {

@@ -69,8 +69,8 @@ impl Engine {
         Ok(count)
     }
 
-    /// Merges what is known of the slot map, and forwards it if it has changed. The frame goes ahead
-    /// of everything that this node does by the new map.
+    /// Merges what is known of the slot map, and forwards it if it has changed. The frame goes
+    /// ahead of everything that this node does by the new map.
     pub(super) fn learn_slot_map(&mut self, keyspace: &Keyspace, slot_map: &SlotMap) {
         if self.view.merge_slot_map(slot_map) {
             // A later request of this node has to be later by its stamp, too.

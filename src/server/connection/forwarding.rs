@@ -1,7 +1,7 @@
 //! Has other nodes execute the round of a batch, and merges their replies into the batch's own.
 //!
-//! Every request of the round gets exactly one reply or error, in its own place, whatever becomes of
-//! the other requests.
+//! Every request of the round gets exactly one reply or error, in its own place, whatever becomes
+//! of the other requests.
 
 use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, Failure};

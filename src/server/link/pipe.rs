@@ -101,7 +101,8 @@ impl Pipe {
                 Poll::Ready(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 Poll::Ready(count) => self.sent.set(self.sent.get() + count),
                 Poll::Pending => {
-                    // The rest is moved only if it is the smaller part, so each byte once on average.
+                    // The rest is moved only if it is the smaller part, so each byte once on
+                    // average.
                     if self.sent.get() > rest.len() {
                         outbox.drain(..self.sent.take());
                     }

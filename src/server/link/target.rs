@@ -201,7 +201,8 @@ impl ServedChannel {
         !self.state.input.borrow().is_empty()
     }
 
-    /// Waits until the round's last request is cancelled, or the client's user is no longer this one.
+    /// Waits until the round's last request is cancelled, or the client's user is no longer this
+    /// one.
     pub(super) async fn interrupted(&self, account: &Arc<Account>) {
         poll_fn(|context| {
             self.state.waker.set(Some(context.waker().clone()));

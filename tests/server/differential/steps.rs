@@ -118,7 +118,7 @@ fn arrange(commands: Vec<Command>, rng: &mut StdRng) -> Vec<Step> {
     let (mut client, mut watcher, mut pipeline_left) = (0, None, 0);
     for command in commands {
         let name = name(&command);
-        // The client that has watched runs the transaction, whoever has written in between.
+        // The client that has watched runs the transaction, even if another has written since.
         let next = match watcher.take_if(|_| name == "MULTI") {
             Some(watcher) => watcher,
             None if rng.random_bool(if watcher.is_some() { 0.2 } else { 0.02 }) => {
