@@ -6,7 +6,7 @@ use super::places::{COPIES, NAMED, PAIR_PLACES, Place, Use, name_of, use_of};
 use super::plan::{Command, NodeIndex};
 use super::world::World;
 use headcount::base::key_slot;
-use headcount::replication::{Sender, SlotTable};
+use headcount::replication::{Owner, Sender, SlotTable};
 use headcount::store::SlotSet;
 use std::sync::Arc;
 
@@ -88,12 +88,12 @@ impl World<'_> {
         if first.answers(slot, Sender::Client) {
             return Some(client_of);
         }
-        let next = self.nearest(client_of, &first.group_of(slot))?;
+        let next = self.nearest(client_of, &group_of(&first, slot, Sender::Client))?;
         let second = self.slot_table(next)?;
         if second.answers(slot, Sender::Peer) {
             return Some(next);
         }
-        let last = self.nearest(next, &second.group_of(slot))?;
+        let last = self.nearest(next, &group_of(&second, slot, Sender::Peer))?;
         self.slot_table(last)?.answers(slot, Sender::Peer).then_some(last)
     }
 
@@ -134,5 +134,15 @@ impl World<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// The group to which a node forwards the commands on a slot. The simulator's clients do not wait
+/// for a hand-over to settle, and so reach the new group earlier than real ones.
+fn group_of(table: &SlotTable, slot: u16, sender: Sender) -> String {
+    let owners = table.owners();
+    match owners.of(slot, sender) {
+        Owner::Group(group) => owners.name(group).to_owned(),
+        Owner::ThisNode | Owner::Settling => table.slot_map().home(slot).owner().to_owned(),
     }
 }
