@@ -159,15 +159,22 @@ async function count(library, name) {
 
 // With clients from before the move. The first node forwards commands; the others redirect cluster clients.
 async function countThroughAMove() {
+  // A restart makes the first node a replica. As the primary it would give node-redis no reason to read the slots again.
+  await nodes[0].kill();
+  nodes[0].start();
+  for (const node of nodes) {
+    await eventually("the first node is the last replica", async () => (await node.shown()).at(2) === nodes[0].port);
+  }
   const libraries = [ioredis, nodeRedis];
   const clusters = await Promise.all(libraries.map((library) => library.connect(nodes[0].port)));
   const pages = Array.from({ length: PAGES }, (_, page) => `moved:${page}`);
   const rebalance = spawn(program, ["rebalance", "-p", `${nodes[0].port}`], { stdio: "ignore" });
   const ended = once(rebalance, "exit");
   let turns = 0;
-  while (rebalance.exitCode === null || turns < ROUNDS) {
+  // The last turn begins after the move, so that each library is redirected.
+  for (let hasMoved = false; !hasMoved || turns < ROUNDS; turns++) {
+    hasMoved = rebalance.exitCode !== null;
     for (const key of pages) await Promise.all(libraries.map((library, at) => library.incr(clusters[at], key)));
-    turns++;
   }
   expect(await ended, [0, null]);
   const expected = pages.map(() => `${turns * libraries.length}`).join();

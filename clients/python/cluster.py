@@ -107,8 +107,8 @@ def count(nodes, protocol):
 
 
 def count_through_a_move(nodes):
-    """With a cluster client and one that knows nothing of slots, both from before the move. The first node passes commands
-    on; the others redirect the cluster client."""
+    """With a cluster client and one that knows nothing of slots, both from before the move. The first node forwards
+    commands; the others redirect the cluster client."""
     cluster = RedisCluster(host="127.0.0.1", port=nodes[0].port, decode_responses=True)
     clients = [cluster, nodes[0].client()]
     pages, turns = [f"moved:{page}" for page in range(PAGES)], 0
