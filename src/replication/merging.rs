@@ -1,12 +1,13 @@
 //! Merges the states that peers send into the store.
 
 use super::caller::Now;
+use super::groups::{Sender, SlotTable};
 use super::wire::batch::Received;
-use crate::base::Name;
 use crate::base::hash::hash_name;
 #[cfg(debug_assertions)]
 use crate::base::planted::{self, Bug};
-use crate::store::Keyspace;
+use crate::base::{Name, key_slot};
+use crate::store::{KeyRef, Keyspace, Readers};
 use smallvec::SmallVec;
 
 /// Number of keys whose entries are prefetched before the first of them is merged.
@@ -58,7 +59,13 @@ impl Merger {
 
     /// Merges the states of one frame. One command may have written several of these keys, so
     /// commands on several keys see all of the frame or nothing.
-    pub fn merge(&mut self, keyspace: &Keyspace, states: &[Received], now: Now) -> Merged {
+    pub fn merge(
+        &mut self,
+        keyspace: &Keyspace,
+        slots: &SlotTable,
+        states: &[Received],
+        now: Now,
+    ) -> Merged {
         let mut merged = Merged::default();
         // A large collection may come in several states.
         let has_several =
@@ -68,7 +75,8 @@ impl Merger {
         for states in of_databases.flat_map(|of_one| of_one.chunks(FETCHED_AHEAD)) {
             fetch(keyspace, states);
             for Received { db, name, state } in states {
-                let outcome = keyspace.merge_delta(*db, name, state, now.wall_ms);
+                let (key, readers) = (KeyRef::new(*db, name), readers_of(name, slots));
+                let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
                 if !outcome.whole {
                     merged.misfits.push((*db, name.to_vec()));
@@ -96,6 +104,13 @@ impl Merger {
     #[cfg(debug_assertions)]
     pub fn take_delayed(&mut self) -> Vec<Received> {
         std::mem::take(&mut self.delayed)
+    }
+}
+
+fn readers_of(name: &[u8], slots: &SlotTable) -> Readers {
+    match !slots.is_partial() || slots.answers(key_slot(name), Sender::Peer) {
+        true => Readers::Possible,
+        false => Readers::None,
     }
 }
 

@@ -16,7 +16,7 @@ pub use access::{
     StreamView, Value, View, Written, stream_elements,
 };
 pub use changes::{
-    Drained, KeyTombstones, Loaded, Merged, MultiKeyBlocked, NotMerged, Part, Undrained,
+    Drained, KeyTombstones, Loaded, Merged, MultiKeyBlocked, NotMerged, Part, Readers, Undrained,
 };
 #[cfg(feature = "model")]
 pub use forms::AtomicCounter;

@@ -35,6 +35,11 @@ impl<V: Value> Collection<V> {
         mine.merge_context(theirs)
     }
 
+    /// Forgets in which order merges have brought the members.
+    pub fn forget_arrival_order(&mut self) {
+        self.index.forget_arrival_order();
+    }
+
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
         let place = self.locate(name);
         match self.open(&place, name) {

@@ -194,6 +194,9 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     /// Called before the members of another state are merged one by one.
     fn begin_merge(&mut self) {}
 
+    /// Forgets in which order merges have brought the members.
+    fn forget_arrival_order(&mut self) {}
+
     /// Whether the collection should keep the index although it is small: because the index has
     /// more than can be computed from the members, or because most commands need it.
     fn is_kept(&self) -> bool {

@@ -3,7 +3,8 @@
 use super::Key;
 use crate::base::decimal::Decimal;
 use crate::crdt::{
-    Collection, Field, Hash, Item, MemberDeadline, Reading, Value, Visible, Write, packed_field,
+    Collection, Field, Hash, Item, MemberDeadline, Reading, StreamPart, Value, Visible, Write,
+    packed_field,
 };
 use either::{Left, Right};
 
@@ -13,6 +14,13 @@ impl Key {
         let incarnations = self.incarnations.iter_mut();
         let collections = incarnations.flat_map(|incarnation| incarnation.collections.each_mut());
         collections.for_each(|members| members.drop_member(name));
+    }
+
+    /// Lets the entries of the key's stream count as having arrived in the order of their ids.
+    pub fn forget_arrival_order(&mut self) {
+        let incarnations = self.incarnations.iter_mut();
+        let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
+        streams.for_each(Collection::forget_arrival_order);
     }
 
     /// Removes a member from every incarnation that has not expired. Returns true if it existed.

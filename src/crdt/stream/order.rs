@@ -245,6 +245,10 @@ impl Index<StreamPart> for StreamOrder {
         self.top_before = self.tops.iter().map(|(_, top)| *top).max().unwrap_or_default();
     }
 
+    fn forget_arrival_order(&mut self) {
+        self.late = Vec::new();
+    }
+
     fn is_kept(&self) -> bool {
         !self.late.is_empty() || self.has_groups
     }

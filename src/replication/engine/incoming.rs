@@ -205,7 +205,8 @@ impl Engine {
     /// Merges the states of one frame. Returns the keys of which a delta did not fit the local
     /// state.
     fn merge(&mut self, keyspace: &Keyspace, states: &[Received], now: Now) -> Vec<(u16, Vec<u8>)> {
-        let Merged { misfits, revived } = self.merger.merge(keyspace, states, now);
+        let Merged { misfits, revived } =
+            self.merger.merge(keyspace, &self.slot_table, states, now);
         self.peers.note_revived(&revived);
         self.progress.note_merged(states.len() as u64);
         misfits

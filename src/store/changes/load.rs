@@ -3,6 +3,7 @@
 //! Most loaded keys do not exist yet and have the commonest forms, for which there is a fast path.
 //! The result is that of [`Keyspace::merge_delta`] for one state after the other.
 
+use super::Readers;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::{Key, KeyDelta, Plain, TextPatch};
 use crate::store::forms::{Change, Entry, PAST, State, named_writer};
@@ -83,11 +84,13 @@ impl Keyspace {
         match &loaded.delta {
             KeyDelta::Plain(plain) => {
                 if !self.load_plain(shard, key, plain, now_ms) {
-                    self.merge_locked(shard, key, &plain.to_key(), now_ms);
+                    self.merge_locked(shard, key, &plain.to_key(), Readers::Possible, now_ms);
                 }
                 true
             }
-            KeyDelta::Key(theirs) => self.merge_locked(shard, key, theirs, now_ms).whole,
+            KeyDelta::Key(theirs) => {
+                self.merge_locked(shard, key, theirs, Readers::Possible, now_ms).whole
+            }
             KeyDelta::Patch(patch) => {
                 self.load_patch(shard, key, patch, now_ms);
                 true
@@ -127,7 +130,7 @@ impl Keyspace {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         if let Some(patched) = entry.key().and_then(|key| patch.patched(key)) {
-            self.merge_locked(shard, key, &patched, now_ms);
+            self.merge_locked(shard, key, &patched, Readers::Possible, now_ms);
             return;
         }
         let before = Account::of(entry);

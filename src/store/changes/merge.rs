@@ -26,6 +26,16 @@ pub struct Merged {
     pub revived: bool,
 }
 
+/// Whether clients may have read a key on this node before a merge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Readers {
+    /// They may have, so a stream notes the entries that arrive after ones with higher ids.
+    Possible,
+    /// The key is being copied from another group. A delta can overtake the rest of the key then,
+    /// which must not change the order in which a stream is read.
+    None,
+}
+
 /// Blocks commands on several keys until it is dropped.
 pub struct MultiKeyBlocked<'k> {
     _no_command: RwLockWriteGuard<'k, ()>,
@@ -43,10 +53,20 @@ impl Keyspace {
     /// Merges another replica's state of a key, or a part of it. The state does not enter this
     /// node's own stream, because the replica that wrote it sends it to all peers.
     pub fn merge_delta(&self, db: u16, name: &[u8], theirs: &Key, now_ms: u64) -> Merged {
+        self.merge_state(KeyRef::new(db, name), theirs, Readers::Possible, now_ms)
+    }
+
+    /// As [`Keyspace::merge_delta`], for a key that this node may not answer for.
+    pub fn merge_state(
+        &self,
+        key: KeyRef<'_>,
+        theirs: &Key,
+        readers: Readers,
+        now_ms: u64,
+    ) -> Merged {
         self.clock.observe(theirs.max_stamp());
-        let key = KeyRef::new(db, name);
         self.purge_in_steps(key, now_ms);
-        self.merge_locked(&mut self.shard(self.lock_of(key)).write(), key, theirs, now_ms)
+        self.merge_locked(&mut self.shard(self.lock_of(key)).write(), key, theirs, readers, now_ms)
     }
 
     /// As [`Keyspace::merge_delta`], for a key whose shard is held. The caller has observed the
@@ -56,6 +76,7 @@ impl Keyspace {
         shard: &mut Shard,
         key: KeyRef<'_>,
         theirs: &Key,
+        readers: Readers,
         now_ms: u64,
     ) -> Merged {
         let KeyRef { db, name, .. } = key;
@@ -70,7 +91,7 @@ impl Keyspace {
         let fingerprint = shard.fingerprints.get(position);
         let Some(entry) = shard.at_mut(position) else { return nothing };
         let before = Account::of(entry);
-        let (mut merged, after_merge) = self.merge_entry(entry, theirs, &sealed, now_ms);
+        let (mut merged, after_merge) = self.merge_entry(entry, theirs, &sealed, readers, now_ms);
         self.account(db, entry, &before, now_ms);
         let (after, gone) = (Account::of(entry), self.is_gone(entry, now_ms));
         let ended = if sealed.is_empty() { sealed } else { entry.ended(self.me(), now_ms) };
@@ -99,6 +120,7 @@ impl Keyspace {
         entry: &mut Entry,
         theirs: &Key,
         sealed: &[Tag],
+        readers: Readers,
         now_ms: u64,
     ) -> (Merged, u64) {
         let (me, tombstones) = (self.me(), self.tombstones());
@@ -123,6 +145,9 @@ impl Keyspace {
                 && theirs.incarnations().iter().any(|l| is_anew(l, incarnation))
         });
         let whole = key.merge(theirs, tombstones);
+        if readers == Readers::None {
+            key.forget_arrival_order();
+        }
         key.purge_expired(now_ms, tombstones);
         if !self.keeps_history() {
             key.collect_all(now_ms);

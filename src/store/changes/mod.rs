@@ -15,5 +15,5 @@ pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
 pub use drain::Drained;
 pub use load::{Loaded, Part};
-pub use merge::{Merged, MultiKeyBlocked};
+pub use merge::{Merged, MultiKeyBlocked, Readers};
 pub use restore::NotMerged;

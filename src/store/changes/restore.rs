@@ -73,7 +73,7 @@ impl Keys<'_> {
         keyspace.note_merged(now_ms);
         let sealed = self.shard_mut(key).sealed_of(key.hash);
         self.change(key, |entry, write| {
-            keyspace.merge_entry(entry, theirs, &sealed, now_ms);
+            keyspace.merge_entry(entry, theirs, &sealed, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
