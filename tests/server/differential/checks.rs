@@ -3,7 +3,7 @@
 //! Redis gets the commands that Headcount has executed. It does not get those that Headcount has
 //! refused, or of which an error says that nothing was done, so an effect of theirs shows as a
 //! difference in later replies or in the data. Each write that has ended with UNKNOWN is a *doubt*,
-//! and the caller guesses whether it has taken effect.
+//! and the caller guesses whether it has taken effect. On three nodes each watched key is one, too.
 
 use std::collections::BTreeSet;
 
@@ -45,17 +45,19 @@ pub enum Expected<'h> {
     Wrong(String),
 }
 
-/// A write that may or may not have taken effect.
+/// Something that may or may not have happened.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Doubt {
-    /// The effect is on the far node.
+    /// A write has taken effect on the far node.
     Far,
     /// The effect is on the near node: its part of a split command, or SELECT in a transaction.
     Near,
+    /// A watched key has existed only on another node, and only between two calls of WAIT.
+    Unseen,
 }
 
-/// Returns the checks and the doubts. `guesses` says for each doubt whether it has taken effect;
-/// those that it lacks have not.
+/// Returns the checks and the doubts. `guesses` says for each doubt whether it has happened; those
+/// that it lacks have not.
 pub fn derive<'h>(
     topology: Topology,
     history: &'h History,
@@ -90,6 +92,16 @@ struct Session<'h> {
     doubtful_tags: BTreeSet<&'static str>,
     is_watching: bool,
     may_have_lost_watch: bool,
+    watched: Vec<WatchedKey<'h>>,
+    /// Whether a peer has written to a watched key in a way that always counts as a change.
+    may_see_change: bool,
+}
+
+struct WatchedKey<'h> {
+    db: &'h [u8],
+    name: &'h [u8],
+    /// Whether the key is guessed to be [`Doubt::Unseen`], so that Redis does not watch it.
+    is_unseen: bool,
 }
 
 struct Deriver<'h, 'g> {
@@ -108,6 +120,7 @@ impl<'h> Deriver<'h, '_> {
     fn event(&mut self, event: &'h Event) {
         match event {
             Event::Exchange(exchange) => {
+                self.check_unseen_keys(exchange.client);
                 self.client = exchange.client;
                 self.exchange(exchange);
             }
@@ -177,7 +190,51 @@ impl<'h> Deriver<'h, '_> {
             Some(Effect::Unknown) if keys::may_write(command) => self.doubt(command),
             Some(_) => {}
             None if is_unchecked(treatment) => {}
-            None => self.check(command.clone(), Expected::Reply(reply)),
+            None if name == "WATCH" && is_ok => self.watch(command, reply),
+            None => {
+                self.note_for_watchers(command);
+                self.check(command.clone(), Expected::Reply(reply));
+            }
+        }
+    }
+
+    fn watch(&mut self, command: &'h Command, reply: &'h Reply) {
+        let db = self.session().db.unwrap_or(b"0");
+        for name in &command[1..] {
+            let is_unseen =
+                exceptions::has_kind(self.topology, "unseen key") && self.guess(Doubt::Unseen);
+            self.session().watched.push(WatchedKey { db, name, is_unseen });
+            if !is_unseen {
+                self.check(vec![command[0].clone(), name.clone()], Expected::Reply(reply));
+            }
+        }
+    }
+
+    /// Before a command of the client `next`, checks that no key is unseen which exists by now: at
+    /// all if its watcher is next, and otherwise if WAIT has delivered it.
+    fn check_unseen_keys(&mut self, next: usize) {
+        let has_waited = std::mem::replace(&mut self.client, READER) != next;
+        let sessions = self.sessions.iter().enumerate().filter(|(at, _)| has_waited || *at == next);
+        let unseen = sessions.flat_map(|(_, it)| &it.watched).filter(|key| key.is_unseen);
+        for (db, name) in unseen.map(|key| (key.db, key.name)).collect::<Vec<_>>() {
+            self.check(vec![b"SELECT".to_vec(), db.to_vec()], Expected::Anything);
+            self.check(
+                vec![b"EXISTS".to_vec(), name.to_vec()],
+                Expected::Reply(&Reply::Integer(0)),
+            );
+        }
+    }
+
+    /// Notes that the clients of other nodes may take a command for a change of its key.
+    fn note_for_watchers(&mut self, command: &Command) {
+        let case = Case { path: "", command, kinds: &["watched by a peer"] };
+        if exceptions::find(self.topology, case).is_some_and(|it| it.kind == Some(case.kinds[0])) {
+            let others = self.sessions.iter_mut().enumerate().filter(|(at, _)| *at != self.client);
+            for (_, session) in others {
+                let is_written =
+                    |key: &WatchedKey<'_>| command.get(1).is_some_and(|it| it == key.name);
+                session.may_see_change |= session.watched.iter().any(is_written);
+            }
         }
     }
 
@@ -199,7 +256,7 @@ impl<'h> Deriver<'h, '_> {
     }
 
     fn exec(&mut self, command: &'h Command, reply: &'h Reply) {
-        let Session { queued, tags, doubtful_tags, may_have_lost_watch, .. } =
+        let Session { queued, tags, doubtful_tags, may_have_lost_watch, may_see_change, .. } =
             self.end_transaction();
         let queued = queued.unwrap_or_default();
         let treatments: Vec<_> = queued.iter().map(|it| self.treatment(it, true)).collect();
@@ -217,17 +274,19 @@ impl<'h> Deriver<'h, '_> {
                     if *code == "ERR" { "is not allowed while several groups" } else { code };
                 print::text(reply).contains(&format!(" {mark} "))
             });
-        let has_lost_watch = may_have_lost_watch
-            && matches!(reply, Reply::Null | Reply::NullArray)
-            && exceptions::has_kind(self.topology, "lost WATCH");
+        let has_lost_watch =
+            may_have_lost_watch && exceptions::has_kind(self.topology, "lost WATCH");
+        let is_aborted =
+            matches!(reply, Reply::Null | Reply::NullArray) && (has_lost_watch || may_see_change);
         match Effect::of(reply) {
             Some(Effect::Unknown) => return self.doubt_transaction(&queued),
             Some(Effect::None) => return self.tell("DISCARD"),
-            None if is_refused || has_lost_watch => return self.tell("DISCARD"),
+            None if is_refused || is_aborted => return self.tell("DISCARD"),
             None => {}
         }
         if matches!(reply, Reply::Array(_)) {
             self.session().db = selected(&queued).or(self.session().db);
+            queued.iter().for_each(|command| self.note_for_watchers(command));
         }
         let checked = |(command, treatment): (&&'h Command, Option<&Treatment>)| {
             (!is_unchecked(treatment)).then_some(*command)

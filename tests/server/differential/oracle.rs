@@ -43,11 +43,34 @@ impl Oracle {
         self.start = history.start;
         let (checks, doubts) = checks::derive(topology, history, &[]);
         let Err(mut latest) = self.replay(&checks) else { return Ok(()) };
+        if doubts.contains(&Doubt::Unseen) {
+            return self.guess_one_by_one(topology, history, doubts.len(), latest);
+        }
         for guesses in likely_guesses(&doubts).take(GUESSES_MAX) {
             match self.replay(&checks::derive(topology, history, &guesses).0) {
                 Ok(()) => return Ok(()),
                 Err(difference) if difference.event > latest.event => latest = difference,
                 Err(_) => {}
+            }
+        }
+        Err(latest)
+    }
+
+    /// Keeps each guess with which Redis explains more of the history than without it.
+    fn guess_one_by_one(
+        &mut self,
+        topology: Topology,
+        history: &History,
+        doubts: usize,
+        mut latest: Difference,
+    ) -> Result<(), Difference> {
+        let mut guesses = vec![false; doubts];
+        for at in 0..doubts {
+            guesses[at] = true;
+            match self.replay(&checks::derive(topology, history, &guesses).0) {
+                Ok(()) => return Ok(()),
+                Err(difference) if difference.event > latest.event => latest = difference,
+                Err(_) => guesses[at] = false,
             }
         }
         Err(latest)
@@ -83,6 +106,7 @@ fn likely_guesses(doubts: &[Doubt]) -> impl Iterator<Item = Vec<bool>> {
         let guess = |(at, doubt): (usize, &Doubt)| match doubt {
             Doubt::Near => has_near_run,
             Doubt::Far => at < end,
+            Doubt::Unseen => false,
         };
         doubts.iter().enumerate().map(guess).collect()
     };

@@ -43,8 +43,14 @@ pub struct Case<'a> {
     pub kinds: &'a [&'a str],
 }
 
-/// The kinds that are about a whole session of random commands, and not about one command.
-const SESSION_KINDS: &[&str] = &["keyspace notifications", "bytes of a HyperLogLog", "lost WATCH"];
+/// The kinds that only a whole session of random commands shows, and no command by itself.
+const SESSION_KINDS: &[&str] = &[
+    "keyspace notifications",
+    "bytes of a HyperLogLog",
+    "lost WATCH",
+    "unseen key",
+    "watched by a peer",
+];
 /// The kinds of commands that the tests recognise.
 const KINDS: &[&str] = &["in MULTI", "several slots", "undeclared keys", "patterns", "no reply"];
 

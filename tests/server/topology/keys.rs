@@ -1,6 +1,6 @@
 //! Finds the keys of commands, and gives them hash tags.
 
-use headcount::command::registry::{self, Entry};
+use headcount::command::registry;
 use headcount::command::table::Flags;
 use headcount::command::{Args, find_keys};
 use headcount::resp::Words;
@@ -19,8 +19,8 @@ pub fn is_split(command: &[Vec<u8>]) -> bool {
 
 /// Whether a command may change data.
 pub fn may_write(command: &[Vec<u8>]) -> bool {
-    let flags = |entry: &Entry| entry.command.flags;
-    let flags = registry::find(&command[0]).map_or(Flags::NONE, flags);
+    let words = Words::new(command.iter().map(Vec::as_slice));
+    let flags = registry::named(Args::of(&words)).map_or(Flags::NONE, |entry| entry.command.flags);
     flags.has(Flags::WRITE) || flags.has(Flags::MAY_WRITE) || name(command) == "EVAL"
 }
 
