@@ -28,7 +28,7 @@ pub const TRACKING_BROADCAST: u32 = 1 << 12;
 /// The client waits for the server, for example for its disk, and is not idle. Unlike
 /// [`BLOCKED`], this is not shown to users.
 pub const AWAITS_REPLY: u32 = 1 << 13;
-/// The client stands for a client of another node, which forwards its commands. It does not count
+/// The client represents a client of another node, which forwards its commands. It does not count
 /// for `maxclients`, and is never idle.
 pub const FORWARDED: u32 = 1 << 15;
 /// The client has connected to `tls-port`.

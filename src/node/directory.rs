@@ -62,13 +62,19 @@ impl Listings {
 
     /// The node that executes what is forwarded to a group: the one that has served clients for
     /// longest, which cluster clients know as the primary.
+    ///
+    /// A request that has come from a node of that group, its `origin`, returns there. The slot has
+    /// just moved then, and the client's next request, which the origin executes, must see it.
     #[must_use]
-    pub fn primary(&self, group: &str) -> Option<&Listing> {
+    pub fn target(&self, group: &str, origin: Option<u32>) -> Option<&Listing> {
         let online = self.of_group(group).filter_map(|member| match member.presence {
             Presence::Online { since_ms } if member.knows_groups => Some((since_ms, member)),
             _ => None,
         });
-        online.min_by_key(|(since_ms, member)| (*since_ms, member.node)).map(|(_, member)| member)
+        let rank = |(since_ms, member): &(u64, &Listing)| {
+            (Some(member.node) != origin, *since_ms, member.node)
+        };
+        online.min_by_key(rank).map(|(_, member)| member)
     }
 }
 

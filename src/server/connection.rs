@@ -244,7 +244,7 @@ impl Connection<'_> {
         session.select(context.db);
         session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
         session.no_touch = context.no_touch;
-        (session.forwarding.hops, session.forwarding.is_own_part) = (context.hops, channel.is_own);
+        (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
         if let Some(account) = account {
             session.account = account;
         }

@@ -5,7 +5,9 @@
 //! group that has `{a}`.
 
 mod faults;
+mod moves;
 mod permissions;
+mod upgrade;
 mod waiting;
 
 use headcount::client::Client;
@@ -94,6 +96,23 @@ fn no_command_works_on_one_group_and_says_ok() {
     assert_eq!(call(near, "MGET {a}x {b}x"), "1) \"1\"\n2) \"2\"");
     assert_eq!(last(near, &["MSET {a}x 3 {b}x 4", "GET {b}x"]), "\"4\"", "in the order sent");
     assert_eq!(last(near, &["FLUSHALL", "EXISTS {a}x {b}x"]), "(integer) 0");
+}
+
+#[test]
+fn the_clients_node_counts_the_error_of_a_split_command_once() {
+    let cluster = divided(&["main", "b"]);
+    let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());
+    call(far, "CONFIG SET busy-reply-threshold 1");
+    send(far, &["EVAL \"while true do end\" 1 {a}x"]);
+    let other = &mut cluster.server(1).connect();
+    eventually("the script runs", || call(other, "GET {a}x").contains("BUSY"));
+    assert_error(&call(near, "MGET {a}x {b}x"), "BUSY");
+    assert_eq!(cluster.server(0).info("errorstat_BUSY").as_deref(), Some("count=1"));
+    assert_eq!(call(near, "SCRIPT KILL"), "OK");
+    assert_error(&reply(far), "ERR Script killed");
+    call(near, "CONFIG RESETSTAT");
+    assert_error(&call(near, "FLUSHALL later"), "ERR syntax error");
+    assert_eq!(cluster.server(0).info("errorstat_ERR").as_deref(), Some("count=1"));
 }
 
 #[test]

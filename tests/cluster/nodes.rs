@@ -13,6 +13,8 @@ use crate::support::{Server, eventually, free_port};
 /// Nodes by their numbers. Each may be running or not.
 pub struct Cluster {
     pub network: Network,
+    /// The program that the next nodes run.
+    pub program: String,
     flags: Vec<String>,
     nodes: [Option<Server>; NODES],
 }
@@ -34,7 +36,12 @@ impl Cluster {
     /// Prepares a cluster without starting any node.
     pub fn planned(flags: &[&str]) -> Cluster {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        Cluster { network: Network::new(), flags, nodes: [const { None }; NODES] }
+        Cluster {
+            network: Network::new(),
+            program: crate::support::program(),
+            flags,
+            nodes: [const { None }; NODES],
+        }
     }
 
     /// Starts a node that is configured with the address of node 0.
@@ -55,7 +62,7 @@ impl Cluster {
             let port = free_port();
             let text = port.to_string();
             let all = [&["--cluster-port", &text], &flags[..]].concat();
-            Some((port, Server::try_headcount(&all)?))
+            Some((port, Server::try_headcount(&self.program, &all)?))
         };
         let (port, server) = (0..5).find_map(|_| start()).expect("a node that starts");
         self.network.lead_to(node, port);

@@ -32,6 +32,26 @@ fn flags(authority: &Authority, mode: &str) -> Vec<String> {
 }
 
 #[test]
+fn commands_are_forwarded_over_tls() {
+    let (authority, ports) = (Authority::new(), [free_port(), free_port()]);
+    let [near, far] = [(0, "main"), (1, "b")].map(|(at, group)| {
+        let group = vec!["--cluster-group".to_owned(), group.to_owned()];
+        node(&ports, at, &[flags(&authority, "yes"), group].concat())
+    });
+    wait_for_peers(&[&near, &far], 1);
+    let take_all = ["CLUSTER", "MIGRATION", "IMPORT", "0", "16383"];
+    eventually("the slots can be moved", || !call(&far, &take_all).starts_with("(error)"));
+    eventually("the slots have moved", || {
+        near.info("slots").as_deref() == Some("0")
+            && near.info("slots_moving").as_deref() == Some("0")
+    });
+    let large = "x".repeat(1 << 20);
+    assert_eq!(call(&near, &["SET", "large", &large]), "OK");
+    assert!(call(&near, &["GET", "large"]) == format!("\"{large}\""));
+    assert_eq!([&near, &far].map(|it| call(it, &["DBSIZE"])), ["(integer) 0", "(integer) 1"]);
+}
+
+#[test]
 fn peers_need_a_certificate_of_the_authority() {
     let (authority, other) = (Authority::new(), Authority::new());
     let ports = [free_port(), free_port(), free_port(), free_port()];

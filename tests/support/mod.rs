@@ -64,11 +64,11 @@ impl Server {
         Server::start(Kind::Headcount, &program(), flags)
     }
 
-    /// Tries once to start Headcount with additional flags. Returns `None` if the process ends at
+    /// Tries once to start a build of Headcount with additional flags. Returns `None` if the process ends at
     /// once, for example because another process has taken a port that a flag names.
-    pub fn try_headcount(flags: &[&str]) -> Option<Server> {
+    pub fn try_headcount(program: &str, flags: &[&str]) -> Option<Server> {
         let directory = TempDir::new().expect("a temporary directory");
-        let mut server = Server::spawn(Kind::Headcount, &program(), directory, flags);
+        let mut server = Server::spawn(Kind::Headcount, program, directory, flags);
         server.is_up().then_some(server)
     }
 

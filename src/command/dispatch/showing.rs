@@ -58,7 +58,7 @@ impl Batch<'_, '_> {
     }
 
     pub(super) fn feed_monitors(&self, entry: &Entry, session: &Session, args: Args<'_>) {
-        if session.forwarding.is_own_part {
+        if session.forwarding.is_own_part() {
             return;
         }
         let words = shown(entry, args);

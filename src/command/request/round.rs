@@ -34,13 +34,19 @@ pub struct Forwarding {
     /// Whether the next request has been waiting for keys that have moved. It is forwarded even
     /// where others get MOVED, because it remembers what it has waited for.
     pub is_resumed: bool,
-    /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
-    pub is_own_part: bool,
+    /// The other node that has forwarded the session's requests, if one has.
+    pub origin: Option<u32>,
     /// How often the requests have been forwarded on their way to this node.
     pub hops: u8,
 }
 
 impl Forwarding {
+    /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
+    #[must_use]
+    pub fn is_own_part(&self) -> bool {
+        self.hops > 0 && self.origin.is_none()
+    }
+
     /// Returns the present round, or begins one.
     pub fn round(&mut self, table: &SlotTable) -> &mut Round {
         self.round.get_or_insert_with(|| Box::new(Round::new(table.owners())))

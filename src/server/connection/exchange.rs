@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
      take effect; with a ONCE token it is safe to repeat it";
 
-/// A channel of the client, which stands for what its target holds for the client.
+/// A channel of the client, which is the handle of what its target holds for the client.
 pub(super) struct Handle {
     pub channel: Rc<Channel>,
     pub writes: Writes,
@@ -81,7 +81,8 @@ impl Connection<'_> {
         owners: &Owners,
         part: Part,
     ) -> Result<Exchange, End> {
-        let state = match self.shared.links.find(owners, part.group) {
+        let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
+        {
             _ if self.session.forwarding.hops >= HOPS_MAX => {
                 Err(Failure::NotExecuted("the nodes disagree on which group has the keys".into()))
             }
@@ -100,7 +101,8 @@ impl Connection<'_> {
     ) -> Result<Result<Rc<Channel>, Failure>, End> {
         let shared = self.shared;
         loop {
-            let reach = shared.links.reach(owners, part.group, begun);
+            let reach =
+                shared.links.reach(owners, part.group, self.session.forwarding.origin, begun);
             let link = match self.wait_for(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(Failure::NotExecuted(why.into()))),

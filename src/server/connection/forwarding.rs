@@ -76,14 +76,19 @@ impl Connection<'_> {
                 self.flush(&mut flight.out).await?;
             }
             let start = flight.out.len();
+            let mut is_counted = false;
             match (withdrawn.get(index), &request.parts) {
                 (Some(Some(failure)), _) => flight.fail(failure),
                 (_, Parts::One(part)) => {
                     self.take_reply(&mut flight, *part, (request, may_wait)).await?
                 }
                 (_, Parts::Several(_)) => {
-                    Box::pin(self.merge_replies(&mut flight, request)).await?
+                    is_counted = Box::pin(self.merge_replies(&mut flight, request)).await?
                 }
+            }
+            if is_error(&flight.out[start..]) {
+                flight.disarm(start);
+                self.count_error(request, &flight.out[start..], is_counted);
             }
             self.conclude(&mut flight, request, start, is_last);
         }
@@ -182,9 +187,14 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Appends the reply to a request of which several groups have a piece.
-    async fn merge_replies(&mut self, flight: &mut Flight, request: &Forwarded) -> Result<(), End> {
-        let Parts::Several(several) = &request.parts else { return Ok(()) };
+    /// Appends the reply to a request of which several groups have a piece. Returns whether this
+    /// node's own piece has failed, so that the statistics have an error of the request already.
+    async fn merge_replies(
+        &mut self,
+        flight: &mut Flight,
+        request: &Forwarded,
+    ) -> Result<bool, End> {
+        let Parts::Several(several) = &request.parts else { return Ok(false) };
         let (parts, merge) = &**several;
         let mut replies = Vec::new();
         self.take_replies(flight, parts, request, &mut replies).await?;
@@ -207,7 +217,8 @@ impl Connection<'_> {
             }
         }
         merge.write(&replies, may_write(request.entry), &mut flight.out);
-        Ok(())
+        let is_own = |part: &usize| flight.exchanges[*part].part.group == Owners::OWN_GROUP;
+        Ok(parts.iter().zip(&replies).any(|(part, reply)| is_own(part) && is_error(reply)))
     }
 
     /// Adds the reply to the next piece of each of `parts` to `replies`.
@@ -230,20 +241,17 @@ impl Connection<'_> {
         Ok(())
     }
 
+    fn count_error(&self, request: &Forwarded, reply: &[u8], is_counted: bool) {
+        if !is_counted {
+            self.shared.node.stats.error(&error_text(reply));
+            self.shared.recorder.failed(request.entry.index);
+        }
+    }
+
     /// Does what follows from a request's reply, which begins at `start`.
     #[inline]
     fn conclude(&mut self, flight: &mut Flight, request: &Forwarded, start: usize, is_last: bool) {
         let has_failed = is_error(&flight.out[start..]);
-        if has_failed {
-            flight.disarm(start);
-            // This node has counted the errors of its own piece already.
-            let is_counted =
-                matches!(request.parts, Parts::Several(_)) && !flight.is_of_forwarding(start);
-            if !is_counted {
-                self.shared.node.stats.error(&error_text(&flight.out[start..]));
-                self.shared.recorder.failed(request.entry.index);
-            }
-        }
         match (&flight.last, &request.parts) {
             (Last::Watch, Parts::One(part)) if is_last => {
                 let channel = flight.exchanges[*part].state.as_ref().ok().filter(|_| !has_failed);
@@ -294,12 +302,6 @@ impl Flight {
 
     fn fail(&mut self, failure: &Failure) {
         ReplyWriter::new(&mut self.out, Protocol::Resp2).error(&failure.text(self.is_alone));
-    }
-
-    /// Whether the error that begins at `start` is about forwarding, and not about the command.
-    fn is_of_forwarding(&self, start: usize) -> bool {
-        let codes: [&[u8]; 3] = [b"-CLUSTERDOWN ", b"-UNAVAILABLE ", b"-UNKNOWN "];
-        codes.iter().any(|code| self.out[start..].starts_with(code))
     }
 
     /// Changes the code of the reply that begins at `start` if it is one of [`RETRIED`].

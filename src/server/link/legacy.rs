@@ -1,4 +1,4 @@
-//! Stands in for a target that runs the first release with groups, during a rolling upgrade.
+//! Acts for a target that runs the first release with groups, during a rolling upgrade.
 //!
 //! That release has no links. It accepts a *session* for each client, on which it executes RESP
 //! with all permissions. So each channel gets a session, and a round's context becomes commands

@@ -49,14 +49,15 @@ impl Links {
         Links { node, executor, links: RefCell::default(), tasks: RefCell::default() }
     }
 
-    /// Returns the link to the target for a group if it is open already.
-    pub fn find(&self, owners: &Owners, group: usize) -> Option<Rc<Link>> {
+    /// Returns the link to the target for a group if it is open already. `origin` is the node that
+    /// has forwarded the requests to this one, if any has.
+    pub fn find(&self, owners: &Owners, group: usize, origin: Option<u32>) -> Option<Rc<Link>> {
         if group == Owners::OWN_GROUP {
             return Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 .filter(|link| link.is_open());
         }
         let link = self.node.cluster.as_ref()?.directory.read(|listings| {
-            let target = listings.primary(owners.name(group))?;
+            let target = listings.target(owners.name(group), origin)?;
             self.known(Some(target.node), Some(target.presence))
         });
         link.filter(|link| link.is_open())
@@ -71,12 +72,13 @@ impl Links {
         &self,
         owners: &Owners,
         group: usize,
+        origin: Option<u32>,
         begun: Instant,
     ) -> Result<Rc<Link>, String> {
         let name = owners.name(group);
         let Some(cluster) = &self.node.cluster else { return Err(unreachable(name)) };
         loop {
-            let link = match choose(cluster, name) {
+            let link = match choose(cluster, name, origin) {
                 _ if group == Owners::OWN_GROUP => {
                     Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 }
@@ -204,10 +206,10 @@ async fn run_in_thread(link: &Link, target: &Target) -> io::Error {
     }
 }
 
-fn choose(cluster: &Cluster, group: &str) -> Choice {
+fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> Choice {
     let now_ms = cluster.now().mono_ms;
     let is_recovering = |member: &Listing| matches!(member.presence, Presence::Offline { since_ms } if now_ms < since_ms + RECOVERY_MS);
-    let read = |listings: &Listings| match listings.primary(group) {
+    let read = |listings: &Listings| match listings.target(group, origin) {
         Some(target) => Choice::Target(target.clone()),
         None if listings.of_group(group).any(is_recovering) => Choice::Wait,
         None => Choice::Down,

@@ -11,7 +11,7 @@
 //! | `frame`, `pipe` | the frames, and the transfer of their bytes |
 //! | `links` | a thread's links: chooses the target for a group, and connects to it |
 //! | `origin`, `target` | the two ends of a link and of its channels |
-//! | `legacy` | stands in for a target whose release has no links |
+//! | `legacy` | acts as a target whose release has no links |
 
 mod frame;
 mod legacy;

@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 const KEPT_BYTES: usize = 4 << 10;
 
 thread_local! {
-    /// The id of the thread's last channel. No id is used twice, so it can stand for what the
+    /// The id of the thread's last channel. No id is used twice, so it can identify what the
     /// target holds for a client.
     static LAST_CHANNEL: Cell<u64> = const { Cell::new(0) };
 }

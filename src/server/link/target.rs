@@ -57,8 +57,8 @@ pub struct ServedChannel {
     state: Rc<State>,
     pipe: Rc<Pipe>,
     node: Arc<Node>,
-    /// Whether the origin is this node.
-    pub is_own: bool,
+    /// The origin's node id; `None` if it is this node.
+    pub origin: Option<u32>,
     /// Whether everything that was executed has been answered. The executor sets this before it
     /// drops the channel.
     pub is_clean: bool,
@@ -140,10 +140,10 @@ impl Target {
         };
         let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
         let state = State { client, input, read, context, account, credit, is_cancelled, waker };
-        let (state, pipe, is_own) = (Rc::new(state), self.pipe.clone(), self.origin.is_none());
+        let (state, pipe, origin) = (Rc::new(state), self.pipe.clone(), self.origin);
         self.channels.borrow_mut().insert(id, state.clone());
         let is_stopping = node.shutdown.requested().is_some();
-        let channel = ServedChannel { id, state, pipe, node, is_own, is_clean: is_stopping };
+        let channel = ServedChannel { id, state, pipe, node, origin, is_clean: is_stopping };
         if !is_stopping {
             while tasks.try_join_next().is_some() {}
             tasks.spawn_local((self.executor)(channel));
@@ -180,7 +180,7 @@ fn account_of(Permissions { name, rules }: Permissions) -> Arc<Account> {
 }
 
 impl ServedChannel {
-    /// The stand-in for the client on this node.
+    /// The client as this node lists it.
     pub fn client(&self) -> &Arc<ClientHandle> {
         &self.state.client
     }

@@ -28,7 +28,7 @@ fn start(nodes: &[Vec<String>]) -> Option<BTreeMap<u16, Server>> {
         }
         let mut flags: Vec<&str> = flags.split(' ').collect();
         flags.extend(["--appendonly", "yes"]);
-        servers.insert(shown, Server::try_headcount(&flags)?);
+        servers.insert(shown, Server::try_headcount(&crate::support::program(), &flags)?);
     }
     Some(servers)
 }

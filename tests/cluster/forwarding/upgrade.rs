@@ -1,0 +1,77 @@
+//! Forwarding between this build and the first release with groups, which has sessions instead of
+//! links. `.ci/soak upgrade` builds that release and names it in `HEADCOUNT_TESTS_RELEASE`.
+
+use super::{assert_error, await_blocked, call, last, pipeline, reply, send};
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::support::{eventually, program};
+
+/// Starts a node of the release or of this build.
+fn run(cluster: &mut Cluster, node: usize, group: &str, is_old: bool) {
+    let release = || std::env::var("HEADCOUNT_TESTS_RELEASE").expect("the path of the release");
+    cluster.program = if is_old { release() } else { program() };
+    let first = cluster.network.address(0).to_string();
+    cluster.run_with(node, &["--cluster-peer", &first, "--cluster-group", group]);
+    cluster.connect(node);
+    cluster.wait_for_links();
+}
+
+/// Starts a node of this build that has `{b}`, and one of the release that has `{a}`.
+fn half_upgraded() -> Cluster {
+    let mut cluster = Cluster::planned(&[]);
+    run(&mut cluster, 0, "main", false);
+    run(&mut cluster, 1, "b", true);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster
+}
+
+#[test]
+#[ignore = "needs the first release with groups"]
+fn old_and_new_nodes_forward_to_each_other() {
+    let cluster = half_upgraded();
+    for (node, far) in [(0, "{a}"), (1, "{b}")] {
+        let client = &mut cluster.server(node).connect();
+        let owner = &mut cluster.server(1 - node).connect();
+        let (count, jobs) = (format!("INCR {far}n"), format!("{far}jobs"));
+        assert_eq!(pipeline(client, &[&count, "SELECT 2", &count])[2], "(integer) 1");
+        assert_eq!(last(client, &["MULTI", &count, "EXEC"]), "1) (integer) 2");
+        assert_eq!(last(client, &["MSET {a}x 1 {b}x 2", "MGET {b}x {a}x"]), "1) \"2\"\n2) \"1\"");
+        call(client, &format!("WATCH {far}n"));
+        assert_eq!(last(owner, &["SELECT 2", &count]), "(integer) 3");
+        assert_eq!(last(client, &["MULTI", &count, "EXEC"]), "(nil)");
+        let digest = call(client, "SCRIPT LOAD \"return 7\"");
+        assert_eq!(call(client, &format!("EVALSHA {digest} 1 {far}n")), "(integer) 7");
+        send(client, &[&format!("BLPOP {jobs} 0")]);
+        await_blocked(&cluster, 1 - node, 1);
+        call(owner, &format!("RPUSH {jobs} job"));
+        assert_eq!(reply(client), format!("1) \"{jobs}\"\n2) \"job\""));
+    }
+}
+
+#[test]
+#[ignore = "needs the first release with groups"]
+fn an_old_node_runs_nothing_that_it_cannot_check() {
+    let cluster = half_upgraded();
+    let near = &mut cluster.server(0).connect();
+    pipeline(near, &["SET {a}secret 1", "RPUSH {a}pub:l secret"]);
+    assert_eq!(last(near, &["ACL SETUSER ann on nopass +@all ~{a}pub:*", "AUTH ann x"]), "OK");
+    assert_eq!(call(near, "INCR {a}pub:n"), "(integer) 1");
+    assert_error(
+        &call(near, "EVAL \"return redis.call('GET', '{a}secret')\" 1 {a}pub:n"),
+        "NOPERM",
+    );
+    assert_error(&call(near, "SORT_RO {a}pub:l BY nosort GET {a}*"), "NOPERM");
+}
+
+#[test]
+#[ignore = "needs the first release with groups"]
+fn a_connection_outlasts_the_upgrade_of_another_group() {
+    let mut cluster = half_upgraded();
+    let near = &mut cluster.server(0).connect();
+    assert_eq!(last(near, &["SELECT 2", "INCR {a}n"]), "(integer) 1");
+    run(&mut cluster, 2, "b", false);
+    assert_eq!(last(near, &["INCR {a}n", "WAIT 1 0"]), "(integer) 1");
+    cluster.stop(1);
+    eventually("the new node answers", || call(near, "GET {a}n") == "\"2\"");
+    assert_eq!(call(near, "INCR {a}n"), "(integer) 3");
+}
