@@ -116,6 +116,20 @@ fn the_clients_node_counts_the_error_of_a_split_command_once() {
 }
 
 #[test]
+fn a_full_node_refuses_only_the_writes_to_its_own_keys() {
+    let cluster = divided(&["main", "b"]);
+    let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());
+    call(near, "CONFIG SET maxmemory 1");
+    assert_eq!(call(near, "INCR {a}n"), "(integer) 1");
+    assert_eq!(last(near, &["MULTI", "INCR {a}n", "EXEC"]), "1) (integer) 2");
+    assert_error(&call(near, "INCR {b}n"), "OOM");
+    assert_error(&call(near, "MSET {a}n 0 {b}n 0"), "OOM");
+    assert_error(&call(far, "INCR {b}n"), "OOM");
+    assert_error(&last(far, &["MULTI", "INCR {b}n", "EXEC"]), "EXECABORT");
+    assert_eq!(call(far, "MGET {a}n {b}n"), "1) \"2\"\n2) (nil)");
+}
+
+#[test]
 fn what_the_clients_node_has_loaded_runs_in_any_group() {
     let cluster = divided(&["main", "b"]);
     let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());

@@ -16,13 +16,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use stopwatch::{Stopwatch, alone};
 
-const NO_AUTH: &str = "NOAUTH Authentication required.";
-const NO_MULTI: &str = "ERR Command not allowed inside a transaction";
-const LOADING: &str = "LOADING Headcount is loading the dataset from its peers";
-const READING: &str = "LOADING Redis is loading the dataset in memory";
-const MONITOR_TOUCHES_KEYS: &str = "ERR Replica can't interact with the keyspace";
-const FOR_SUBSCRIBERS: &str = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this \
-     context";
 const MOVED_AWAY: CommandError =
     CommandError::fixed("UNAVAILABLE the keys have just moved to another group; nothing was done");
 const INTERNAL: &str =
@@ -207,79 +200,6 @@ impl<'b, 'c> Batch<'b, 'c> {
     /// Records the time of the last commands. The caller must call this after the last request.
     pub fn finish(mut self) {
         self.stopwatch.settle(self.recorder);
-    }
-
-    /// Checks the conditions under which a command may run, in Redis's order.
-    fn admit<'a>(
-        &mut self,
-        planned: Planned,
-        session: &Session,
-        args: Args<'a>,
-    ) -> Result<ResolvedRequest<'a>, (Option<&'static Entry>, Refusal)> {
-        let entry = match planned.entry {
-            Some(entry) => entry,
-            // The lookup is repeated to find the reason.
-            None => resolve(args, None)?,
-        };
-        self.note_last(entry, session);
-        let refused = |text: &str| Err((Some(entry), Refusal::Error(text.as_bytes().to_vec())));
-        let flags = flags_of(entry, session);
-        if !session.authenticated && !self.node.access.is_open() && !flags.has(Flags::NO_AUTH) {
-            return refused(NO_AUTH);
-        }
-        if session.queue.is_some() && flags.has(Flags::NO_MULTI) {
-            return refused(NO_MULTI);
-        }
-        let request = ResolvedRequest::with_hash(entry, args, planned.hash);
-        if let Err(text) = self.permit(session, &request) {
-            return refused(&text);
-        }
-        if self.node.keyspace.locks.is_held_up() && !flags.has(Flags::ALLOW_BUSY) {
-            return refused(busy(self.node));
-        }
-        // Redis checks no memory while it loads, so this check comes first.
-        if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.is_importer {
-            return refused(if self.node.is_reading() { READING } else { LOADING });
-        }
-        let config = self.config.get(&self.node.config);
-        // Every command triggers eviction, but only commands that use memory are refused.
-        let grows = flags.has(Flags::DENYOOM);
-        if config.maxmemory_bytes != 0
-            && self.node.make_room(config, self.now_ms, grows) == Room::Exhausted
-            && grows
-        {
-            return refused(OUT_OF_MEMORY);
-        }
-        if (flags.has(Flags::WRITE) || flags.has(Flags::CHECKS_DISK))
-            && let Some(text) = self.node.disk().and_then(|disk| misconf(disk, config))
-        {
-            return refused(&text);
-        }
-        // Redis treats a monitor as a kind of replica, which may not access keys.
-        if session.monitoring && (flags.has(Flags::WRITE) || flags.has(Flags::READONLY)) {
-            return refused(MONITOR_TOUCHES_KEYS);
-        }
-        if session.subscribed
-            && session.protocol == Protocol::Resp2
-            && !allowed_to_subscribers(entry)
-        {
-            return refused(&format!("ERR Can't execute '{}': {FOR_SUBSCRIBERS}", entry.full_name));
-        }
-        Ok(request)
-    }
-
-    /// Checks the user's permissions, logging a denial, and whether the command supports
-    /// linearizable keys.
-    fn permit(&self, session: &Session, request: &ResolvedRequest<'_>) -> Result<(), String> {
-        // The node that has forwarded a request has checked it.
-        if !session.is_forwarded {
-            let context = permission::context(session);
-            permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
-        }
-        let consensus = self.node.consensus.as_ref();
-        let refused =
-            consensus.and_then(|consensus| linearizable::refusal(consensus, session, request));
-        refused.map_or(Ok(()), Err)
     }
 
     fn refuse(
@@ -467,14 +387,7 @@ impl<'b, 'c> Batch<'b, 'c> {
     }
 }
 
-/// Returns the flags that apply to a command. EXEC has those of the commands in its transaction.
-fn flags_of(entry: &Entry, session: &Session) -> Flags {
-    match &session.queue {
-        None => entry.command.flags,
-        Some(queue) => queue.flags_of(entry),
-    }
-}
-
+mod admission;
 mod direct;
 mod exec;
 mod failing;

@@ -50,6 +50,26 @@ impl<'b> Batch<'b, '_> {
         self.slot_table(session).is_none_or(is_here) || session.is_in_transaction()
     }
 
+    /// Whether a request, or the transaction of EXEC, has keys, and none of them is used on this
+    /// node now. The session's round keeps the owners by which that was decided.
+    #[cold]
+    pub(super) fn has_only_remote_keys(
+        &self,
+        request: &ResolvedRequest<'_>,
+        session: &mut Session,
+    ) -> bool {
+        let Some(table) = self.slot_table(session) else { return false };
+        let mut slots: Vec<u16> = request.keys().map(key_slot).collect();
+        if let Some(queue) = session.queue.as_ref().filter(|_| request.entry.is_exec()) {
+            for queued in queue.requests() {
+                let queued = ResolvedRequest::new(queued.entry, queue.args(queued));
+                slots.extend(queued.keys().map(key_slot));
+            }
+        }
+        let is_remote = |slot: &u16| !matches!(locate(*slot, table, session), Destination::Here);
+        !slots.is_empty() && !self.is_linearizable(request) && slots.iter().all(is_remote)
+    }
+
     /// Counts a request that needs one group to have all keys.
     pub(super) fn count_cross_slot(&self, entry: &Entry) {
         self.node.cluster.iter().for_each(|cluster| cluster.cross_slot.count(entry.command.name));
