@@ -7,6 +7,7 @@ use crate::replication::wire::batch::{Deltas, Of, StatesHead};
 use crate::replication::wire::message::{Ask, KIND_STATES, Question, Reply};
 use crate::replication::wire::{SealedFrame, VersionVector, vector};
 use crate::store::{Keyspace, SlotSet, is_hidden};
+use std::collections::HashSet;
 
 /// Number of entries that are looked at for one page of fingerprints.
 const PAGE_SCAN: usize = 16_384;
@@ -17,6 +18,8 @@ const ANSWER_BYTES: usize = 1 << 20;
 const COMPANIONS_BYTES: usize = 1 << 20;
 /// Maximum number of revived keys that are noted in a round. The next round finds the others.
 const REVIVED_MAX: usize = 10_000;
+/// Maximum number of keys of which a round remembers that it has sent their tombstones.
+const SENT_MAX: usize = 65_536;
 
 /// What this node remembers between the questions of a peer.
 #[derive(Debug, Default)]
@@ -31,6 +34,9 @@ pub struct SyncServer {
     /// The keys with tombstones that the asking node had not confirmed when it first asked for
     /// them.
     tombstones: Vec<Keys>,
+    /// Those of them that were sent. While nothing is collected, as during moves, a key that is
+    /// often deleted is listed for many GC epochs, and its first state has all its tombstones.
+    sent: HashSet<(u16, Name)>,
     /// The keys that had expired and were revived by a merge in this round. When the asking node
     /// asked for states they had expired, and when it asks for tombstones they live.
     revived: Vec<(u16, Name)>,
@@ -181,6 +187,11 @@ impl SyncServer {
                     .skip(from as usize)
                     .map(|key| is_needed(key.db, &key.name).then_some((key.db, &*key.name)));
                 let push = |deltas: &mut Deltas, db, name: &[u8]| {
+                    let key = (db, Name::from_slice(name));
+                    if self.sent.contains(&key) {
+                        return;
+                    }
+                    self.sent.extend((self.sent.len() < SENT_MAX).then_some(key));
                     let state = keyspace.tombstones_of(db, name, known.now_ms);
                     state.iter().for_each(|state| deltas.push(db, name, state));
                 };
@@ -196,6 +207,9 @@ impl SyncServer {
         let next = Some(from + answer.answered)
             .filter(|next| (*next as usize) < dead + self.revived.len());
         self.is_open = next.is_some();
+        if !self.is_open {
+            self.sent = HashSet::new();
+        }
         Found::States(FoundStates { deltas: answer.deltas, of: Of::Tombstones { next } })
     }
 
@@ -243,7 +257,7 @@ fn states<'n>(
     named: impl Iterator<Item = Option<(u16, &'n [u8])>>,
     mut lacked: Lacked<'n>,
     Known { keyspace, now_ms, .. }: Known<'_>,
-    push: impl Fn(&mut Deltas, u16, &[u8]),
+    mut push: impl FnMut(&mut Deltas, u16, &[u8]),
 ) -> CollectedStates {
     let mut deltas = Deltas::new(Stamp::at_ms(now_ms));
     let (mut answered, mut has_companions) = (0, false);
@@ -299,6 +313,7 @@ fn slots(db: u16, known: Known<'_>) -> impl Iterator<Item = (u16, u64)> {
 mod tests {
     use super::*;
     use crate::base::Replica;
+    use crate::replication::caller::Now;
     use crate::store::{ChangeHistory, KeyRef, Mode};
 
     /// What a node without peers knows besides its keys.
@@ -352,6 +367,28 @@ mod tests {
             panic!("no states");
         };
         assert!(given.deltas.count() == 1 && matches!(given.of, Of::Tombstones { next: None }));
+    }
+
+    #[test]
+    fn a_key_that_is_deleted_in_many_gc_epochs_is_sent_once() {
+        let me = Replica { node: 1, epoch: 1 };
+        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
+        let (key, mut state) = (KeyRef::new(0, b"key"), State::default());
+        for ms in 1..=10 {
+            keyspace.open(key, Mode::Exclusive, ms).add(key, 1).expect("a counter");
+            assert!(keyspace.open(key, Mode::Exclusive, ms).delete(key));
+            keyspace.drain(ms, &mut |_| {});
+            let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
+            let (may, now) = (VersionVector::from([(me, ms)]), Now { wall_ms: ms, mono_ms: ms });
+            state.collector.close(gc_epoch, keys, &may, true, now);
+        }
+        let mut server = SyncServer::default();
+        let mut ask = |what| server.answer(&Ask { round: 1, what }, state.known(&keyspace, 10));
+        ask(Question::Roots { holds: VersionVector::new() });
+        let Some(Found::States(given)) = ask(Question::Tombstones { from: 0 }) else {
+            panic!("no states");
+        };
+        assert_eq!(given.deltas.count(), 1);
     }
 
     #[test]
