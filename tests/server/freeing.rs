@@ -41,6 +41,11 @@ fn what_is_removed_lazily_is_gone_at_once_and_freed_soon() {
             eventually("freed", || number(server, "used_memory") < empty + MEMBERS);
             eventually("counted", || number(server, "lazyfree_pending_objects") == 0);
         }
+        assert!(number(server, "lazyfreed_objects") > 0);
+        eventually("reset", || {
+            client.call(&["CONFIG", "RESETSTAT"]).expect("CONFIG RESETSTAT");
+            number(server, "lazyfreed_objects") == 0
+        });
     });
 }
 

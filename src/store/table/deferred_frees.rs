@@ -50,10 +50,15 @@ impl DeferredFrees {
         self.waiting.len()
     }
 
-    /// Number of queued removals that were freed since the start.
+    /// Number of queued removals that were freed since the start or [`DeferredFrees::reset`].
     #[must_use]
     pub fn freed(&self) -> u64 {
         self.freed.load(Ordering::Relaxed)
+    }
+
+    /// Resets the number of freed removals (CONFIG RESETSTAT).
+    pub fn reset(&self) {
+        self.freed.store(0, Ordering::Relaxed);
     }
 
     /// Frees all queued data. This may take long, so only a background thread should call it.

@@ -93,6 +93,7 @@ fn resetstat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.node.cluster.iter().for_each(|cluster| cluster.cross_slot.reset());
     call.node.background.reset();
     call.node.keyspace.reset_stats();
+    call.node.keyspace.deferred_frees.reset();
     call.reply.ok();
     Ok(())
 }
