@@ -126,3 +126,6 @@ impl Write {
         self.tag.stamp
     }
 }
+
+/// Number of bits of the cursor with which a scan of a collection goes on.
+pub const CURSOR_BITS: u32 = 32;

@@ -64,8 +64,8 @@ impl Server {
         Server::start(Kind::Headcount, &program(), flags)
     }
 
-    /// Tries once to start a build of Headcount with additional flags. Returns `None` if the process ends at
-    /// once, for example because another process has taken a port that a flag names.
+    /// Tries once to start a build of Headcount with additional flags. Returns `None` if the
+    /// process ends at once, for example because another one has taken a port that a flag names.
     pub fn try_headcount(program: &str, flags: &[&str]) -> Option<Server> {
         let directory = TempDir::new().expect("a temporary directory");
         let mut server = Server::spawn(Kind::Headcount, program, directory, flags);

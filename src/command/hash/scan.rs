@@ -1,5 +1,6 @@
 //! HSCAN.
 
+use crate::command::shared::member_cursor;
 use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
 use crate::command::{Call, CommandError};
 use crate::resp::ReplyWriter;
@@ -16,7 +17,8 @@ pub(super) fn hscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let packed = call.node.config().encodings.hash_max_listpack_entries;
     let packed = usize::try_from(packed).unwrap_or(usize::MAX);
     let count = if hash.len() <= packed { hash.len() } else { options.count };
-    let (next, mut names) = hash.scan(cursor, count);
+    let (next, mut names) =
+        member_cursor::page(call.node, cursor, count, |cursor, count| hash.scan(cursor, count));
     names.retain(|name| options.wants_name(name));
     let value = |reply: &mut ReplyWriter<'_>, name: &[u8]| {
         reply.bulk(hash.get(name).as_deref().unwrap_or_default());

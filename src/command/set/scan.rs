@@ -1,7 +1,9 @@
 //! SSCAN.
 
+use crate::command::shared::member_cursor;
 use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
 use crate::command::{Call, CommandError};
+use crate::node::Node;
 use crate::store::SetView;
 
 /// Sets up to this size are returned in one page, whatever COUNT says. Redis does so with
@@ -13,16 +15,22 @@ pub(super) fn sscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let set = call.keys.set(call.key(1))?;
     // For a missing key, Redis does not even check the options.
     let (next, members) = match &set {
-        Some(set) => page(set, cursor, ScanOptions::of_members(call.args, 3)?),
+        Some(set) => page(call.node, set, cursor, ScanOptions::of_members(call.args, 3)?),
         None => (0, Vec::new()),
     };
     reply_page(&mut call.reply, next, &members, None);
     Ok(())
 }
 
-fn page<'v>(set: &'v SetView<'_>, cursor: u64, options: ScanOptions<'_>) -> (u64, Vec<&'v [u8]>) {
+fn page<'v>(
+    node: &Node,
+    set: &'v SetView<'_>,
+    cursor: u64,
+    options: ScanOptions<'_>,
+) -> (u64, Vec<&'v [u8]>) {
     let count = if set.len() <= WHOLE_LEN { WHOLE_LEN } else { options.count };
-    let (next, mut members) = set.scan(cursor, count);
+    let (next, mut members) =
+        member_cursor::page(node, cursor, count, |cursor, count| set.scan(cursor, count));
     members.retain(|member| options.wants_name(member));
     (next, members)
 }

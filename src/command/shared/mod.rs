@@ -10,6 +10,7 @@ pub mod key_deadline;
 pub mod known_types;
 pub mod linearizable_command;
 pub mod lua;
+pub mod member_cursor;
 pub mod member_deadline;
 pub mod once_tokens;
 pub mod popping;

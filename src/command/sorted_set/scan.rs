@@ -2,6 +2,7 @@
 
 use crate::base::double::{format_f64, format_f64_long};
 use crate::command::shared::encoding::is_packed;
+use crate::command::shared::member_cursor;
 use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
 use crate::command::{Call, CommandError};
 use crate::resp::ReplyWriter;
@@ -20,7 +21,9 @@ pub(super) fn zscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let packed = is_packed(&set, &call.node.config());
     let (next, mut names) = match packed {
         true => (0, set.range(0..set.len()).map(|(name, _)| name).collect()),
-        false => set.scan(cursor, options.count),
+        false => member_cursor::page(call.node, cursor, options.count, |cursor, count| {
+            set.scan(cursor, count)
+        }),
     };
     names.retain(|name| options.wants_name(name));
     let score = |reply: &mut ReplyWriter<'_>, name: &[u8]| {

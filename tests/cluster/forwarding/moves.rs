@@ -1,8 +1,10 @@
 //! What one client sees while the slot of its keys moves back and forth.
 
+use std::collections::BTreeSet;
 use std::thread;
 
 use super::{call, divided, reply, send};
+use crate::clients::ask;
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::support::eventually;
@@ -48,6 +50,34 @@ fn a_stream_that_grows_while_it_is_copied_stays_in_order() {
     });
     let first = call(writer, "XREAD COUNT 1 STREAMS {a}log 0");
     assert!(first.contains("\"1-0\""), "{first}");
+}
+
+#[test]
+fn a_scan_returns_every_member_although_its_key_moves() {
+    const MEMBERS: usize = 1_000;
+    let cluster = &divided(&["main", "b"]);
+    let client = &mut cluster.connect(0);
+    let kinds = [("SADD", "", "SSCAN"), ("HSET", " 1", "HSCAN"), ("ZADD", "", "ZSCAN")];
+    for (turn, (add, value, scan)) in kinds.into_iter().enumerate() {
+        let score = if add == "ZADD" { "1 " } else { "" };
+        let members: Vec<_> = (0..MEMBERS).map(|at| format!("{score}m{at}{value}")).collect();
+        let _: usize = ask(client, &format!("{add} {{a}}{add} {}", members.join(" ")));
+        let mut page = |cursor: u64| -> (u64, Vec<String>) {
+            ask(client, &format!("{scan} {{a}}{add} {cursor} COUNT 250"))
+        };
+        let (cursor, first) = page(0);
+        let (mut cursor, mut found) = page(cursor);
+        assert!(cursor != 0 && cursor < 1 << 53 && found.len() < MEMBERS, "{scan} has pages");
+        found.extend(first);
+        give(cluster, SLOT, turn % 2);
+        while cursor != 0 {
+            let (next, more) = page(cursor);
+            cursor = next;
+            found.extend(more);
+        }
+        let found: BTreeSet<_> = found.into_iter().filter(|it| it.starts_with('m')).collect();
+        assert_eq!(found.len(), MEMBERS, "{scan}");
+    }
 }
 
 #[test]

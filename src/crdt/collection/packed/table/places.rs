@@ -2,10 +2,8 @@
 
 use super::{Block, MemberRef, MemberTable};
 use crate::base::hash::hash_name;
-use crate::crdt::Value;
+use crate::crdt::{CURSOR_BITS, Value};
 
-/// Number of bits of a scan's cursor.
-const CURSOR_BITS: u32 = 48;
 const END: u64 = 1 << CURSOR_BITS;
 
 /// Scans go through the members in this order: by the bits of their hashes, the lowest first. So

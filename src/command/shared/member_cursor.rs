@@ -1,0 +1,34 @@
+//! The cursors of SSCAN, HSCAN and ZSCAN on a node of a cluster.
+//!
+//! Each process has the members in an order of its own. The next page of a scan may be asked of
+//! another one, because the key's slot has moved or its primary has changed. So a cursor names its
+//! process, and any other one answers it with all members and ends the scan. Starting again instead
+//! would never end for a client whose requests go to the nodes in turn.
+
+use crate::base::hash::hash_name;
+use crate::crdt::CURSOR_BITS;
+use crate::node::Node;
+
+/// Number of bits that name the process. Cursors stay below 2⁵³, so that clients may hold them in a
+/// double.
+const MARK_BITS: u32 = 53 - CURSOR_BITS;
+
+/// Returns the next cursor and a page of about `count` members. `scan` does the same with the
+/// cursors of the collection.
+pub fn page<T>(
+    node: &Node,
+    cursor: u64,
+    count: usize,
+    scan: impl FnOnce(u64, usize) -> (u64, Vec<T>),
+) -> (u64, Vec<T>) {
+    if node.cluster.is_none() {
+        return scan(cursor, count);
+    }
+    // The mark is not 0, which the cursors of older releases may have.
+    let mark = (hash_name(b"cursor") >> (u64::BITS - MARK_BITS)).max(1);
+    let (next, members) = match cursor == 0 || cursor >> CURSOR_BITS == mark {
+        true => scan(cursor % (1 << CURSOR_BITS), count),
+        false => scan(0, usize::MAX),
+    };
+    (if next == 0 { 0 } else { mark << CURSOR_BITS | next }, members)
+}
