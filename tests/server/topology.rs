@@ -72,6 +72,7 @@ impl Cluster {
 
     /// Waits until all nodes answer clients, are connected, and agree on the members.
     fn wait_for_links(&self) {
+        let _report = ReportOnPanic(&self.nodes);
         for node in &self.nodes {
             let mut client = node.connect();
             eventually("the nodes are connected to each other", || {
@@ -79,6 +80,18 @@ impl Cluster {
                 info.matches("health=alive,link=up").count() == self.nodes.len() - 1
                     && info.contains("view_agreed:1")
             });
+        }
+    }
+}
+
+/// Prints what the nodes know of each other if the test fails while this value lives.
+struct ReportOnPanic<'a>(&'a [Server]);
+
+impl Drop for ReportOnPanic<'_> {
+    fn drop(&mut self) {
+        for node in self.0.iter().filter(|_| std::thread::panicking()) {
+            let fields = ["node_id", "view_agreed", "peer0", "peer1"];
+            println!("{:?}", fields.map(|field| (field, node.info(field))));
         }
     }
 }
