@@ -85,6 +85,9 @@ struct Connection<'c> {
     /// Replies that wait for the disk. A field, because the future that waits may be dropped.
     held: Vec<u8>,
     output: OutputBuffer,
+    /// Why replies can no longer be sent. As in Redis, the requests that have been read are still
+    /// executed: a client may send a pipeline and close without reading.
+    send_error: Option<io::ErrorKind>,
     /// The channels on which requests of this client have been forwarded.
     handles: Vec<Handle>,
     /// Length of the read that has brought the present batch; 0 if its input is older.
@@ -105,6 +108,7 @@ pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHand
         requests: Requests::default(),
         held: Vec::new(),
         output: OutputBuffer::default(),
+        send_error: None,
         handles: Vec::new(),
         fresh_bytes: 0,
     };
@@ -194,6 +198,9 @@ impl Connection<'_> {
 
     /// Returns `None` when the connection was woken, or has sent all unsent output.
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<usize>, End>> {
+        if let Some(kind) = self.send_error {
+            return Poll::Ready(Err(End::Io(kind.into())));
+        }
         if self.events.poll(context).is_ready() {
             return Poll::Ready(Ok(None));
         }

@@ -116,6 +116,15 @@ fn the_clients_node_counts_the_error_of_a_split_command_once() {
 }
 
 #[test]
+fn a_pipeline_runs_to_its_end_although_its_client_has_closed() {
+    let cluster = divided(&["main", "b"]);
+    // Each PING ends a round, whose replies nobody reads.
+    send(&mut cluster.server(0).connect(), &["INCR {a}n", "PING"].repeat(20));
+    let far = &mut cluster.server(1).connect();
+    eventually("all commands have run", || call(far, "GET {a}n") == "\"20\"");
+}
+
+#[test]
 fn a_full_node_refuses_only_the_writes_to_its_own_keys() {
     let cluster = divided(&["main", "b"]);
     let (near, far) = (&mut cluster.server(0).connect(), &mut cluster.server(1).connect());

@@ -3,12 +3,12 @@
 use super::{Connection, End, add};
 use crate::config::BufferLimit;
 use crate::node::clients::flag;
-use crate::server::output::Stuck;
+use crate::server::output::{OutputBuffer, Stuck};
 use crate::server::queue::yield_to_ready_tasks;
 use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 /// Unread output above which a client must read before the server reads on. Below it the server
 /// keeps reading, or a client that writes its whole pipeline before it reads would deadlock.
@@ -36,6 +36,10 @@ impl Connection<'_> {
             if count == 0 {
                 return Ok(());
             }
+            if self.send_error.is_some() {
+                replies.clear();
+                return Ok(());
+            }
             // As in Redis, the limit also applies to a reply that the client could read at once.
             let limit = self.output_limit().hard_bytes;
             if limit != 0 && (self.output.len() + count) as u64 > limit {
@@ -50,7 +54,8 @@ impl Connection<'_> {
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
                     Err(error) => {
                         replies.clear();
-                        return Err(End::Io(error));
+                        self.send_error = Some(error.kind());
+                        return Ok(());
                     }
                 };
                 if sent == count && !self.stream.is_unflushed() {
@@ -78,11 +83,14 @@ impl Connection<'_> {
     }
 
     pub(super) fn has_unsent(&self) -> bool {
-        !self.output.is_empty() || self.stream.is_unflushed()
+        (!self.output.is_empty() || self.stream.is_unflushed()) && self.send_error.is_none()
     }
 
     /// Sends unsent output; ready when none is left.
     pub(super) fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<Result<(), End>> {
+        if self.send_error.is_some() {
+            return Poll::Ready(Ok(()));
+        }
         let (client, limit) = (&self.session.client, self.output_limit());
         let sent =
             self.output.poll_send(context, self.stream.writer(), limit, client.inbox_bytes());
@@ -90,10 +98,14 @@ impl Connection<'_> {
         activity.output_bytes.store(self.output.len(), Relaxed);
         activity.output_capacity_bytes.store(self.output.capacity(), Relaxed);
         self.measure_memory();
-        sent.map_err(|stuck| match stuck {
-            Stuck::OverLimit => End::OutputBuffer,
-            Stuck::Io(error) => End::Io(error),
-        })
+        match ready!(sent) {
+            Ok(()) => {}
+            Err(Stuck::OverLimit) => return Poll::Ready(Err(End::OutputBuffer)),
+            Err(Stuck::Io(error)) => {
+                (self.send_error, self.output) = (Some(error.kind()), OutputBuffer::default());
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 
     /// Updates the memory of this client, which `maxmemory-clients` limits.
