@@ -13,7 +13,7 @@ use crate::replication::wire::message::{
     Answer, Ask, Holds, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message,
 };
 use crate::replication::wire::{
-    Frame, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
+    Frame, Marked, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
 };
 use crate::store::Keyspace;
 
@@ -143,7 +143,8 @@ impl Engine {
         {
             peer.sync.pulled(states.iter().map(|state| (state.db, &*state.name)));
         }
-        let pulled = states.iter_mut().map(Received::take_state).collect();
+        let pulled =
+            states.iter_mut().map(|it| Marked { delta: it.take_state(), hops: 0 }).collect();
         self.note_together(&head.may, pulled, states, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.states(payload);
@@ -218,12 +219,14 @@ impl Engine {
     fn note_together(
         &mut self,
         within: &VersionVector,
-        states: Vec<Received>,
+        states: Vec<Marked>,
         all: &mut [Received],
         bytes: usize,
     ) {
         if self.view.others().count() > 1 {
-            self.outbound.note_together(within.clone(), states, bytes);
+            // Nodes that have been removed since may have forwarded the states, too.
+            let nodes = self.view.count_known();
+            self.outbound.note_together(within.clone(), states, bytes, nodes);
         }
         if self.peers.iter().count() > 1 {
             self.companions.note(within, all);

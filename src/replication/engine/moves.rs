@@ -117,7 +117,7 @@ impl Engine {
             return;
         }
         // A node that has not met the others must not decide for them.
-        let has_met = self.settings().seeds.is_empty() || self.view.entries().len() > 1;
+        let has_met = self.settings().seeds.is_empty() || self.view.count_known() > 1;
         if !has_met || !self.reports().settled() {
             if self.moves.step.is_some() {
                 self.begin_anew();

@@ -219,6 +219,12 @@ impl View {
         self.members().filter(|entry| entry.node != self.me)
     }
 
+    /// Number of known nodes, including this one and those that have been removed.
+    #[must_use]
+    pub fn count_known(&self) -> usize {
+        self.nodes.len()
+    }
+
     #[must_use]
     pub fn entries(&self) -> Vec<Entry> {
         self.nodes.values().cloned().collect()

@@ -67,12 +67,13 @@ impl States {
         States { deltas, marks: Marks::default() }
     }
 
-    fn push(&mut self, db: u16, name: &[u8], state: &Key, is_marked: bool) {
+    /// Adds a state. If it belongs together with others, `hops` says how often it was forwarded.
+    fn push(&mut self, db: u16, name: &[u8], state: &Key, hops: Option<u8>) {
         let position = self.deltas.count();
         self.deltas.push(db, name, state);
         // A state that is too large is left out.
-        if is_marked && self.deltas.count() > position {
-            self.marks.add(position);
+        if let Some(hops) = hops.filter(|_| self.deltas.count() > position) {
+            self.marks.add(position, hops);
         }
     }
 }
@@ -90,17 +91,17 @@ impl<'a> Draft<'a> {
     }
 
     fn add(&mut self, drained: Drained<'_>) {
-        self.push(drained.db, drained.name, drained.state, drained.is_grouped);
+        self.push(drained.db, drained.name, drained.state, drained.is_grouped.then_some(0));
         let before = Baseline { own: drained.baseline, since: drained.since };
         self.baselines.note(drained.db, drained.name, before);
     }
 
-    fn push(&mut self, db: u16, name: &[u8], state: &Key, is_marked: bool) {
-        self.states.push(db, name, state, is_marked);
+    fn push(&mut self, db: u16, name: &[u8], state: &Key, hops: Option<u8>) {
+        self.states.push(db, name, state, hops);
         if let Some((division, states)) = &mut self.abroad
             && division.is_abroad(db, name)
         {
-            states.push(db, name, state, is_marked);
+            states.push(db, name, state, hops);
         }
     }
 }
@@ -155,9 +156,9 @@ impl Outbound {
         let (keyspace, wall_ms) = (drain.keyspace, drain.now.wall_ms);
         let _blocked = keyspace.drain_and_block(wall_ms, &mut |drained| draft.add(drained));
         let written = draft.baselines.iter().map(|(key, _)| key);
-        for ((db, name), merged) in self.together.take_with(written) {
+        for (((db, name), hops), merged) in self.together.take_with(written) {
             if let Some(part) = keyspace.part(db, &name, &merged) {
-                draft.push(db, &name, &part, true);
+                draft.push(db, &name, &part, Some(hops));
             }
         }
         let mut may = may.clone();

@@ -12,9 +12,9 @@ mod stream;
 mod together;
 
 use super::settings::Settings;
-use super::wire::batch::{BatchBuffers, BatchHead, Deltas, Received};
+use super::wire::batch::{BatchBuffers, BatchHead, Deltas};
 use super::wire::message::KIND_BATCH;
-use super::wire::{SealedFrame, VersionVector};
+use super::wire::{Marked, SealedFrame, VersionVector};
 use crate::base::Stamp;
 use drain::{Draft, States};
 use std::ops::RangeInclusive;
@@ -65,9 +65,15 @@ impl Outbound {
 
     /// Remembers states of other nodes that were merged together, in case this node writes to one
     /// of their keys before all members have the rest. `within` is the upper bound of the states,
-    /// which have arrived in a frame of `bytes`.
-    pub fn note_together(&mut self, within: VersionVector, states: Vec<Received>, bytes: usize) {
-        self.together.note(within, states, bytes);
+    /// which have arrived in a frame of `bytes`, and can have passed this number of `nodes`.
+    pub fn note_together(
+        &mut self,
+        within: VersionVector,
+        states: Vec<Marked>,
+        bytes: usize,
+        nodes: usize,
+    ) {
+        self.together.note(within, states, bytes, nodes);
     }
 
     /// Appends a batch with these states, of whose keys nothing else is known, and returns its

@@ -10,11 +10,15 @@
 //! ([`Marks`]). The others remember these keys until all members have the batch, and likewise all
 //! keys that they have pulled from a peer at once. A node that writes to one of them meanwhile adds
 //! the others to its own batch, in their present state and marked again.
+//!
+//! Nodes that keep writing to the same keys would send such states back and forth, with all that has
+//! joined them since, for as long as confirmations lag. So marks count how often a state has been
+//! forwarded, and it is forgotten once it can have passed every node.
 
 use crate::base::Name;
 use crate::crdt::{Key, Tombstones};
-use crate::replication::wire::VersionVector;
-use crate::replication::wire::batch::{DbKey, Received};
+use crate::replication::wire::batch::DbKey;
+use crate::replication::wire::{Marked, VersionVector};
 use foldhash::fast::FixedState;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
@@ -28,7 +32,7 @@ struct Group {
     /// Upper bound of their states.
     within: VersionVector,
     /// What was merged.
-    deltas: Vec<Received>,
+    deltas: Vec<Marked>,
     bytes: usize,
 }
 
@@ -43,16 +47,25 @@ pub struct Together {
 
 impl Together {
     /// Records deltas that were merged together, from frames of `bytes`. `within` is their upper
-    /// bound.
-    pub fn note(&mut self, within: VersionVector, deltas: Vec<Received>, bytes: usize) {
+    /// bound, and `nodes` the number of nodes that they can have passed.
+    pub fn note(
+        &mut self,
+        within: VersionVector,
+        mut deltas: Vec<Marked>,
+        bytes: usize,
+        nodes: usize,
+    ) {
+        // A state that is new here has come from its writer through `hops` different nodes. A longer
+        // way has a loop, or leaves no node that lacks the state.
+        deltas.retain(|marked| usize::from(marked.hops) + 2 < nodes && marked.hops < u8::MAX);
         if deltas.len() < 2 {
             return;
         }
-        for delta in &deltas {
+        for Marked { delta, .. } in &deltas {
             *self.keys.entry(delta.key()).or_default() += 1;
         }
         // In memory, a key takes several times as much as in a frame.
-        let bytes = deltas.len() * (size_of::<Received>() + size_of::<DbKey>()) + 4 * bytes;
+        let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + 4 * bytes;
         self.bytes += bytes;
         self.groups.push_back(Group { within, deltas, bytes });
         while self.bytes > BYTES_MAX {
@@ -74,20 +87,24 @@ impl Together {
     }
 
     /// Takes out what has to be sent together with the keys `written`: all groups that have one of
-    /// them, and the groups that have a key of these groups. Returns what was merged into each key.
-    pub fn take_with(&mut self, written: impl Iterator<Item = DbKey>) -> BTreeMap<DbKey, Key> {
+    /// them, and the groups that have a key of these groups. Returns what was merged into each key,
+    /// apart for each number of hops that it will have made.
+    pub fn take_with(
+        &mut self,
+        written: impl Iterator<Item = DbKey>,
+    ) -> BTreeMap<(DbKey, u8), Key> {
         let mut keys: HashSet<DbKey, FixedState> = written.collect();
-        let mut taken: BTreeMap<DbKey, Key> = BTreeMap::new();
+        let mut taken: BTreeMap<(DbKey, u8), Key> = BTreeMap::new();
         let is_sent = |group: &Group, keys: &HashSet<DbKey, FixedState>| {
-            group.deltas.iter().any(|delta| keys.contains(&delta.key()))
+            group.deltas.iter().any(|marked| keys.contains(&marked.delta.key()))
         };
         while let Some(at) = self.groups.iter().position(|group| is_sent(group, &keys))
             && let Some(group) = self.groups.remove(at)
         {
             self.release(&group);
-            for delta in group.deltas {
+            for Marked { delta, hops } in group.deltas {
                 keys.insert(delta.key());
-                let merged = taken.entry(delta.key()).or_default();
+                let merged = taken.entry((delta.key(), hops + 1)).or_default();
                 merged.merge(&delta.state, Tombstones::KEEP);
             }
         }
@@ -102,7 +119,7 @@ impl Together {
 
     fn release(&mut self, group: &Group) {
         self.bytes -= group.bytes;
-        for delta in &group.deltas {
+        for Marked { delta, .. } in &group.deltas {
             let key = delta.key();
             if let Some(count) = self.keys.get_mut(&key) {
                 *count -= 1;
@@ -110,6 +127,32 @@ impl Together {
                     self.keys.remove(&key);
                 }
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replication::wire::batch::Received;
+
+    /// Two nodes write to one of two keys in turn, and no member confirms anything.
+    #[test]
+    fn keys_are_forwarded_until_they_can_have_passed_every_node() {
+        let marked = |((db, name), hops): (DbKey, u8)| Marked {
+            delta: Received { db, name, state: Key::default() },
+            hops,
+        };
+        let keys = [b"a", b"b"].map(|name| (0, Name::from_slice(name)));
+        for nodes in 3..8 {
+            let mut sent: Vec<_> = keys.iter().map(|key| (key.clone(), 0)).collect();
+            let forwards = (0..100).take_while(|_| {
+                let mut together = Together::default();
+                together.note(VersionVector::new(), sent.drain(..).map(marked).collect(), 0, nodes);
+                sent.extend(together.take_with(keys.iter().take(1).cloned()).into_keys());
+                sent.len() == 2
+            });
+            assert_eq!(forwards.count(), nodes - 2);
         }
     }
 }

@@ -25,12 +25,25 @@ pub struct Marks {
     positions: Vec<u32>,
     /// Upper bound of the states that the batch forwards for other nodes.
     pub may: VersionVector,
+    /// For each position, how many nodes have forwarded the state, including the sender. It follows
+    /// the other fields if it has anything but zeros, and older releases never send it.
+    #[serde(skip)]
+    hops: Vec<u8>,
+}
+
+/// A state that belongs together with others.
+#[derive(Debug)]
+pub struct Marked {
+    pub delta: Received,
+    /// How many nodes have forwarded it since it was written or pulled.
+    pub hops: u8,
 }
 
 impl Marks {
     /// Marks the delta at a position of the batch.
-    pub fn add(&mut self, position: u32) {
+    pub fn add(&mut self, position: u32, hops: u8) {
         self.positions.push(position);
+        self.hops.push(hops);
     }
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
@@ -42,14 +55,19 @@ impl Marks {
         self.seq = seq;
         // Serialising plain structures into memory cannot fail.
         let marks = postcard::to_stdvec(&self).unwrap_or_default();
-        Some(Message::Gossip([&MARK[..], &marks].concat()).seal())
+        let hops = match self.hops.iter().all(|hops| *hops == 0) {
+            true => Vec::new(),
+            false => postcard::to_stdvec(&self.hops).unwrap_or_default(),
+        };
+        Some(Message::Gossip([&MARK[..], &marks, &hops].concat()).seal())
     }
 
     /// Reads marks; `None` if the packet has none. Later releases may append fields.
     #[must_use]
     pub fn read(packet: &[u8]) -> Option<Marks> {
-        let marks = packet.strip_prefix(&MARK)?;
-        postcard::take_from_bytes(marks).ok().map(|(marks, _)| marks)
+        let (marks, rest) = postcard::take_from_bytes(packet.strip_prefix(&MARK)?).ok()?;
+        let hops = postcard::take_from_bytes(rest).map(|(hops, _)| hops).unwrap_or_default();
+        Some(Marks { hops, ..marks })
     }
 
     /// Whether these are the marks of batch `seq`.
@@ -59,9 +77,10 @@ impl Marks {
     }
 
     /// Takes the marked deltas out of the batch, but leaves their names.
-    pub fn take_from(&self, batch: &mut [Received]) -> Vec<Received> {
-        let taken = self.positions.iter().filter_map(|position| {
-            batch.get_mut(usize::try_from(*position).ok()?).map(Received::take_state)
+    pub fn take_from(&self, batch: &mut [Received]) -> Vec<Marked> {
+        let taken = self.positions.iter().enumerate().filter_map(|(at, position)| {
+            let delta = batch.get_mut(usize::try_from(*position).ok()?)?.take_state();
+            Some(Marked { delta, hops: self.hops.get(at).copied().unwrap_or(0) })
         });
         taken.collect()
     }

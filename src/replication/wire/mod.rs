@@ -17,7 +17,7 @@ pub use frame::{Frame, FrameError, FrameReader, HEADER_BYTES, SealedFrame, decom
 pub use greeting::{
     Awaiting, Away, ClientAddress, Forgotten, Greeting, KnownStream, Refusal, Resume,
 };
-pub use marks::Marks;
+pub use marks::{Marked, Marks};
 pub use member::{Entry, Run, Standing};
 pub use notice::{FIRST_TYPES, Notice, Service};
 pub use payload::{Origin, Payload, PayloadError};
