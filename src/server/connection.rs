@@ -151,6 +151,9 @@ impl Connection<'_> {
                     // Boxed, because most connections forward nothing and need no room for this.
                     Box::pin(self.forward_round()).await?;
                 }
+                if self.session.forwarding.has_changed_libraries {
+                    Box::pin(self.spread_libraries()).await?;
+                }
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }

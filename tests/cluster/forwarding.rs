@@ -12,7 +12,7 @@ mod waiting;
 
 use headcount::client::Client;
 
-use crate::groups::give;
+use crate::groups::{give, start_with};
 use crate::nodes::Cluster;
 use crate::support::{eventually, show, words};
 
@@ -154,6 +154,32 @@ fn what_the_clients_node_has_loaded_runs_in_any_group() {
         let load = format!("FUNCTION LOAD REPLACE \"#!lua name=lib\\n{code}\"");
         assert_eq!(last(near, &[&load, "FCALL f 1 {a}x"]), format!("(integer) {version}"));
     }
+}
+
+#[test]
+fn a_library_that_a_forwarded_transaction_loads_is_there_for_the_next_command() {
+    let cluster = divided(&["main", "b"]);
+    let near = &mut cluster.server(0).connect();
+    for version in 0..10 {
+        let code = format!("redis.register_function('f', function() return {version} end)");
+        let load = format!("FUNCTION LOAD REPLACE \"#!lua name=lib\\n{code}\"");
+        let replies = last(near, &["MULTI", &load, "INCR {a}n", "EXEC", "FCALL f 0"]);
+        assert_eq!(replies, format!("(integer) {version}"));
+    }
+}
+
+#[test]
+fn renamed_commands_are_forwarded() {
+    let renamed =
+        ["WAIT", "WAITAOF", "MULTI", "EXEC"].map(|name| [name.to_owned(), format!("X{name}")]);
+    let flags: Vec<&str> =
+        renamed.iter().flat_map(|[old, new]| ["--rename-command", old, new]).collect();
+    let cluster = start_with(&["main", "b", "b"], &flags);
+    give(&cluster, (8_192, 16_383), 1);
+    let near = &mut cluster.server(0).connect();
+    assert_eq!(last(near, &["XMULTI", "INCR {a}n", "XEXEC"]), "1) (integer) 1");
+    assert_eq!(call(near, "XWAIT 1 0"), "(integer) 1");
+    assert_eq!(call(near, "XWAITAOF 0 1 0"), "1) (integer) 0\n2) (integer) 1");
 }
 
 #[test]

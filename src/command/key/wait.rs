@@ -1,6 +1,7 @@
 //! WAIT and WAITAOF.
 
 use crate::base::number::parse_i64;
+use crate::command::registry::called;
 use crate::command::table::{Command, Flags, Route};
 use crate::command::{After, AwaitConfirmed, Call, CommandError};
 use crate::node::{Confirmation, Node};
@@ -114,10 +115,12 @@ impl AwaitConfirmed {
     pub fn words(&self) -> Vec<String> {
         let timeout = self.timeout_ms.to_string();
         match self.what {
-            Confirmation::InMemory { peers } => vec!["WAIT".into(), peers.to_string(), timeout],
+            Confirmation::InMemory { peers } => {
+                vec![called("wait").into(), peers.to_string(), timeout]
+            }
             Confirmation::OnDisk { here, peers } => {
                 let here = u8::from(here).to_string();
-                vec!["WAITAOF".into(), here, peers.to_string(), timeout]
+                vec![called("waitaof").into(), here, peers.to_string(), timeout]
             }
         }
     }

@@ -14,10 +14,7 @@ use crate::script::Script;
 use std::sync::{Arc, LazyLock};
 
 /// The name by which MULTI is called, which `rename-command` may have changed.
-static MULTI: LazyLock<&str> = LazyLock::new(|| {
-    let multi = registry::all().iter().find(|entry| entry.full_name == "multi");
-    multi.map_or("multi", |entry| entry.called)
-});
+static MULTI: LazyLock<&str> = LazyLock::new(|| registry::called("multi"));
 
 /// Capacity with which the buffer of a part begins.
 const PART_BYTES: usize = 1024;
@@ -36,6 +33,9 @@ pub struct Forwarding {
     pub is_resumed: bool,
     /// The other node that has forwarded the session's requests, if one has.
     pub origin: Option<u32>,
+    /// Whether a forwarded transaction has changed a function library. Its client may use that on
+    /// any node as soon as it has the reply.
+    pub has_changed_libraries: bool,
     /// How often the requests have been forwarded on their way to this node.
     pub hops: u8,
 }

@@ -106,7 +106,7 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
         let key = KeyRef::new(FUNCTIONS, name.as_bytes());
         call.keys.lock(key);
         call.keys.set_text(key, text, Deadline::Clear);
-        note_change(call.node);
+        note_change(call);
     }
     let version = Some(call.node.keyspace.functions_version());
     call.node.scripts.set_libraries(Known { version, libraries: Arc::new(after) });
@@ -117,13 +117,14 @@ pub fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
     let key = KeyRef::new(FUNCTIONS, name);
     call.keys.lock(key);
     let existed = call.keys.delete(key);
-    note_change(call.node);
+    note_change(call);
     existed
 }
 
 /// Notes that a library has just changed, so that no forwarded FCALL overtakes the change.
-fn note_change(node: &Node) {
-    if let Some(cluster) = &node.cluster {
+fn note_change(call: &mut Call<'_, '_>) {
+    call.session.forwarding.has_changed_libraries = call.session.forwarding.origin.is_some();
+    if let Some(cluster) = &call.node.cluster {
         cluster.functions_drain.fetch_max(cluster.progress.ticket(), Ordering::SeqCst);
     }
 }

@@ -171,6 +171,12 @@ pub fn all() -> &'static [Entry] {
     &registry().entries
 }
 
+/// Returns the name by which a command is called, which `rename-command` may have changed.
+#[must_use]
+pub fn called(name: &'static str) -> &'static str {
+    all().iter().find(|entry| entry.full_name == name).map_or(name, |entry| entry.called)
+}
+
 /// Returns the commands that clients can call, without subcommands.
 pub fn commands() -> impl Iterator<Item = &'static Entry> {
     all().iter().filter(|entry| entry.parent.is_none() && entry.is_callable())

@@ -7,8 +7,8 @@
 use super::{Connection, End};
 use crate::command::request::merge::NOTHING_DONE;
 use crate::command::request::round::{Holder, Part};
-use crate::node::Unblock;
 use crate::node::clients::flag;
+use crate::node::{Listing, Presence, Unblock};
 use crate::replication::Owners;
 use crate::resp::Protocol;
 use crate::server::link::{Channel, Context, Ending, Link, PATIENCE};
@@ -107,26 +107,43 @@ impl Connection<'_> {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(Failure::NotExecuted(why.into()))),
             };
-            if let Some((cluster, target)) = shared.node.cluster.as_ref().zip(link.target)
-                && part.calls_functions
-            {
-                let drain = cluster.functions_drain.load(SeqCst);
-                let has_libraries = async {
-                    loop {
-                        let confirmed = cluster.confirmed.notified();
-                        if !cluster.progress.lacks(target, drain) || !link.is_open() {
-                            break;
-                        }
-                        confirmed.await;
-                    }
-                };
-                // A target that stays behind runs the function as it has it.
-                let _ = self.wait_for(flag::AWAITS_REPLY, timeout(PATIENCE, has_libraries)).await?;
+            if part.calls_functions {
+                self.await_libraries(|node| Some(node) == link.target && link.is_open()).await?;
             }
             if link.is_open() {
                 return Ok(Ok(self.channel_on(&link)));
             }
         }
+    }
+
+    /// Holds the replies back until all online nodes have this node's changes of libraries.
+    pub(super) async fn spread_libraries(&mut self) -> Result<(), End> {
+        self.session.forwarding.has_changed_libraries = false;
+        self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
+        self.await_libraries(|_| true).await?;
+        self.put_back_held();
+        Ok(())
+    }
+
+    /// Waits until the online nodes for which `is_meant` holds have this node's changes of function
+    /// libraries. One that stays behind runs the functions as it has them.
+    async fn await_libraries(&mut self, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
+        let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
+        let drain = cluster.functions_drain.load(SeqCst);
+        let lacks = |member: &Listing| {
+            let is_online = matches!(member.presence, Presence::Online { .. });
+            is_online && is_meant(member.node) && cluster.progress.lacks(member.node, drain)
+        };
+        let have_all = async {
+            loop {
+                let confirmed = cluster.confirmed.notified();
+                if !cluster.directory.read(|listings| listings.members.iter().any(lacks)) {
+                    break;
+                }
+                confirmed.await;
+            }
+        };
+        self.wait_for(flag::AWAITS_REPLY, timeout(PATIENCE, have_all)).await.map(drop)
     }
 
     /// Returns the client's channel on an open link, and opens it if there is none.

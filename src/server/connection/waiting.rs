@@ -105,6 +105,10 @@ impl Connection<'_> {
             self.repeat(encode(request), silent);
             return Ok(());
         }
+        if self.session.forwarding.origin.is_some() {
+            // The script thread does not say whether a transaction has changed a library.
+            self.spread_libraries().await?;
+        }
         self.session.wrote = self.session.wrote.max(done.wrote);
         self.session.dumped = self.session.dumped.max(done.dumped);
         if !silent {

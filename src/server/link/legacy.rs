@@ -100,10 +100,10 @@ impl Translated {
         requests: &mut [u8],
     ) -> io::Result<Translated> {
         let mut round = Translated::default();
-        round.prepare(&[b"HELLO", if context.is_resp3 { b"3" } else { b"2" }]);
-        round.prepare(&[b"SELECT", context.db.to_string().as_bytes()]);
+        round.prepare("hello", &[if context.is_resp3 { b"3" } else { b"2" }]);
+        round.prepare("select", &[context.db.to_string().as_bytes()]);
         if !context.keeps_watch {
-            round.prepare(&[b"UNWATCH"]);
+            round.prepare("unwatch", &[]);
         }
         let limits = Limits { max_bulk_len: usize::MAX, authenticated: true, ..Limits::default() };
         let (mut parser, mut consumed, mut spans) = (RequestParser::default(), 0, Vec::new());
@@ -116,8 +116,9 @@ impl Translated {
         Ok(round)
     }
 
-    fn prepare(&mut self, words: &[&[u8]]) {
-        ReplyWriter::new(&mut self.prefix, Protocol::Resp2).request(words);
+    fn prepare(&mut self, command: &'static str, arguments: &[&[u8]]) {
+        let words = [&[registry::called(command).as_bytes()], arguments].concat();
+        ReplyWriter::new(&mut self.prefix, Protocol::Resp2).request(&words);
         self.prefix_count += 1;
     }
 
@@ -125,11 +126,11 @@ impl Translated {
         let entry = registry::named(args);
         let by_digest = entry.filter(|entry| entry.command.script == Some(ScriptName::Digest));
         if let Some(script) = by_digest.and_then(|_| find_by_digest(&node.scripts, args.get(1)?)) {
-            self.prepare(&[b"SCRIPT", b"LOAD", &script.body]);
+            self.prepare("script", &[b"LOAD", &script.body]);
         }
         let words: Vec<&[u8]> = match entry.is_none_or(|entry| is_safe(entry, args, account)) {
             true => args.iter().collect(),
-            false => vec![b"EVAL", REFUSAL, b"0"],
+            false => vec![registry::called("eval").as_bytes(), REFUSAL, b"0"],
         };
         ReplyWriter::new(&mut self.requests, Protocol::Resp2).request(&words);
         self.count += 1;
