@@ -9,10 +9,12 @@ from servers import has_groups
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / "target" / "compat"
 DIFFERENCES = ROOT / "tests" / "compat" / "differences.md"
-# What cannot hold when the keys are in another group, besides the differences of one node.
+# What cannot hold on a node with peers, besides the differences of one node.
+PEERS = ROOT / "tests" / "compat" / "peers.md"
+# What cannot hold either when the keys are in another group.
 GROUPS = ROOT / "tests" / "compat" / "groups.md"
-# The error for keys of several slots, as the server sends it and as redis-py raises it.
-CROSS_SLOT = re.compile("CROSSSLOT|ClusterCrossSlotError")
+# The error for keys of several slots. Redis's runner and redis-py both drop its code.
+CROSS_SLOT = re.compile("Keys in request don't hash to the same slot")
 # Of what redis-server passes.
 GOAL = 0.97
 # Many of these tests look at the clock, and a busy machine fails them.
@@ -32,14 +34,23 @@ def missing(here, there):
             yield name
 
 
-def unexplained(here, there, topology):
-    """What passes there and not here, without a reason in tests/compat/differences.md or, with groups, groups.md."""
-    differences = DIFFERENCES.read_text() if DIFFERENCES.exists() else ""
-    names = [name for name in missing(here, there) if name not in differences]
-    if has_groups(topology):
-        listed = GROUPS.read_text()
-        return [name for name in names if f"`{name}`" not in listed and name not in here.cross_slot]
-    return names
+def pages(topology: str) -> list[pathlib.Path]:
+    """The pages that list what cannot hold on a topology, the most specific one last."""
+    if topology == "one-node":
+        return [DIFFERENCES]
+    return [DIFFERENCES, PEERS, GROUPS] if has_groups(topology) else [DIFFERENCES, PEERS]
+
+
+def unlisted(here: Outcome, there: Outcome, topology: str) -> list[str]:
+    """What passes there and not here, and is on none of the topology's pages."""
+    listed = "".join(page.read_text() for page in pages(topology))
+    return [name for name in missing(here, there) if f"`{name}`" not in listed]
+
+
+def unexplained(here: Outcome, there: Outcome, topology: str) -> list[str]:
+    """What is not listed and, with groups, has not failed with CROSSSLOT either."""
+    excused = here.cross_slot if has_groups(topology) else ()
+    return [name for name in unlisted(here, there, topology) if name not in excused]
 
 
 def together(one, other):
@@ -72,7 +83,7 @@ def repeat(results, run_again, topology):
 
 def conclude(results, run_again, topology):
     """Prints the table of {file: (here, there)}; ends the program if the goal is missed, or if a test that
-    does not pass is not in tests/compat/differences.md. `run_again(file)` runs a file on Headcount once more, alone."""
+    does not pass is not listed. `run_again(file)` runs a file on Headcount once more, alone."""
     repeat(results, run_again, topology)
     print(f"\n{'file':32} {'Headcount':>9} {'Redis':>6}  of Redis's")
     passed = wanted = 0
@@ -86,9 +97,10 @@ def conclude(results, run_again, topology):
         print(f"{file:32} {common:9} {all_of_it:6}  {part} {'; '.join(here.notes)[:80]}")
     part = passed / max(wanted, 1)
     print(f"{'all':32} {passed:9} {wanted:6}  {part:8.1%}")
-    if has_groups(topology):
-        print(f"{sum(len(set(here.cross_slot)) for here, _ in results.values())} tests failed with CROSSSLOT")
+    not_listed = sum(len(unlisted(here, there, topology)) for here, there in results.values())
+    listed, cross_slot = wanted - passed - not_listed, not_listed - len(without_reason)
+    print(f"{passed} passed, {listed} listed, {cross_slot} failed with CROSSSLOT, {len(without_reason)} unexplained")
     for line in without_reason:
-        print(f"not in {(GROUPS if has_groups(topology) else DIFFERENCES).relative_to(ROOT)}: {line}")
+        print(f"not in {pages(topology)[-1].relative_to(ROOT)}: {line}")
     if part < goal(topology) or without_reason:
         raise SystemExit(f"{part:.1%} pass, the goal is {goal(topology):.0%}; {len(without_reason)} unexplained")
