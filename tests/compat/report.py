@@ -78,6 +78,8 @@ def repeat(results, run_again, topology):
         is_below_goal = share(results) < goal(topology)
         for file, (here, there) in results.items():
             if list(missing(here, there)) if is_below_goal else unexplained(here, there, topology):
+                for name in unexplained(here, there, topology):
+                    print(f"failed, so its file runs again: {file}: {name}", flush=True)
                 results[file] = together(here, run_again(file)), there
 
 
