@@ -73,6 +73,10 @@ class Server:
                 line = replies.readline()
                 return (replies.read(int(line[1:])) if line.startswith(b"$") else line).decode().strip()
 
+    def notes(self) -> list[str]:
+        """What a report should say about the run."""
+        return []
+
     def stop(self):
         if self.process.poll() is None:
             self.process.kill()
@@ -122,6 +126,10 @@ class Cluster:
             self.moves += is_moving
             if self.is_over.wait(STAY_S):
                 return
+
+    def notes(self) -> list[str]:
+        """What a report should say about the run."""
+        return [f"{self.moves} moves"] if self.mover else []
 
     def stop(self):
         self.is_over.set()
