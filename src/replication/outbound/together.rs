@@ -11,9 +11,9 @@
 //! keys that they have pulled from a peer at once. A node that writes to one of them meanwhile adds
 //! the others to its own batch, in their present state and marked again.
 //!
-//! Nodes that keep writing to the same keys would send such states back and forth, with all that has
-//! joined them since, for as long as confirmations lag. So marks count how often a state has been
-//! forwarded, and it is forgotten once it can have passed every node.
+//! Nodes that keep writing to the same keys would send such states back and forth, with all that
+//! has joined them since, for as long as confirmations lag. So marks count how often a state has
+//! been forwarded, and it is forgotten once it can have passed every node.
 
 use crate::base::Name;
 use crate::crdt::{Key, Tombstones};
@@ -55,8 +55,8 @@ impl Together {
         bytes: usize,
         nodes: usize,
     ) {
-        // A state that is new here has come from its writer through `hops` different nodes. A longer
-        // way has a loop, or leaves no node that lacks the state.
+        // A state that is new here has come from its writer through `hops` different nodes. A
+        // longer way has a loop, or leaves no node that lacks the state.
         deltas.retain(|marked| usize::from(marked.hops) + 2 < nodes && marked.hops < u8::MAX);
         if deltas.len() < 2 {
             return;
