@@ -19,7 +19,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use headcount::client::{Client, Reply};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
 /// Maximum time for a server to start or stop, or for a condition to become true.
@@ -226,9 +226,15 @@ impl Server {
         self.end()
     }
 
+    /// Sends a signal. After SIGSTOP it waits until all threads have stopped, for on a busy machine
+    /// some go on executing commands for a while.
     pub fn send_signal(&self, signal: Signal) {
         let pid = i32::try_from(self.pid()).ok().and_then(Pid::from_raw).expect("a process id");
         kill_process(pid, signal).expect("a process to signal");
+        if signal == Signal::STOP {
+            let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            waitid(WaitId::Pid(pid), states).expect("a child that stops");
+        }
     }
 
     /// Waits for the process to end, and starts it again with the same ports and directory.

@@ -63,6 +63,18 @@ fn exec_fails_if_its_watch_was_lost() {
 }
 
 #[test]
+fn exec_fails_if_its_watch_has_failed() {
+    let cluster = divided(&["main", "b"]);
+    let near = &mut cluster.server(0).connect();
+    cluster.between(&[0], &[1], Way::Reset);
+    eventually("the group is known to be down", || call(near, "GET {a}x").contains("CLUSTERDOWN"));
+    assert_error(&call(near, "WATCH {a}stock"), "CLUSTERDOWN");
+    cluster.heal();
+    eventually("the group answers", || call(near, "GET {a}stock") == "(nil)");
+    assert_eq!(last(near, &["MULTI", "SET {a}stock stale", "EXEC"]), "(nil)");
+}
+
+#[test]
 fn wait_does_not_count_writes_whose_node_was_lost() {
     let mut cluster = divided(&["main", "b", "b", "b"]);
     let near = &mut cluster.server(0).connect();

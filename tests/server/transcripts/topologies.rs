@@ -317,6 +317,10 @@ impl<'a> Replay<'a> {
         cluster.end_fault(fault);
         cluster.wait_for_far_node();
         if reply.as_ref().is_ok_and(|reply| Effect::of(reply).is_some()) {
+            if name(words) == "WATCH" {
+                // The next EXEC would return nil, to protect a client that has not seen the error.
+                ask(client, &["UNWATCH"]);
+            }
             return false;
         }
         let actual = show(&reply).replace(TAG, "");
