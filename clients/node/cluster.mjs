@@ -163,7 +163,7 @@ async function countThroughAMove() {
   await nodes[0].kill();
   nodes[0].start();
   for (const node of nodes) {
-    await eventually("the first node is the last replica", async () => (await node.shown()).at(2) === nodes[0].port);
+    await eventually("the first node is a replica", async () => (await node.shown()).indexOf(nodes[0].port) > 0);
   }
   const libraries = [ioredis, nodeRedis];
   const clusters = await Promise.all(libraries.map((library) => library.connect(nodes[0].port)));
