@@ -12,11 +12,13 @@ use crate::support::{Server, eventually, free_port};
 
 /// Nodes by their numbers. Each may be running or not.
 pub struct Cluster {
+    /// The nodes have to end before the proxy's ports are free for another test, whose nodes they
+    /// would otherwise dial. So this field comes first.
+    nodes: [Option<Server>; NODES],
     pub network: Network,
     /// The program that the next nodes run.
     pub program: String,
     flags: Vec<String>,
-    nodes: [Option<Server>; NODES],
 }
 
 impl Cluster {
