@@ -59,8 +59,9 @@ pub struct Cluster {
     pub meetings: Meetings,
     /// Why nodes could not be joined although they answered, by the address that was dialled.
     refusals: Mutex<BTreeMap<String, String>>,
-    /// The status as it was a moment ago, for clients that ask while the engine is busy, and when
-    /// that was (monotonic ms). `None` until the engine runs.
+    /// The latest status that was read, for clients that ask while the engine is busy, and when its
+    /// numbers of keys were read (monotonic ms). `None` until the engine runs. It is written under
+    /// the engine's lock, so no client gets an older status than any client has had before.
     noted: Mutex<Option<(Status, u64)>>,
     /// The origin of the monotonic clock in [`Cluster::now`].
     started: Instant,
@@ -93,17 +94,29 @@ impl Cluster {
     }
 
     /// The engine's view of this node and its peers. The caller must hold no key of `keyspace`, and
-    /// must hold the script lock. While the engine is busy, this is its view of half a second ago.
+    /// must hold the script lock. While the engine is busy, this is the view that was last read.
     #[must_use]
     pub fn status(&self, keyspace: &Keyspace) -> Status {
-        self.read_status(|engine| engine.status(keyspace, self.now()))
+        self.read_status(|engine| {
+            let now = self.now();
+            let status = engine.status(keyspace, now);
+            *self.noted.lock() = Some((status.clone(), now.mono_ms));
+            status
+        })
     }
 
     /// Like [`Cluster::status`], but without the figures that need the locks of keys. So a caller
     /// that must not wait for a script can use it.
     #[must_use]
     pub fn status_without_keys(&self) -> Status {
-        self.read_status(|engine| engine.status_without_keys(self.now()))
+        self.read_status(|engine| {
+            let status = engine.status_without_keys(self.now());
+            if let Some((noted, _)) = &mut *self.noted.lock() {
+                let Status { keys_waiting, tombstones_waiting, .. } = *noted;
+                *noted = Status { keys_waiting, tombstones_waiting, ..status.clone() };
+            }
+            status
+        })
     }
 
     fn read_status(&self, read: impl Fn(&Engine) -> Status) -> Status {
@@ -121,10 +134,15 @@ impl Cluster {
         }
     }
 
-    /// Notes the status from time to time. The peers' thread calls this.
+    /// Notes the status from time to time, and when the slot map has changed: a client that was
+    /// redirected asks for the map next. The peers' thread calls this.
     pub fn note_status(&self, engine: &Engine, keyspace: &Keyspace, now: Now) {
         let mut noted = self.noted.lock();
-        if noted.as_ref().is_none_or(|(_, at_ms)| at_ms + STATUS_NOTED_MS <= now.mono_ms) {
+        let is_outdated = |(status, at_ms): &(Status, u64)| {
+            at_ms + STATUS_NOTED_MS <= now.mono_ms
+                || status.slot_map.hash() != engine.slot_map().hash()
+        };
+        if noted.as_ref().is_none_or(is_outdated) {
             *noted = Some((engine.status(keyspace, now), now.mono_ms));
         }
     }

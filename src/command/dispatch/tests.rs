@@ -156,6 +156,31 @@ fn the_status_is_there_while_the_engine_is_busy() {
     assert_eq!(asked.ok(), Some(1));
 }
 
+/// Otherwise CLUSTER SLOTS could show the owners from before a move that INFO has called finished.
+#[test]
+fn the_status_of_a_busy_engine_is_not_older_than_one_that_was_shown() {
+    let (cluster, replica) = (cluster(), Replica { node: 1, epoch: 1 });
+    let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, NOW_MS);
+    let now = cluster.now();
+    let moving_while_busy = || {
+        let _busy = cluster.engine.lock();
+        let ask = || cluster.status_without_keys().slots_moving();
+        thread::scope(|scope| scope.spawn(ask).join().expect("a status"))
+    };
+    let assign = |last: u16| {
+        let slots = (0..=last).collect();
+        cluster.engine.lock().assign_slots(&keyspace, &slots, "b", now).expect("a move");
+    };
+    cluster.note_status(&cluster.engine.lock(), &keyspace, now);
+    assign(0);
+    assert_eq!((cluster.status(&keyspace).slots_moving(), moving_while_busy()), (1, 1));
+    assign(1);
+    assert_eq!((cluster.status_without_keys().slots_moving(), moving_while_busy()), (2, 2));
+    assign(2);
+    cluster.note_status(&cluster.engine.lock(), &keyspace, now);
+    assert_eq!(moving_while_busy(), 3, "a new slot map is noted at the next tick");
+}
+
 // The accepted commands and the order of checks are those of Redis 7.0.15; the text is our own.
 #[test]
 fn only_what_needs_no_data_runs_while_they_are_loaded() {
