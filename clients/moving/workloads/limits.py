@@ -39,8 +39,9 @@ class Limits:
                 self.compare(client, key, window, counted, count)
             if count == 1:
                 sent = self.move.now()
-                client.repeat("EXPIRE", key, seconds)
-                if client.has_moved:
+                # A deadline from the source may arrive after the INCR and have passed. It covers the increment too, so
+                # EXPIRE finds no key, and no window begins.
+                if client.repeat("EXPIRE", key, seconds) and client.has_moved:
                     self.windows[key] = Window(client, sent + seconds - MARGIN_S)
             yield
 
