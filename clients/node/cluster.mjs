@@ -2,6 +2,7 @@
 // half of the keys move to a second group of nodes. Every count is exact, and the primaries together count each key once.
 import { deepStrictEqual as expect } from "node:assert";
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -23,13 +24,16 @@ async function eventually(what, isTrue) {
   }
 }
 
-async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  server.close();
-  await once(server, "close");
-  return port;
+// Ports below those that the system gives to outgoing connections, which could take one while its node restarts.
+async function freePorts(count) {
+  const servers = [];
+  while (servers.length < count) {
+    const server = createServer().listen(randomInt(12_000, 32_000), "127.0.0.1");
+    await once(server, "listening").then(() => servers.push(server), () => {});
+  }
+  const ports = servers.map((server) => server.address().port);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
 }
 
 class Node {
@@ -189,8 +193,7 @@ async function countThroughAMove() {
   console.log("  both, while keys move: passed");
 }
 
-const ports = [];
-for (let number = 0; number < 8; number++) ports.push(await freePort());
+const ports = await freePorts(8);
 const nodes = [0, 1, 2].map((number) => new Node(number, ports[number], ports.slice(3, 6)));
 try {
   await eventually("they hear each other", agree);

@@ -4,7 +4,9 @@ to a second group of nodes.
 Every count is exact, and what the library adds up over all primaries counts each key once.
 """
 
+import contextlib
 import pathlib
+import random
 import socket
 import subprocess
 import sys
@@ -33,7 +35,11 @@ def eventually(what, is_true):
 
 
 def free_ports(count):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    """Ports below those that the system gives to outgoing connections, which could take one while its node restarts."""
+    sockets = []
+    while len(sockets) < count:
+        with contextlib.suppress(OSError):
+            sockets.append(socket.create_server(("127.0.0.1", random.randrange(12_000, 32_000))))
     ports = [each.getsockname()[1] for each in sockets]
     for each in sockets:
         each.close()
@@ -174,15 +180,15 @@ def other_clients(nodes):
 
 
 with tempfile.TemporaryDirectory() as folder:
-    ports = free_ports(6)
-    nodes = [Node(number, ports[number], ports[3:], folder) for number in range(3)]
+    ports = free_ports(8)
+    nodes = [Node(number, ports[number], ports[3:6], folder) for number in range(3)]
     try:
         eventually("they hear each other", lambda: agree(nodes))
         for protocol in (2, 3):
             count(nodes, protocol)
             print(f"  RedisCluster, RESP{protocol}: passed")
         other_clients(nodes)
-        nodes.append(Node(3, *free_ports(1), ports[3:] + free_ports(1), folder, "b"))
+        nodes.append(Node(3, ports[7], ports[3:7], folder, "b"))
         eventually("the new node answers", lambda: len(nodes[0].client().execute_command("CLUSTER SHARDS")) == 2)
         count_through_a_move(nodes)
         print("  RedisCluster, while keys move: passed")

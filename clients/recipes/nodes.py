@@ -1,6 +1,8 @@
 """Nodes that know one another, with a network between them that can be cut."""
 
+import contextlib
 import pathlib
+import random
 import socket
 import subprocess
 import tempfile
@@ -62,10 +64,15 @@ class Proxy(threading.Thread):
                         pass
 
 
+UNUSED_PORTS = random.sample(range(12_000, 32_000), 1_000)
+
+
 def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    """A port below those that the system gives to outgoing connections, which could take it before its node starts."""
+    while True:
+        port = UNUSED_PORTS.pop()
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
 
 
 class Nodes:
