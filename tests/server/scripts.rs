@@ -211,42 +211,37 @@ fn a_script_that_cannot_be_stopped_does_not_keep_the_server_from_ending() {
 /// Starts a server with a log and an endless script that has written `half`, and increments
 /// `counted` beside it. Returns the server's directory, the server and the script's connection.
 ///
-/// INCR gets BUSY if the two keys happen to share a shard, or if the machine stalls for a second.
-/// Then another server, which has another hash seed, takes over.
-fn count_beside_a_script(times: i64) -> (TempDir, Server, Client) {
-    let attempt = |_| {
-        let dir = tempfile::tempdir().expect("a directory");
-        let server = start_with_log(&dir);
-        let [mut client, mut script] = [(); 2].map(|()| server.connect());
-        let endless = "redis.call('set', 'half', 1) while true do end";
-        script.send(&[&["EVAL", endless, "0"]]).expect("sent");
-        for count in 1..=times {
-            let reply = call(&mut client, "INCR counted");
-            if reply.contains(BUSY) {
-                return None;
-            }
-            assert_eq!(reply, format!("(integer) {count}"));
-        }
-        Some((dir, server, script))
-    };
-    (0..3).find_map(attempt).expect("other keys can be written while a script runs")
+/// The script holds the whole shard of its key. It uses another database, so that the two keys
+/// cannot share one. After `threshold_ms` every command gets BUSY.
+fn count_beside_a_script(times: i64, threshold_ms: u32) -> (TempDir, Server, Client) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let server = start_with_log(&dir);
+    let [mut client, mut script] = [(); 2].map(|()| server.connect());
+    assert_eq!(call(&mut script, &format!("CONFIG SET busy-reply-threshold {threshold_ms}")), "OK");
+    assert_eq!(call(&mut script, "SELECT 1"), "OK");
+    let endless = "redis.call('set', 'half', 1) while true do end";
+    script.send(&[&["EVAL", endless, "0"]]).expect("sent");
+    for count in 1..=times {
+        assert_eq!(call(&mut client, "INCR counted"), format!("(integer) {count}"));
+    }
+    (dir, server, script)
 }
 
 fn start_with_log(dir: &TempDir) -> Server {
-    let dir = dir.path().to_str().expect("a path");
-    Server::headcount(&["--appendonly", "yes", "--dir", dir, "--busy-reply-threshold", "1000"])
+    Server::headcount(&["--appendonly", "yes", "--dir", dir.path().to_str().expect("a path")])
 }
 
 /// Writes that are acknowledged while a script runs are on disk a second later. What the script has
 /// written so far is not.
 #[test]
 fn a_script_that_runs_on_does_not_keep_others_from_the_disk() {
-    let (dir, server, _script) = count_beside_a_script(40);
+    let (dir, server, _script) = count_beside_a_script(40, 600_000);
     std::thread::sleep(Duration::from_millis(2_500));
     server.signal(Signal::KILL);
     let server = start_with_log(&dir);
     let mut client = server.connect();
     assert_eq!(call(&mut client, "GET counted"), "\"40\"");
+    assert_eq!(call(&mut client, "SELECT 1"), "OK");
     assert_eq!(call(&mut client, "GET half"), "(nil)");
 }
 
@@ -254,7 +249,7 @@ fn a_script_that_runs_on_does_not_keep_others_from_the_disk() {
 /// log.
 #[test]
 fn a_server_that_stops_beside_a_script_has_written_all_others() {
-    let (dir, server, _script) = count_beside_a_script(1);
+    let (dir, server, _script) = count_beside_a_script(1, 3_000);
     let mut client = server.connect_early();
     eventually("others are told", || call(&mut client, "PING").contains("BUSY"));
     client.send(&[&["SHUTDOWN", "NOSAVE"]]).expect("sent");
@@ -262,6 +257,7 @@ fn a_server_that_stops_beside_a_script_has_written_all_others() {
     let server = start_with_log(&dir);
     let mut client = server.connect();
     assert_eq!(call(&mut client, "GET counted"), "\"1\"");
+    assert_eq!(call(&mut client, "SELECT 1"), "OK");
     assert_eq!(call(&mut client, "GET half"), "(nil)");
 }
 
