@@ -2,8 +2,8 @@
 
 use crate::base::Tag;
 
-/// A last-writer-wins register of a deadline. EXPIRE, PERSIST and SET write it; DEL forgets the
-/// deadline that it saw.
+/// A last-writer-wins register of a deadline. EXPIRE, PERSIST and SET write it. A write that
+/// creates a removed key again forgets the deadline that it saw.
 ///
 /// A forgotten deadline is the same as none: of two states with one tag, the one without a deadline
 /// wins.

@@ -45,6 +45,7 @@ mod router;
 mod script_locks;
 mod slow_disk;
 mod store_collect;
+mod store_deadlines;
 mod store_drains;
 mod store_forms;
 mod store_large;

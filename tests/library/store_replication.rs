@@ -2,7 +2,7 @@
 //! have the same data and equal digests, and a single one shows what a node without peers shows.
 
 pub mod commands;
-mod mesh;
+pub mod mesh;
 
 use commands::{Command, DATABASES, NAMES, commands};
 use headcount::base::Replica;

@@ -241,8 +241,9 @@ impl Key {
         result
     }
 
-    /// Forgets everything that this node has seen, in every incarnation (DEL). The deadline of an
-    /// expired incarnation stays, because it still ends what other nodes wrote to that incarnation.
+    /// Forgets everything that this node has seen, in every incarnation (DEL). Deadlines stay,
+    /// because they still end what other nodes have written meanwhile. A write that creates the key
+    /// again forgets them, and so does [`Key::forget_unused_deadlines`].
     pub fn delete(&mut self, write: &Write) {
         for incarnation in &mut self.incarnations {
             incarnation.forget(write.tombstones);
@@ -250,9 +251,9 @@ impl Key {
             if planted::is(Bug::DelWritesBase) {
                 incarnation.counter.write_nothing(write.tag);
             }
-            if !incarnation.is_past(write.now_ms) {
-                incarnation.deadline.forget();
-            }
+        }
+        if write.tombstones == Tombstones::Drop {
+            self.clear_deadlines_if_missing(write.now_ms);
         }
     }
 

@@ -166,8 +166,12 @@ impl Keyspace {
         let Some(entry) = shard.at_mut(position) else { return };
         let before = Account::of(entry);
         let mut state = entry.take_key(self.me());
-        let forgets = state.forget_expired(now_ms, upto, self.gc_epoch());
-        state.collect(now_ms, upto, entry.renewed() <= upto.0, ended);
+        let mut forgets = state.forget_expired(now_ms, upto, self.gc_epoch());
+        let is_confirmed = entry.renewed() <= upto.0;
+        state.collect(now_ms, upto, is_confirmed, ended);
+        if is_confirmed && !state.has_member_tombstones() {
+            forgets |= state.forget_unused_deadlines(now_ms);
+        }
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
         entry.set_key(state, self.me(), now_ms);

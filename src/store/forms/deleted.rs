@@ -39,8 +39,7 @@ impl State {
     }
 }
 
-/// The form of a counter or text of which everything is forgotten, if it has one. It has no room
-/// for a deadline that still lies ahead, whose end would be a further tombstone.
+/// The form of a counter or text of which everything is forgotten, if it has one.
 pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
     if counter.has_value() {
         return None;

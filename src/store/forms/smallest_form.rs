@@ -33,8 +33,7 @@ pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     let ends_by = if is_written { ends.tag().replica } else { me };
     if *incarnation.collections() == Collections::default() {
         let writer = writer_of(counter).unwrap_or(me);
-        let of_one = compact_counter(counter, writer)
-            .or_else(|| compact_deleted(counter, writer).filter(|_| ends.at_ms().is_none()));
+        let of_one = compact_counter(counter, writer).or_else(|| compact_deleted(counter, writer));
         if let Some(state) = of_one {
             let ends_writer = match named_writer(ends_by, me)? {
                 _ if !is_written || ends_by == writer => EndsWriter::Writer,

@@ -157,9 +157,9 @@ impl Entry {
         // The entry keeps the deadline's stamp in the name of this replica.
         let is_own = !self.is_past(write.now_ms) && self.ends_writer(me) == me;
         if let Some(state) = self.state.deleted().filter(|_| is_own) {
-            let stamp = self.ends_stamp();
+            let ends = self.ends(me);
             *self.state = state;
-            return self.set_ends(stamp, None);
+            return self.set_ends(ends.tag().stamp, ends.at_ms());
         }
         let mut whole = self.take_key(me);
         whole.delete(write);

@@ -4,7 +4,7 @@ use super::keyspace::Keyspace;
 use super::shard::Account;
 use crate::base::Tag;
 use crate::crdt::Write;
-use crate::store::forms::{Entry, HAS_TOMBSTONES, PAST, State, VISIBLE};
+use crate::store::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
 use std::sync::atomic::Ordering;
 
 impl Keyspace {
@@ -73,7 +73,13 @@ impl Entry {
     pub fn tombstones_noted(&self) -> u64 {
         let is_past = self.flags.has(PAST) && self.is_compact();
         let past = if is_past { self.ends_stamp().0 << 1 | 1 } else { 0 };
-        self.state.tombstones() ^ past
+        // To forget the deadline of a removed key is one more change that peers have to confirm.
+        let has_unused_deadline = !self.flags.has(VISIBLE) && self.ends_ms() != NEVER_DUE;
+        match self.state.tombstones() ^ past {
+            0 => 0,
+            hash if has_unused_deadline => hash.wrapping_add(1).max(1),
+            hash => hash,
+        }
     }
 
     fn has_member_tombstones(&self) -> bool {

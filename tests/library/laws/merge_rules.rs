@@ -126,7 +126,7 @@ impl Subject for Traced {
             }
             Op::Delete => {
                 self.key.delete(write);
-                history.delete(tag, now_ms, seen);
+                history.delete(tag, seen);
             }
             _ => {}
         }

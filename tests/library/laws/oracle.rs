@@ -17,11 +17,10 @@ pub struct Event {
     what: What,
     /// The key incarnations that the command wrote to.
     incarnations: Vec<Tag>,
-    /// The key incarnations whose deadline the command wrote, with the new deadline. A deletion
-    /// removes the deadline.
+    /// The key incarnations whose deadline the command wrote, with the new deadline.
     ends: Vec<(Tag, Option<u64>)>,
-    /// The key incarnations from which the command removed the deadlines that it had seen: by a
-    /// deletion, or by a write to a key of which nothing was visible.
+    /// The key incarnations from which the command removed the deadlines that it had seen, by a
+    /// write to a key of which nothing was visible.
     silenced: Vec<Tag>,
     /// Whether the key had no value of this type before the command.
     birth: bool,
@@ -192,10 +191,8 @@ impl History {
     }
 
     /// Records a DEL.
-    pub fn delete(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen) {
-        let silenced = self.present(seen, now_ms);
-        let ends = silenced.iter().map(|incarnation| (*incarnation, None)).collect();
-        self.happen(tag, seen, What::Delete, (Vec::new(), ends, silenced), false);
+    pub fn delete(&mut self, tag: Tag, seen: &mut Seen) {
+        self.happen(tag, seen, What::Delete, (Vec::new(), Vec::new(), Vec::new()), false);
     }
 
     fn happen(
@@ -269,7 +266,7 @@ impl History {
     /// deadline is `None` if a deletion that had seen it removed it.
     fn deadline(&self, seen: &Seen, incarnation: Tag) -> Option<(Tag, Option<u64>)> {
         let on_life = |event: &Event| event.ends.iter().find(|(id, _)| *id == incarnation).copied();
-        let words = self.heard(seen).filter(|(_, event)| event.what != What::Delete);
+        let words = self.heard(seen);
         let (id, tag, at_ms) = words
             .filter_map(|(id, event)| Some((id, event.tag, on_life(event)?.1)))
             .max_by_key(|(_, tag, _)| *tag)?;

@@ -188,7 +188,8 @@ impl Events<'_> {
     }
 
     /// The deadline of an incarnation, from the events with a matching fate. Of concurrent EXPIRE
-    /// and PERSIST the later one decides, and there is no deadline if a DEL had seen it.
+    /// and PERSIST the later one decides, and there is no deadline if a write that created the key
+    /// again had seen it.
     fn deadline_of(&self, incarnation: IncarnationId, of: impl Fn(Fate) -> bool) -> DeadlineWrite {
         let takes_anew = of(Fate::Anew);
         let of = |fate: Fate, id: IncarnationId| {

@@ -194,7 +194,6 @@ impl Recorder<'_> {
     fn delete(&mut self) {
         let mut event = self.event(Effect::Other);
         event.forgets = self.contents.events();
-        event.cleared_deadlines = self.present_deadlines();
         self.apply(event);
     }
 
