@@ -349,3 +349,35 @@ fn a_loaded_script_runs_on_keys_of_any_group() {
         assert_eq!(ask::<i64>(&mut client, &format!("EVALSHA {hash} 0")), node as i64);
     }
 }
+
+/// The slot map grows with each move, so the log must not repeat it with each write.
+#[test]
+fn a_log_has_the_slot_map_only_when_it_changes() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let dir = folder.path().to_str().expect("UTF-8");
+    let flags = ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"];
+    let mut cluster = Cluster::planned(&[]);
+    let first = cluster.network.address(0).to_string();
+    cluster.run_with(0, &flags);
+    cluster.run_with(1, &["--cluster-peer", &first, "--cluster-group", "b"]);
+    cluster.wait_for_links();
+    let mut client = cluster.connect(0);
+    let ranges: String = (0..200).map(|at| format!(" {0} {0}", 2 * at)).collect();
+    let node = id_of(&cluster, 1);
+    tell(&mut client, &[&format!("CLUSTER MIGRATESLOTS SLOTSRANGE{ranges} NODE {node}")]);
+    give(&cluster, (0, 0), 1);
+    let logged = |cluster: &Cluster| -> u64 {
+        let size = cluster.server(0).info("aof_current_size");
+        size.and_then(|size| size.parse().ok()).expect("a size")
+    };
+    let before = logged(&cluster);
+    tell(&mut client, &["INCR views"; 50]);
+    let each = (logged(&cluster) - before) / 50;
+    assert!((1..1_000).contains(&each), "{each} bytes for each INCR");
+    cluster.kill(1);
+    cluster.kill(0);
+    cluster.run_with(0, &flags);
+    let mut client = cluster.connect(0);
+    eventually("the node answers", || try_ask(&mut client, "GET views") == Ok(50));
+    assert_eq!(cluster.server(0).info("slots").as_deref(), Some("16184"));
+}

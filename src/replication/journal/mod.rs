@@ -54,6 +54,9 @@ pub const DIVIDED_STATE: u8 = 12;
 /// Record kind: the node has dropped all keys in these key slots, because other groups have them.
 /// The payload is a list of slots.
 pub const DROPPED_SLOTS: u8 = 13;
+/// Record kind: a [`ReplicaState`] whose keepers and slot map are those of the one before. The slot
+/// map grows with each move, and rarely changes.
+pub const STATE_IN_SAME_GROUPS: u8 = 14;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub const OWN: u8 = 32;
 /// Flag that is added to the kind of a record with a compressed payload.
@@ -83,7 +86,10 @@ pub struct Record {
 #[must_use]
 pub fn has_states(kind: u8) -> bool {
     let kind = kind & !(COMPRESSED | OWN);
-    !matches!(kind, REPLICA_STATE | DIVIDED_STATE | ANEW | SUSPENDED | RESUMED)
+    !matches!(
+        kind,
+        REPLICA_STATE | DIVIDED_STATE | STATE_IN_SAME_GROUPS | ANEW | SUSPENDED | RESUMED
+    )
 }
 
 /// Records that are appended to the log together, in this order.
@@ -247,6 +253,8 @@ impl Journal {
         // The new incarnation does not hold what the previous one did.
         self.marks.iter_mut().for_each(|mark| mark.claims.holds.clear());
         self.logged_holds.clear();
+        // The record has no slot map, so the next one must have it.
+        self.replica_state = None;
         self.push(ANEW, postcard::to_stdvec(anew).unwrap_or_default());
         // The record is a whole state, so all that follows it counts as well, until the next
         // snapshot has ended.
@@ -426,7 +434,7 @@ impl Journal {
     pub fn close_group(&mut self, mut replica_state: ReplicaState, claims: Claims) -> Group {
         (self.last_taken, self.total_taken) = (self.last_taken + 1, self.total_taken + 1);
         replica_state.groups = self.total_taken;
-        let Record { kind, payload } = replica_state.record();
+        let Record { kind, payload } = replica_state.record_after(self.replica_state.as_ref());
         self.push(kind, payload);
         self.replica_state = Some(replica_state);
         self.bytes = 0;

@@ -4,8 +4,8 @@
 use super::replica_state::ReplicaState;
 use super::{
     ANEW, Anew, BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, OWN,
-    REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, SEALED, STATES, SUSPENDED,
-    has_states,
+    REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, SEALED, STATE_IN_SAME_GROUPS,
+    STATES, SUSPENDED, has_states,
 };
 use crate::base::codec::Malformed;
 use crate::base::{Name, Replica};
@@ -188,6 +188,11 @@ impl Replay {
             REPLICA_STATE => self.take_replica_state(keyspace, read(&payload)?),
             DIVIDED_STATE => {
                 let replica_state = ReplicaState::read_divided(&payload).ok_or(INVALID)?;
+                self.take_replica_state(keyspace, replica_state)
+            }
+            STATE_IN_SAME_GROUPS => {
+                let before = self.replica_state.as_ref().ok_or(INVALID)?;
+                let replica_state = read::<ReplicaState>(&payload)?.in_groups_of(before);
                 self.take_replica_state(keyspace, replica_state)
             }
             SUSPENDED => {

@@ -1,7 +1,7 @@
 //! What a node that survives a crash has to keep about replication, along with the states of its
 //! keys.
 
-use super::{DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record};
+use super::{DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record, STATE_IN_SAME_GROUPS};
 #[cfg(debug_assertions)]
 use crate::base::planted;
 use crate::base::{Replica, Stamp};
@@ -77,6 +77,25 @@ impl ReplicaState {
         payload.extend(postcard::to_stdvec(&self.keepers).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
         Record { kind: DIVIDED_STATE, payload }
+    }
+
+    /// Like [`ReplicaState::record`], for a log whose last record of a state is that of `before`.
+    #[must_use]
+    pub(in crate::replication) fn record_after(&self, before: Option<&ReplicaState>) -> Record {
+        let has_same_groups = |before: &ReplicaState| {
+            before.slot_map == self.slot_map && before.keepers == self.keepers
+        };
+        if !self.slot_map.is_divided() || !before.is_some_and(has_same_groups) {
+            return self.record();
+        }
+        let payload = postcard::to_stdvec(self).unwrap_or_default();
+        Record { kind: STATE_IN_SAME_GROUPS, payload }
+    }
+
+    /// The same state with the keepers and the slot map of `before`.
+    #[must_use]
+    pub(in crate::replication) fn in_groups_of(self, before: &ReplicaState) -> ReplicaState {
+        ReplicaState { keepers: before.keepers.clone(), slot_map: before.slot_map.clone(), ..self }
     }
 
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
