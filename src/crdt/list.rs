@@ -211,6 +211,7 @@ impl ExactSizeIterator for Texts<'_> {}
 
 impl Value for Item {
     const IS_SEQUENCE: bool = true;
+    const IS_QUEUE: bool = true;
 
     type Index = Order;
     type Series = ();

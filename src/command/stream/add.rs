@@ -6,7 +6,7 @@ use super::tokens::Token;
 use super::trim::{Trim, TrimOptions};
 use super::{check_type, notify};
 use crate::command::{Args, Call, CommandError};
-use crate::crdt::{PartName, put_fields};
+use crate::crdt::put_fields;
 use crate::store::{EntryId, EntryIds, Missing, StreamEdit};
 
 const ZERO: CommandError =
@@ -119,7 +119,7 @@ impl<'a> Options<'a> {
             }
         };
         let id = id.filter(|id| *id > last).ok_or(TOO_SMALL)?;
-        stream.put(PartName::Entry(id), &body);
+        stream.add_entry(id, &body, ids);
         if let Some(token) = &self.token {
             let given_ms = if self.id == NewId::Auto { now_ms } else { id.ms };
             token.remember(stream, &body, id, given_ms);

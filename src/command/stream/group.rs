@@ -46,7 +46,8 @@ fn begin(stream: &mut StreamEdit<'_>, group: &[u8], after: EntryId, read: Option
     let read = read.map(|read| read.min(stream.view().all().added()));
     let delivered = Delivered { floor: after, ..Delivered::default() };
     let since = stream.write.stamp().0;
-    stream.put(PartName::Group { group }, &Progress { since, delivered, read }.to_body());
+    let progress = Progress { since, delivered, read, is_concurrent: false };
+    stream.put(PartName::Group { group }, &progress.to_body());
 }
 
 /// Parses the id of an entry, or `$` for the last one.

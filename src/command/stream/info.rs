@@ -184,7 +184,7 @@ fn describe_group(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>) {
     reply.bulk(b"name");
     reply.bulk(group.name);
     field_id(reply, "last-delivered-id", group.progress.delivered.last());
-    field_known(reply, "entries-read", group.progress.read);
+    field_known(reply, "entries-read", group.entries_read());
     field_known(reply, "lag", group.lag());
 }
 
@@ -199,7 +199,7 @@ pub(super) fn groups(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         field(reply, "consumers", group.consumers().count() as u64);
         field(reply, "pending", group.pending_count() as u64);
         field_id(reply, "last-delivered-id", group.progress.delivered.last());
-        field_known(reply, "entries-read", group.progress.read);
+        field_known(reply, "entries-read", group.entries_read());
         field_known(reply, "lag", group.lag());
     }
     Ok(())

@@ -58,7 +58,7 @@ pub(super) fn xsetid(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         ledger.max_deleted = deleted.filter(|id| *id != EntryId::MIN).unwrap_or(ledger.max_deleted);
         // What the nodes had noted is replaced by one ledger.
         ledgers.iter().for_each(|name| _ = stream.remove(name));
-        stream.edit_ledger(|own| *own = ledger);
+        stream.edit_ledger(|own| own.ledger = ledger);
     })?;
     notify(call, "xsetid", key);
     call.reply.ok();

@@ -22,16 +22,20 @@ impl<V: Value> Collection<V> {
         // As on a single server, SADD keeps the deadline that somebody else has given the member.
         let state = DotState::Live(deadline.after(self.deadline_ms(name)));
         let dot = Dot::new(write.replica(), write.stamp(), state);
+        // An entry of the guest may arrive late, like that of a peer.
+        V::begin_merge(self);
         if self.tombstones.is_empty() && !self.contains(name) {
-            return self.add_as_guest(write, me, name, dot, edit);
+            self.add_as_guest(write, me, name, dot, edit);
+        } else {
+            self.edit_as_guest(write, me, name, |part| {
+                if !part.has_live_dot() {
+                    part.value.forget();
+                }
+                edit(&mut part.value);
+                part.put(dot);
+            });
         }
-        self.edit_as_guest(write, me, name, |part| {
-            if !part.has_live_dot() {
-                part.value.forget();
-            }
-            edit(&mut part.value);
-            part.put(dot);
-        });
+        V::end_merge(&mut self.index, &self.series);
     }
 
     /// Adds a member of which nothing is known.

@@ -24,10 +24,11 @@ impl<V: Value> Collection<V> {
                 .merge_with(&other.forgotten, |mine, theirs| *mine = (*mine).max(*theirs));
             self.apply_forgotten(gc_epoch);
         }
-        self.index.begin_merge();
+        V::begin_merge(self);
         for (name, theirs) in other.known() {
             self.merge_member(&name, &theirs, gc_epoch);
         }
+        V::end_merge(&mut self.index, &self.series);
         self.tidy_expiry_queue();
         let (Some(mine), Some(theirs)) = (&mut self.tracking, &other.tracking) else { return true };
         // Forgotten stamps are known stamps, so a delta that carries them closes its own gap.
@@ -76,7 +77,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Drops all dots that the forgotten stamps cover.
-    fn apply_forgotten(&mut self, gc_epoch: GcEpoch) {
+    pub(super) fn apply_forgotten(&mut self, gc_epoch: GcEpoch) {
         let has_covered_dots = |member: &Member<V>| {
             let covers =
                 |dot: &Dot| self.forgotten.get(dot.replica).is_some_and(|upto| dot.stamp <= *upto);

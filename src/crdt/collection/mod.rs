@@ -1,6 +1,7 @@
 //! Collections whose members may carry a value and may expire: observed-remove maps in which a
 //! concurrent addition wins over a removal, merged member by member.
 
+mod bound;
 mod chunked;
 mod collect;
 mod compact;
@@ -161,6 +162,15 @@ impl<V: Value> Collection<V> {
         }
     }
 
+    /// The deadline that a replica has given to a live member, whether or not it is the one that
+    /// counts.
+    pub(in crate::crdt) fn deadline_set_by(&self, member: &[u8], replica: Replica) -> Option<u64> {
+        match self.live_member(member)?.dots().iter().find(|dot| dot.replica == replica)?.state() {
+            DotState::Live(at_ms) => at_ms,
+            DotState::Dead => None,
+        }
+    }
+
     /// The value of a live member.
     #[must_use]
     pub fn get(&self, member: &[u8]) -> Option<V> {
@@ -186,6 +196,10 @@ impl<V: Value> Collection<V> {
     #[must_use]
     pub fn index(&self) -> &V::Index {
         &self.index
+    }
+
+    pub(in crate::crdt) fn index_mut(&mut self) -> &mut V::Index {
+        &mut self.index
     }
 
     /// Every addition that is not removed, as member, tag and the deadline that the addition set.

@@ -36,6 +36,8 @@ pub(super) struct Tracking {
     pub baselines: Vec<(Name, LocalContribution)>,
     /// Number of baselines that are already sorted and without duplicates.
     sorted_baselines: usize,
+    /// Number of tombstones that the last attempt to replace them by a bound has left.
+    pub unbounded: usize,
     /// See [`Tracking::drained`].
     drained: Tag,
     /// The sum of the digests of all live members, once it was asked for. Only nodes with peers

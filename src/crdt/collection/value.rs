@@ -41,6 +41,10 @@ pub trait Value:
     /// because nearly all members are removed soon. Its log records each removal instead.
     const LOGS_REMOVALS: bool = false;
 
+    /// Whether members are mostly removed in the order in which they were added, so that a bound
+    /// can replace their tombstones (`bound.rs`).
+    const IS_QUEUE: bool = false;
+
     /// A packed collection with more members is unpacked when it is written to.
     const PACKED_MAX: usize = MEMBERS_MAX;
 
@@ -61,6 +65,19 @@ pub trait Value:
             }
         }
         joined
+    }
+
+    /// Called before the members of another state are merged one by one.
+    fn begin_merge(_collection: &mut Collection<Self>) {}
+
+    /// Called after the members of another state were merged.
+    fn end_merge(_index: &mut Self::Index, _series: &Self::Series) {}
+
+    /// Whether a member that has stayed for long may get a new dot, so that it does not keep the
+    /// tombstones of later members from being replaced by a bound. A concurrent removal of the
+    /// member has no effect then.
+    fn is_renewable(_name: &[u8]) -> bool {
+        false
     }
 
     /// Whether the value is visible. A member without a visible value does not exist.
@@ -190,9 +207,6 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
 
     /// Removes a member that was added with this value.
     fn remove_member(&mut self, name: &[u8], value: &V);
-
-    /// Called before the members of another state are merged one by one.
-    fn begin_merge(&mut self) {}
 
     /// Forgets in which order merges have brought the members.
     fn forget_arrival_order(&mut self) {}

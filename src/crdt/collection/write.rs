@@ -46,6 +46,9 @@ impl<V: Value> Collection<V> {
             tracking.raise_seen(write.replica(), write.stamp());
         }
         self.note_change(name);
+        if V::IS_QUEUE {
+            self.bound_tombstones_if_many(write);
+        }
         present.is_none()
     }
 

@@ -23,12 +23,12 @@ pub fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> + Clone {
     std::iter::from_fn(move || reader.bytes().ok())
 }
 
-fn put_id(out: &mut Vec<u8>, id: EntryId) {
+pub(super) fn put_id(out: &mut Vec<u8>, id: EntryId) {
     put_varint(out, id.ms);
     put_varint(out, id.seq);
 }
 
-fn read_id(reader: &mut Reader<'_>) -> Result<EntryId, Malformed> {
+pub(super) fn read_id(reader: &mut Reader<'_>) -> Result<EntryId, Malformed> {
     Ok(EntryId { ms: reader.varint()?, seq: reader.varint()? })
 }
 
@@ -39,46 +39,6 @@ fn put_known(out: &mut Vec<u8>, number: Option<u64>) {
 
 fn read_known(reader: &mut Reader<'_>) -> Result<Option<u64>, Malformed> {
     Ok(reader.varint()?.checked_sub(1))
-}
-
-/// What is left of the entries that a node has deleted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Ledger {
-    /// The highest id that any entry has had.
-    pub last: EntryId,
-    /// The highest id that XDEL has deleted.
-    pub max_deleted: EntryId,
-    /// Number of entries that were deleted. It wraps around, because XSETID can lower the total.
-    pub deleted: u64,
-}
-
-impl Ledger {
-    #[must_use]
-    pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
-        put_id(&mut body, self.last);
-        put_id(&mut body, self.max_deleted);
-        put_varint(&mut body, self.deleted);
-        body
-    }
-
-    /// # Errors
-    /// The bytes are no ledger.
-    pub fn of_body(body: &[u8]) -> Result<Ledger, Malformed> {
-        let mut reader = Reader::new(body);
-        let (last, max_deleted) = (read_id(&mut reader)?, read_id(&mut reader)?);
-        Ok(Ledger { last, max_deleted, deleted: reader.varint()? })
-    }
-
-    /// What several nodes have deleted together.
-    #[must_use]
-    pub fn with(self, other: Ledger) -> Ledger {
-        Ledger {
-            last: self.last.max(other.last),
-            max_deleted: self.max_deleted.max(other.max_deleted),
-            deleted: self.deleted.wrapping_add(other.deleted),
-        }
-    }
 }
 
 /// Up to which entry of each writer a group has been served. Nodes that are cut off from each other
@@ -109,6 +69,12 @@ impl Delivered {
     pub fn raise(&mut self, writer: Replica, id: EntryId) {
         let upto = self.writers.get_or_insert_with(writer, EntryId::default);
         *upto = id.max(*upto);
+    }
+
+    /// Whether everything that `other` has delivered is delivered here, too.
+    #[must_use]
+    pub fn includes(&self, other: &Delivered) -> bool {
+        self.floor >= other.floor && other.writers.iter().all(|(by, upto)| self.upto(by) >= *upto)
     }
 
     pub fn merge(&mut self, other: &Delivered) {
@@ -146,6 +112,8 @@ pub struct Progress {
     /// Number of entries of the stream up to the last one that was delivered; `None` if deletions
     /// have made that uncertain.
     pub read: Option<u64>,
+    /// Whether nodes have added or delivered entries concurrently, so that `read` is not reliable.
+    pub is_concurrent: bool,
 }
 
 impl Progress {
@@ -155,6 +123,7 @@ impl Progress {
         put_varint(&mut body, self.since);
         self.delivered.put(&mut body);
         put_known(&mut body, self.read);
+        body.extend(self.is_concurrent.then_some(1));
         body
     }
 
@@ -164,7 +133,8 @@ impl Progress {
         let mut reader = Reader::new(body);
         let since = reader.varint()?;
         let delivered = Delivered::read(&mut reader)?;
-        Ok(Progress { since, delivered, read: read_known(&mut reader)? })
+        let read = read_known(&mut reader)?;
+        Ok(Progress { since, delivered, read, is_concurrent: reader.byte() == Ok(1) })
     }
 }
 

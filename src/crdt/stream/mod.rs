@@ -10,7 +10,7 @@
 //! | part | one for | contents |
 //! |---|---|---|
 //! | entry | each entry | its fields |
-//! | ledger | each node | what is left of deleted entries: [`Ledger`] |
+//! | ledger | each node | what it has added and deleted: [`NodeLedger`] |
 //! | group | each group | where it begins to read: [`Progress`] |
 //! | progress | each group and node | what the node has delivered: [`Progress`] |
 //! | consumer | each consumer | when it was last active: [`Activity`] |
@@ -18,18 +18,19 @@
 //! | settings | the stream | how long tokens are kept: [`TokenSettings`] |
 //! | token | each idempotent message | the id of its entry |
 
+mod arrivals;
 mod bodies;
 mod entries;
+mod ledger;
 mod name;
 mod order;
 mod part;
 mod plain;
 mod reading;
 
-pub use bodies::{
-    Activity, Delivered, Ledger, Pending, Progress, TokenSettings, fields, put_fields,
-};
+pub use bodies::{Activity, Delivered, Pending, Progress, TokenSettings, fields, put_fields};
 pub use entries::{Entries, Entry};
+pub use ledger::{Ledger, NodeLedger};
 pub use name::{PartKind, PartName};
 pub use order::StreamOrder;
 pub use part::StreamPart;

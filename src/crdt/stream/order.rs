@@ -1,36 +1,33 @@
-//! The order in which the entries of a stream have arrived, and its other parts in the order of
-//! their names.
-//!
-//! Entries that other nodes have added while they were cut off arrive later than local ones with
-//! higher ids. A client that reads a stream by the last id that it has seen would miss them. So the
-//! index notes which entries have arrived late, and [`StreamOrder::after`] returns them after those
-//! that were there before. The notes exist only in memory.
+//! The index of a stream: what is known of the writers of its entries and of the order in which
+//! these have arrived, and its other parts in the order of their names.
 
-use super::{Entries, Entry, EntryId, Ledger, PartKind, PartName, Pending, StreamPart};
+use super::arrivals::Arrivals;
+use super::ledger::Ledgers;
+use super::{Entries, Entry, EntryId, PartKind, PartName, Pending, StreamPart};
 use crate::base::rank_tree::{RankTree, Ranks};
 use crate::base::{Name, Replica, Stamp};
 use crate::crdt::{Index, ReplicaMap};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::OnceLock;
 
-/// Beyond this number, the oldest notes on late entries are joined, so that some entries may be
-/// returned twice.
-const LATE_MAX: usize = 1_000;
-
-/// Entries of one writer that arrived when others with higher ids were there.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Late {
-    /// The highest id that the stream had when they arrived.
-    after: EntryId,
-    writer: Replica,
-    first: EntryId,
-    last: EntryId,
+/// The entries that one replica has added.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Added {
+    /// The highest id of any of them.
+    pub top: EntryId,
+    /// Number of those that are in the stream.
+    pub live: u64,
 }
 
-impl Late {
-    fn has(&self, id: EntryId, writer: Replica) -> bool {
-        self.writer == writer && (self.first..=self.last).contains(&id)
-    }
+/// A merge that is under way.
+#[derive(Clone, Debug)]
+struct Merge {
+    /// The highest id that the stream had before.
+    top: EntryId,
+    /// The new entries with lower ids.
+    late: Vec<(Replica, EntryId)>,
+    /// The entry that was removed last, which the merge adds again if it only changes it.
+    removed: Option<EntryId>,
 }
 
 /// An entry that waits for acknowledgement: its group, when it was delivered, when it was given
@@ -47,16 +44,11 @@ pub struct StreamOrder {
     pending: BTreeMap<Name, usize>,
     /// See [`StreamOrder::ages`].
     ages: OnceLock<BTreeSet<Age>>,
-    /// See [`StreamOrder::ledger`].
-    ledger: OnceLock<Ledger>,
-    /// The highest id of each writer's entries.
-    tops: ReplicaMap<EntryId>,
-    /// The highest id when the merge under way began.
-    top_before: EntryId,
-    /// In the order of their arrival.
-    late: Vec<Late>,
-    /// The entry that was removed last, which a merge adds again if it only changes it.
-    removed: Option<EntryId>,
+    /// See [`StreamOrder::ledgers`].
+    ledgers: OnceLock<Ledgers>,
+    writers: ReplicaMap<Added>,
+    arrivals: Arrivals,
+    merge: Option<Merge>,
 }
 
 impl StreamOrder {
@@ -94,84 +86,67 @@ impl StreamOrder {
         self.ages.get_or_init(read)
     }
 
-    /// What all nodes have deleted. `read` computes it once after each change.
-    pub fn ledger(&self, read: impl FnOnce() -> Ledger) -> Ledger {
-        *self.ledger.get_or_init(read)
+    /// What the ledgers of all nodes say. `read` computes it once after each change.
+    pub(super) fn ledgers(&self, read: impl FnOnce() -> Ledgers) -> &Ledgers {
+        self.ledgers.get_or_init(read)
     }
 
-    /// The writers of entries, each with the highest id of its entries.
-    pub fn writers(&self) -> impl Iterator<Item = (Replica, EntryId)> {
-        self.tops.iter().map(|(writer, top)| (writer, *top))
+    /// The writers of entries.
+    pub(super) fn writers(&self) -> &ReplicaMap<Added> {
+        &self.writers
     }
 
-    /// The ids of the entries that arrived after the one with the id `seen`, in the order of their
-    /// arrival. An id that no entry has stands for the entries before it.
-    pub fn after<'s>(
+    /// The entries that arrived after the one with the id `seen`, in the order of their arrival.
+    pub(super) fn after<'s>(
         &'s self,
         seen: EntryId,
         entries: &'s Entries,
     ) -> impl Iterator<Item = Entry<'s>> {
-        let is_late = move |entry: &Entry<'_>| {
-            let (id, writer) = (entry.id(), entry.tag().replica);
-            self.late.iter().position(|late| late.has(id, writer))
-        };
-        // If the last entry that was seen had arrived late, the client has also seen all that were
-        // there when it did.
-        let seen_entry = if self.has_late() { entries.find(seen) } else { None };
-        let seen_late = seen_entry.as_ref().and_then(is_late);
-        let upto = seen_late.map_or(seen, |at| self.late[at].after);
-        let first = match seen_late {
-            Some(at) => at,
-            None => self.late.partition_point(|late| late.after < upto),
-        };
-        let mut from = upto;
-        let mut pieces = Vec::new();
-        for (at, late) in self.late.iter().enumerate().skip(first) {
-            pieces.push((from, late.after, None));
-            let since = if seen_late == Some(at) { seen } else { EntryId::MIN };
-            pieces.push((since, late.last, Some(at)));
-            from = late.after;
-        }
-        pieces.push((from, EntryId::MAX, None));
-        pieces.into_iter().flat_map(move |(after, last, late)| {
-            let first = after.next().unwrap_or(EntryId::MAX);
-            let all = (first <= last && after < last).then(|| entries.range(first..=last));
-            all.into_iter().flatten().filter(move |entry| is_late(entry) == late)
-        })
+        self.arrivals.after(seen, self.writers.iter().map(|(writer, _)| writer), entries)
     }
 
     /// Whether any entry is known to have arrived later than one with a higher id.
     #[must_use]
     pub fn has_late(&self) -> bool {
-        !self.late.is_empty()
+        !self.arrivals.is_empty()
     }
 
     /// The id of the entry that arrived last, or the highest one that was ever there.
-    #[must_use]
-    pub fn last_arrival(&self, highest: EntryId) -> EntryId {
-        self.late.last().filter(|late| late.after >= highest).map_or(highest, |late| late.last)
+    pub(super) fn last_arrival(&self, highest: EntryId) -> EntryId {
+        self.arrivals.last(highest)
+    }
+
+    /// Begins a merge into a stream in which `highest` is the highest id that any entry has had.
+    pub(super) fn begin_merge(&mut self, highest: EntryId) {
+        let top = highest.max(self.arrivals.top());
+        self.merge = Some(Merge { top, late: Vec::new(), removed: None });
+    }
+
+    /// Notes which entries the merge has brought late.
+    pub(super) fn end_merge(&mut self, entries: &Entries) {
+        if let Some(Merge { top, late, .. }) = self.merge.take()
+            && (!late.is_empty() || self.has_late())
+        {
+            self.arrivals.note(late, top, entries);
+        }
     }
 
     fn note_change(&mut self, name: &[u8]) {
         if is_of(name, PartKind::Ledger) {
-            self.ledger = OnceLock::new();
+            self.ledgers = OnceLock::new();
         }
     }
 
-    fn note_late(&mut self, id: EntryId, writer: Replica) {
-        let after = self.top_before;
-        let mut latest = self.late.iter_mut().rev().take_while(|late| late.after == after);
-        if let Some(late) = latest.find(|late| late.writer == writer) {
-            (late.first, late.last) = (late.first.min(id), late.last.max(id));
-            return;
-        }
-        self.late.push(Late { after, writer, first: id, last: id });
-        if self.late.len() > LATE_MAX {
-            let oldest = self.late.remove(0);
-            if let Some(next) = self.late.iter_mut().find(|late| late.writer == oldest.writer) {
-                (next.first, next.last) =
-                    (next.first.min(oldest.first), next.last.max(oldest.last));
+    fn add_entry(&mut self, id: EntryId, writer: Replica) {
+        let added = self.writers.get_or_insert_with(writer, Added::default);
+        *added = Added { top: id.max(added.top), live: added.live + 1 };
+        match &mut self.merge {
+            Some(merge) if merge.removed != Some(id) && id < merge.top => {
+                merge.late.push((writer, id))
             }
+            // XSETID has lowered the ids, so the notes no longer say where new entries belong.
+            None if id < self.arrivals.top() && id == added.top => self.forget_arrival_order(),
+            _ => {}
         }
     }
 }
@@ -209,17 +184,17 @@ impl Index<StreamPart> for StreamOrder {
             }
             return;
         };
-        let writer = part.tag().replica;
-        let top = self.tops.get_or_insert_with(writer, EntryId::default);
-        *top = id.max(*top);
-        if self.removed.take() != Some(id) && id < self.top_before {
-            self.note_late(id, writer);
-        }
+        self.add_entry(id, part.tag().replica);
     }
 
     fn remove_member(&mut self, name: &[u8], part: &StreamPart) {
         if let Some(PartName::Entry(id)) = PartName::of(name) {
-            self.removed = Some(id);
+            if let Some(added) = self.writers.get_mut(part.tag().replica) {
+                added.live = added.live.saturating_sub(1);
+            }
+            if let Some(merge) = &mut self.merge {
+                merge.removed = Some(id);
+            }
             return;
         }
         self.names.remove(|known| (**known).cmp(name));
@@ -241,22 +216,18 @@ impl Index<StreamPart> for StreamOrder {
         [PartKind::Entry, PartKind::Pending, PartKind::Ledger].iter().any(|kind| is_of(name, *kind))
     }
 
-    fn begin_merge(&mut self) {
-        self.top_before = self.tops.iter().map(|(_, top)| *top).max().unwrap_or_default();
-    }
-
     fn forget_arrival_order(&mut self) {
-        self.late = Vec::new();
+        self.arrivals = Arrivals::default();
     }
 
     fn is_kept(&self) -> bool {
-        !self.late.is_empty() || self.has_groups
+        self.has_late() || self.has_groups
     }
 
     fn heap_bytes(&self) -> usize {
         self.names.heap_bytes()
-            + self.tops.heap_bytes()
-            + self.late.capacity() * size_of::<Late>()
+            + self.writers.heap_bytes()
+            + self.arrivals.heap_bytes()
             + self.pending.len() * size_of::<(Name, usize)>()
             + self.ages.get().map_or(0, BTreeSet::len) * size_of::<Age>()
     }

@@ -1,6 +1,6 @@
 //! The value of a stream's part: a register.
 
-use super::{Entries, StreamOrder};
+use super::{Entries, PartKind, Stream, StreamOrder};
 use crate::base::codec::Malformed;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::wire::{Decoder, Encoder};
@@ -41,6 +41,11 @@ impl StreamPart {
         self.writes.first().map_or(&[], |latest| &latest.body)
     }
 
+    /// The last write of each replica with its contents, from the latest on.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (Tag, &[u8])> {
+        self.writes.iter().map(|written| (written.tag, &*written.body))
+    }
+
     /// Whether only one replica has written the part.
     pub(super) fn has_one_writer(&self) -> bool {
         self.writes.len() == 1
@@ -76,6 +81,7 @@ const WITH_TAG: u8 = 1;
 
 impl Value for StreamPart {
     const LOGS_REMOVALS: bool = true;
+    const IS_QUEUE: bool = true;
 
     /// Most commands look at the ends of a stream and at its ledger, which are found faster in the
     /// full form. That takes little more memory for so many entries.
@@ -83,6 +89,21 @@ impl Value for StreamPart {
 
     type Index = StreamOrder;
     type Series = Entries;
+
+    fn begin_merge(stream: &mut Stream) {
+        let highest = stream.last_id();
+        stream.index_mut().begin_merge(highest);
+    }
+
+    fn end_merge(index: &mut StreamOrder, entries: &Entries) {
+        index.end_merge(entries);
+    }
+
+    /// Entries, their deliveries and tokens come and go. The other parts stay.
+    fn is_renewable(name: &[u8]) -> bool {
+        let passing = [PartKind::Entry, PartKind::Pending, PartKind::Token];
+        !passing.iter().any(|kind| name.first() == Some(&(*kind as u8)))
+    }
 
     fn merge(&mut self, other: &StreamPart) {
         other.writes.iter().for_each(|written| self.include(written.clone()));

@@ -35,7 +35,7 @@ impl Stream {
             PartName::Ledger { .. } | PartName::Progress { .. } => None,
             PartName::Group { group } => {
                 let group = self.group(group)?;
-                let (last, read) = (group.progress.delivered.last(), group.progress.read);
+                let (last, read) = (group.progress.delivered.last(), group.entries_read());
                 // An entry that arrived late may have a lower id than those that were delivered. It
                 // must not be missed, so that some may be delivered again.
                 let next =
@@ -54,6 +54,6 @@ impl Progress {
     #[must_use]
     pub fn behind(last: EntryId, read: Option<u64>) -> Progress {
         let delivered = Delivered { floor: last, ..Delivered::default() };
-        Progress { since: 0, delivered, read }
+        Progress { delivered, read, ..Progress::default() }
     }
 }

@@ -3,7 +3,7 @@
 use super::entries::Range;
 use super::order::age_of;
 use super::{
-    Activity, Entry, EntryId, Ledger, PartKind, PartName, Pending, Progress, Stream, StreamPart,
+    Activity, Entry, EntryId, PartKind, PartName, Pending, Progress, Stream, StreamPart,
     TokenSettings,
 };
 use crate::base::rank_tree::Ranks;
@@ -59,28 +59,6 @@ impl Stream {
         self.index().last_arrival(self.last_id())
     }
 
-    /// What all nodes have deleted.
-    #[must_use]
-    pub fn ledger(&self) -> Ledger {
-        self.index().ledger(|| {
-            let ledgers = self.parts(&[PartKind::Ledger as u8]);
-            let ledgers = ledgers.filter_map(|(_, part)| Ledger::of_body(part.body()).ok());
-            ledgers.fold(Ledger::default(), Ledger::with)
-        })
-    }
-
-    /// The highest id that any entry has had.
-    #[must_use]
-    pub fn last_id(&self) -> EntryId {
-        self.series().top().unwrap_or_default().max(self.ledger().last)
-    }
-
-    /// Number of entries that were ever added.
-    #[must_use]
-    pub fn added(&self) -> u64 {
-        self.ledger().deleted.wrapping_add(self.length() as u64)
-    }
-
     #[must_use]
     pub fn token_settings(&self) -> Option<TokenSettings> {
         TokenSettings::of_body(self.find_part(PartName::Settings)?.body()).ok()
@@ -119,13 +97,20 @@ impl Stream {
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<GroupView<'s>> {
         let mut progress =
             Progress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
+        // Each node writes all that it knows to be delivered. So unless nodes have delivered
+        // concurrently, one part has it all.
+        let mut has_all = true;
         for (_, part) in self.parts(&PartName::prefix(PartKind::Progress, Some(name))) {
             let Ok(of_node) = Progress::of_body(part.body()) else { continue };
             if of_node.since == progress.since {
+                has_all = has_all && progress.delivered.includes(&of_node.delivered)
+                    || of_node.delivered.includes(&progress.delivered);
                 progress.delivered.merge(&of_node.delivered);
                 progress.read = of_node.read.max(progress.read);
+                progress.is_concurrent |= of_node.is_concurrent;
             }
         }
+        progress.is_concurrent |= !has_all || self.has_concurrent_additions();
         Some(GroupView { stream: self, name, progress })
     }
 
@@ -172,8 +157,9 @@ impl<'s> GroupView<'s> {
     /// The entries that were not delivered to any consumer yet, in the order of their ids.
     pub fn undelivered(&self) -> impl Iterator<Item = Entry<'s>> + use<'s> {
         let (stream, delivered) = (self.stream, self.progress.delivered.clone());
-        let writers = stream.index().writers();
-        let behind = writers.filter(|(writer, top)| *top > delivered.upto(*writer));
+        let writers = stream.index().writers().iter();
+        let behind =
+            writers.filter(|(writer, added)| added.live > 0 && added.top > delivered.upto(*writer));
         let from = behind.map(|(writer, _)| delivered.upto(writer)).min();
         let from = from.and_then(EntryId::next);
         from.into_iter()
@@ -185,6 +171,9 @@ impl<'s> GroupView<'s> {
     /// that uncertain.
     #[must_use]
     pub fn lag(&self) -> Option<u64> {
+        if self.progress.is_concurrent {
+            return Some(self.count_undelivered());
+        }
         let (added, last) = (self.stream.added(), self.progress.delivered.last());
         let Some(first) = self.stream.ids().next() else {
             return Some(0);
@@ -197,6 +186,22 @@ impl<'s> GroupView<'s> {
             _ => self.stream.added_upto(last),
         };
         read.map(|read| added.wrapping_sub(read))
+    }
+
+    /// Number of entries that the group has read or skipped; `None` if deletions have made that
+    /// uncertain.
+    #[must_use]
+    pub fn entries_read(&self) -> Option<u64> {
+        match self.progress.is_concurrent {
+            true => Some(self.stream.added().saturating_sub(self.count_undelivered())),
+            false => self.progress.read,
+        }
+    }
+
+    fn count_undelivered(&self) -> u64 {
+        let last = self.progress.delivered.last();
+        let late = self.undelivered().take_while(|entry| entry.id() <= last).count();
+        (late + self.stream.series().count_after(last)) as u64
     }
 
     /// Notes that this node delivers entries, in the order of their ids.

@@ -1,7 +1,8 @@
 //! Access to streams.
 
 use super::members::{Edit, Missing, Target, View};
-use crate::crdt::{EntryId, Ledger, MemberDeadline, PartKind, PartName, StreamPart};
+use crate::base::Replica;
+use crate::crdt::{EntryId, Ledger, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart};
 use crate::store::forms::AccessError;
 use crate::store::key::KeyRef;
 use crate::store::scope::Keys;
@@ -86,6 +87,28 @@ impl StreamView<'_> {
         }
     }
 
+    /// Whether any replica counts the entries that it adds.
+    fn has_counting_writers(&self) -> bool {
+        match self.either() {
+            Right(full) => full.counting_writers().len() > 0,
+            Left(packed) => {
+                let names =
+                    packed.iter().filter(|it| it.first() == Some(&(PartKind::Ledger as u8)));
+                let parts = names.filter_map(|name| packed.get(name));
+                parts.filter_map(|it| NodeLedger::of_body(it.body()).ok()).any(|it| it.added > 0)
+            }
+        }
+    }
+
+    /// Number of the entries that counting replicas have added.
+    fn length_of_counting(&self) -> u64 {
+        if !self.has_counting_writers() {
+            return 0;
+        }
+        let length_of = |writer: Replica| self.all().length_of(writer);
+        self.all().counting_writers().map(length_of).sum()
+    }
+
     /// Number of entries.
     #[must_use]
     pub fn length(&self) -> usize {
@@ -127,18 +150,33 @@ impl StreamEdit<'_> {
         self.remove(&part.to_name())
     }
 
-    /// Changes what this node's ledger says.
-    pub fn edit_ledger(&mut self, edit: impl FnOnce(&mut Ledger)) {
-        let part = PartName::Ledger { node: self.write.replica().node };
-        let mut ledger = match self.view().either() {
-            Right(full) => full.find_part(part).and_then(|part| Ledger::of_body(part.body()).ok()),
-            Left(packed) => {
-                packed.get(&part.to_name()).and_then(|part| Ledger::of_body(part.body()).ok())
-            }
+    /// Adds an entry. A node that has others beside it counts its entries in its ledger, and so
+    /// does one that has done that before.
+    pub fn add_entry(&mut self, id: EntryId, body: &[u8], ids: EntryIds) {
+        if ids.node.is_some() || self.view().has_counting_writers() {
+            let me = self.write.replica();
+            let (length, added, is_concurrent) = {
+                let view = self.view();
+                let all = view.all();
+                (all.length_of(me), all.added(), all.has_concurrent_additions())
+            };
+            self.edit_ledger(|own| {
+                own.added = if own.added == 0 { length } else { own.added } + 1;
+                (own.total, own.is_concurrent) = (added.wrapping_add(1), is_concurrent);
+                own.ledger.last = id;
+            });
         }
-        .unwrap_or_default();
-        edit(&mut ledger);
-        self.put(part, &ledger.to_body());
+        self.put(PartName::Entry(id), body);
+    }
+
+    /// Changes what this node's ledger says.
+    pub fn edit_ledger(&mut self, edit: impl FnOnce(&mut NodeLedger)) {
+        let me = self.write.replica();
+        let name = PartName::Ledger { node: me.node }.to_name();
+        let known = self.view().value(&name);
+        let mut own = known.map(|part| NodeLedger::continued_by(&part, me)).unwrap_or_default();
+        edit(&mut own);
+        self.put_named(&name, &own.to_body(), None);
     }
 
     /// Deletes entries; returns how many existed. `by_id` says whether they were named, and not
@@ -148,7 +186,7 @@ impl StreamEdit<'_> {
         if ids.peek().is_none() {
             return 0;
         }
-        let last = self.view().last_id();
+        let (last, counted_before) = (self.view().last_id(), self.view().length_of_counting());
         let (mut count, mut highest) = (0, EntryId::MIN);
         for id in ids {
             if self.drop_part(PartName::Entry(id)) {
@@ -156,7 +194,12 @@ impl StreamEdit<'_> {
             }
         }
         if count > 0 {
-            self.edit_ledger(|ledger| {
+            let counted = match counted_before {
+                0 => 0,
+                before => before - self.view().length_of_counting(),
+            };
+            self.edit_ledger(|NodeLedger { ledger, deleted_counted, .. }| {
+                *deleted_counted = deleted_counted.wrapping_add(counted);
                 ledger.deleted = ledger.deleted.wrapping_add(count as u64);
                 ledger.last = ledger.last.max(last);
                 if by_id {

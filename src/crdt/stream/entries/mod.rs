@@ -60,6 +60,16 @@ impl Entries {
         Some(Entry { entries: self, record })
     }
 
+    /// Number of entries with higher ids than this one.
+    #[must_use]
+    pub fn count_after(&self, id: EntryId) -> usize {
+        let Some(from) = id.next() else { return 0 };
+        let of_id = self.chunks.range(..from).next_back().map(|(_, chunk)| chunk);
+        let records = of_id.into_iter().flat_map(|chunk| chunk.records(&self.writers));
+        let later: usize = self.chunks.range(from..).map(|(_, chunk)| chunk.len()).sum();
+        records.filter(|record| record.id >= from).count() + later
+    }
+
     /// The highest id of any entry.
     #[must_use]
     pub fn top(&self) -> Option<EntryId> {

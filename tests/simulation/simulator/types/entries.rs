@@ -48,7 +48,7 @@ fn add(task: &mut Task<'_, '_>) -> Acted {
     let (number, now_ms, ids) = (task.number, task.keys.now_ms(), task.keys.entry_ids());
     let added = edit(task, |stream| {
         let id = ids.next(stream.view().last_id(), now_ms)?;
-        stream.put(PartName::Entry(id), &number.to_be_bytes());
+        stream.add_entry(id, &number.to_be_bytes(), ids);
         Some(id)
     })?;
     match added {

@@ -1,0 +1,65 @@
+//! Replaces the tombstones of a list or stream by a bound.
+//!
+//! Tombstones wait until all members of the cluster have confirmed them, which takes days if one is
+//! down. But in a queue the oldest members go first. If all dots of this replica up to a stamp are
+//! dead, then that stamp says the same as their tombstones, in the way in which DEL records what it
+//! has forgotten. Each replica does this for its own dots, because it is sure to know all of them.
+
+use super::{Collection, MemberDeadline, Value};
+use crate::base::{Name, Stamp};
+use crate::crdt::Write;
+
+/// Fewer tombstones than this are left to the garbage collection.
+const TOMBSTONES_MIN: usize = 2_048;
+
+/// Number of GC epochs, of about a second each, after which a tombstone is overdue.
+const OVERDUE_EPOCHS: u32 = 30;
+
+impl<V: Value> Collection<V> {
+    /// Raises the bound of the replica of `write` if there are many tombstones. That takes a pass
+    /// over all members, so it waits for at least as many new tombstones.
+    pub(super) fn bound_tombstones_if_many(&mut self, write: &Write) {
+        let (count, len) = (self.tombstones.len(), self.len());
+        let Some(tracking) = &mut self.tracking else { return };
+        tracking.unbounded = tracking.unbounded.min(count);
+        if count >= 2 * tracking.unbounded + len.max(TOMBSTONES_MIN) {
+            // The writes that renew members must not begin this again.
+            tracking.unbounded = count;
+            self.renew_if_overdue(write);
+            self.raise_bound(write);
+        }
+    }
+
+    /// Gives a new dot to the members that would keep the bound down for good, such as the groups
+    /// of a stream. That changes how they merge, so it is done only while a node is away.
+    fn renew_if_overdue(&mut self, write: &Write) {
+        let now = write.tombstones.gc_epoch().0;
+        if !self.tombstones.values().any(|it| it.gc_epoch.0.saturating_add(OVERDUE_EPOCHS) <= now) {
+            return;
+        }
+        let names = self.members.iter().map(|member| member.name());
+        let own =
+            names.filter(|name| V::is_renewable(name) && self.has_added(name, write.replica()));
+        for name in own.map(Name::from_slice).collect::<Vec<_>>() {
+            self.change(write, &name, MemberDeadline::Keep, |_| {});
+        }
+    }
+
+    fn raise_bound(&mut self, write: &Write) {
+        let me = write.replica();
+        let own_stamps = self.live().filter_map(|(_, member)| {
+            let own = member.dots().iter().find(|dot| dot.replica == me && dot.is_live());
+            own.map(|dot| dot.stamp)
+        });
+        let bound = Stamp(own_stamps.min().unwrap_or_default().0.saturating_sub(1));
+        let mut dots = self.tombstones.values().flat_map(|it| it.member.dots());
+        if dots.any(|dot| dot.replica == me && dot.stamp <= bound) {
+            let forgotten = self.forgotten.get_or_insert_with(me, Stamp::default);
+            *forgotten = bound.max(*forgotten);
+            self.apply_forgotten(write.tombstones.gc_epoch());
+        }
+        if let Some(tracking) = &mut self.tracking {
+            tracking.unbounded = self.tombstones.len();
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The order in which the entries of a stream have arrived on this node.
+//!
+//! An entry of another node can arrive after one with a higher id. A client that reads a stream by
+//! the last id that it has seen would miss it. So such entries are noted as *late*, each with the
+//! highest id that the stream had when it arrived. The order of arrival is that of the ids, with
+//! the late entries moved after that id. The notes exist only in memory.
+
+use super::{Entries, Entry, EntryId};
+use crate::base::Replica;
+use crate::crdt::Series;
+use std::collections::{BTreeMap, VecDeque};
+
+/// Notes whose entries were all deleted are kept for the readers that have stopped at one of them.
+/// Beyond this number, only the latest ones are kept.
+const EMPTY_NOTES_KEPT: usize = 1_024;
+
+/// All entries of one writer within a range of ids, which have arrived late and together.
+#[derive(Clone, Copy, Debug)]
+struct Late {
+    /// Rises with the order of arrival.
+    number: u64,
+    /// The highest id that the stream had when the entries arrived.
+    after: EntryId,
+    writer: Replica,
+    first: EntryId,
+    last: EntryId,
+}
+
+/// The notes on the late entries of a stream. The ranges of one writer do not overlap.
+#[derive(Clone, Debug, Default)]
+pub struct Arrivals {
+    /// Ordered by `number` and `first`, and therefore by `after`.
+    notes: VecDeque<Late>,
+    /// The number of each note, by its writer and its first id.
+    numbers: BTreeMap<(Replica, EntryId), u64>,
+    /// The number of notes that the last search for empty ones has left.
+    swept: usize,
+}
+
+impl Late {
+    fn entries<'s>(self, from: EntryId, all: &'s Entries) -> impl Iterator<Item = Entry<'s>> {
+        all.range(from..=self.last).filter(move |entry| entry.tag().replica == self.writer)
+    }
+}
+
+impl Arrivals {
+    pub fn is_empty(&self) -> bool {
+        self.notes.is_empty()
+    }
+
+    /// The highest id after which entries have arrived late.
+    pub fn top(&self) -> EntryId {
+        self.notes.back().map_or(EntryId::MIN, |late| late.after)
+    }
+
+    /// The id of the entry that arrived last. `highest` is the highest id that was ever there.
+    pub fn last(&self, highest: EntryId) -> EntryId {
+        self.notes.back().filter(|late| late.after >= highest).map_or(highest, |late| late.last)
+    }
+
+    /// The entries that arrived after the one with the id `seen`, in the order of their arrival. An
+    /// id that no entry has had stands for the entries before it.
+    pub fn after<'s>(
+        &'s self,
+        seen: EntryId,
+        writers: impl Iterator<Item = Replica>,
+        entries: &'s Entries,
+    ) -> impl Iterator<Item = Entry<'s>> {
+        // A client that has seen a late entry has also seen all that were there when it arrived.
+        let of_seen = self.index_of_seen(seen, writers, entries);
+        let rest = of_seen.zip(seen.next()).map(|(at, from)| self.notes[at].entries(from, entries));
+        let upto = of_seen.map_or(seen, |at| self.notes[at].after);
+        let next =
+            of_seen.map_or_else(|| self.notes.partition_point(|it| it.after < seen), |at| at + 1);
+        let notes = self.notes.range(next..).map(Some).chain([None]);
+        let pieces = notes.scan(upto, move |upto, late| {
+            let end = late.map_or(EntryId::MAX, |late| late.after);
+            let from = std::mem::replace(upto, end).next().filter(|from| *from <= end);
+            let in_order = from.into_iter().flat_map(move |from| entries.range(from..=end));
+            let in_order = in_order.filter(|entry| !self.is_late(entry));
+            Some(in_order.chain(late.into_iter().flat_map(|it| it.entries(it.first, entries))))
+        });
+        rest.into_iter().flatten().chain(pieces.flatten())
+    }
+
+    /// Notes that one merge has brought these entries, whose ids are below `after`.
+    pub fn note(&mut self, mut late: Vec<(Replica, EntryId)>, after: EntryId, entries: &Entries) {
+        late.sort_unstable();
+        let is_next = |(writer, id): &(Replica, EntryId), next: &(Replica, EntryId)| {
+            let mut between = entries.range(*id..=next.1).skip(1);
+            *writer == next.0
+                && between
+                    .find(|it| it.tag().replica == *writer)
+                    .is_some_and(|it| it.id() == next.1)
+        };
+        let runs = late.chunk_by(is_next).filter_map(|run| run.first().zip(run.last()));
+        let mut runs: Vec<_> = runs.map(|(first, last)| (first.1, last.1, first.0)).collect();
+        runs.sort_unstable();
+        for (first, last, writer) in runs {
+            let number = self.notes.back().map_or(0, |late| late.number + 1);
+            let late = Late { number, after, writer, first, last };
+            self.make_room_for(&late);
+            self.insert(self.notes.len(), late);
+        }
+        self.drop_unused(entries);
+    }
+
+    pub fn heap_bytes(&self) -> usize {
+        self.notes.capacity() * size_of::<Late>()
+            + self.numbers.len() * size_of::<((Replica, EntryId), u64)>()
+    }
+
+    fn is_late(&self, entry: &Entry<'_>) -> bool {
+        !self.is_empty() && self.index_of(entry.tag().replica, entry.id()).is_some()
+    }
+
+    /// The index of the note whose range has an id of a writer.
+    fn index_of(&self, writer: Replica, id: EntryId) -> Option<usize> {
+        self.index_before(writer, id).filter(|at| id <= self.notes[*at].last)
+    }
+
+    /// The index of the writer's note with the highest range that begins at or before an id.
+    fn index_before(&self, writer: Replica, id: EntryId) -> Option<usize> {
+        let ((_, first), number) =
+            self.numbers.range((writer, EntryId::MIN)..=(writer, id)).next_back()?;
+        self.notes.binary_search_by_key(&(*number, *first), |late| (late.number, late.first)).ok()
+    }
+
+    /// The index of the note on the entry that a client has seen last, which may be deleted by now.
+    fn index_of_seen(
+        &self,
+        seen: EntryId,
+        writers: impl Iterator<Item = Replica>,
+        entries: &Entries,
+    ) -> Option<usize> {
+        if self.is_empty() {
+            return None;
+        }
+        if let Some(entry) = entries.find(seen) {
+            return self.index_of(entry.tag().replica, seen);
+        }
+        // Ranges of several writers may have the id. If a node has chosen it, it names the node.
+        let was_entry_of = |at: &usize| {
+            let Late { writer, first, last, .. } = self.notes[*at];
+            seen == first || seen == last || seen.seq as u32 == writer.node
+        };
+        writers.filter_map(|writer| self.index_of(writer, seen)).filter(was_entry_of).min()
+    }
+
+    fn insert(&mut self, at: usize, late: Late) {
+        self.numbers.insert((late.writer, late.first), late.number);
+        self.notes.insert(at, late);
+    }
+
+    /// Cuts the range of `new` out of the earlier notes of its writer. They overlap if `new` fills
+    /// a gap in what the writer has sent.
+    fn make_room_for(&mut self, new: &Late) {
+        while let Some(at) = self.index_before(new.writer, new.last)
+            && self.notes[at].last >= new.first
+            && let Some(old) = self.notes.remove(at)
+        {
+            self.numbers.remove(&(old.writer, old.first));
+            let upper = new.last.next().map(|first| Late { first, ..old });
+            let lower = new.first.previous().map(|last| Late { last, ..old });
+            for part in [upper, lower].into_iter().flatten().filter(|it| it.first <= it.last) {
+                self.insert(at, part);
+            }
+        }
+    }
+
+    /// Drops the notes before which no entry is left, and most of those whose entries are deleted.
+    fn drop_unused(&mut self, entries: &Entries) {
+        let first = entries.range(EntryId::MIN..=EntryId::MAX).next().map(|entry| entry.id());
+        while let Some(late) = self.notes.front().copied()
+            && first.is_none_or(|first| late.after < first)
+        {
+            self.numbers.remove(&(late.writer, late.first));
+            self.notes.pop_front();
+        }
+        self.swept = self.swept.min(self.notes.len());
+        if self.notes.len() < 2 * self.swept.max(entries.len()).max(EMPTY_NOTES_KEPT) {
+            return;
+        }
+        let kept_from = self.notes[self.notes.len() - EMPTY_NOTES_KEPT].number;
+        self.notes
+            .retain(|it| it.number >= kept_from || it.entries(it.first, entries).next().is_some());
+        self.numbers = self.notes.iter().map(|it| ((it.writer, it.first), it.number)).collect();
+        self.swept = self.notes.len();
+    }
+}
