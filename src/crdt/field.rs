@@ -106,6 +106,11 @@ impl Field {
         self.0 = Form::of(counter);
     }
 
+    /// The field that holds a counter without bits or registers.
+    pub(super) fn of_counter(counter: Counter) -> Field {
+        Field(Form::of(Box::new(counter)))
+    }
+
     /// The field as a [`Counter`].
     #[must_use]
     pub fn to_counter(&self) -> Counter {

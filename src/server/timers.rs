@@ -1,13 +1,12 @@
 //! Periodic tasks of the server: expiry, eviction, statistics, and idle clients.
 
 use crate::command::blocking;
-use crate::command::key::once;
 use crate::command::script::look_at_functions;
 use crate::config::Config;
 use crate::metrics::memory;
 use crate::node::clock::unix_ms;
 use crate::node::{ClientHandle, Node};
-use crate::store::{Kind, Mode, Room, Scope, TOKENS};
+use crate::store::{Retries, Room};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,10 +20,8 @@ const STEP_ENTRIES: usize = 1000;
 const SAMPLE: Duration = Duration::from_millis(100);
 /// Interval at which deferred memory is freed.
 const GARBAGE: Duration = Duration::from_millis(100);
-/// Interval at which counts are taken back of which another node has a later record.
+/// Interval at which the counts of repeated commands are cancelled.
 const RETRIES: Duration = Duration::from_millis(100);
-/// Number of records that are looked at in each interval after a start.
-const RECORDS: usize = 1000;
 /// Poll interval while a running script delays clients that wait for keys.
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which idle clients are closed.
@@ -40,7 +37,7 @@ pub fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(free_garbage(node.clone()));
     timers.spawn_local(serve_waiting(node.clone()));
     timers.spawn_local(sample(node.clone()));
-    timers.spawn_local(settle_retries(node.clone()));
+    timers.spawn_local(cancel_repeats(node.clone()));
     timers.spawn_local(close_idle(node.clone()));
     timers.spawn_local(watch_certificates(node.clone()));
     timers
@@ -141,31 +138,14 @@ async fn free_garbage(node: Arc<Node>) {
     }
 }
 
-/// Takes back what this node has counted for tokens of ONCE under which another node has run the
-/// command later. After a start, and whenever there were too many, all tokens are looked at.
-async fn settle_retries(node: Arc<Node>) {
-    let (mut ticks, mut cursor) = (interval(RETRIES), Some(0));
+/// Cancels the counts of commands that a client has repeated with ONCE on another node.
+async fn cancel_repeats(node: Arc<Node>) {
+    let (mut ticks, mut retries) = (interval(RETRIES), Retries::default());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
         ticks.tick().await;
-        if node.is_loading() || !node.keyspace.has_peers() {
-            continue;
-        }
-        let now_ms = unix_ms();
-        match node.keyspace.take_retried() {
-            Some(names) => {
-                let in_use = names.iter().filter(|name| !once::settle(&node, name, now_ms));
-                in_use.for_each(|name| node.keyspace.note_retried(name));
-            }
-            None => cursor = Some(0),
-        }
-        if let Some(from) = cursor
-            && let Some(keys) = node.keyspace.open_nowait(Scope::Scan, Mode::Shared, now_ms)
-        {
-            let page = keys.scan(TOKENS, from, RECORDS, &mut |_, kind| kind == Kind::Hash);
-            drop(keys);
-            page.names.iter().for_each(|name| node.keyspace.note_retried(name));
-            cursor = Some(page.cursor).filter(|cursor| *cursor != 0);
+        if !node.is_loading() && node.keyspace.has_peers() {
+            retries.step(&node.keyspace, unix_ms());
         }
     }
 }

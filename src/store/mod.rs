@@ -10,10 +10,10 @@ mod table;
 mod watchers;
 
 pub use access::{
-    Amount, AnySet, CountMark, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, Guest,
-    GuestChange, HashEdit, HashView, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEnd,
-    Missing, Room, ScanPage, SetEdit, SetView, SortedEdit, SortedView, StreamBuilder, StreamEdit,
-    StreamView, Value, View, Written, stream_elements,
+    Amount, AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, Guest, GuestChange,
+    HashEdit, HashView, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEnd, Missing,
+    Retries, Room, ScanPage, SetEdit, SetView, SortedEdit, SortedView, StreamBuilder, StreamEdit,
+    StreamView, Value, View, Written, once_tokens, stream_elements,
 };
 pub use changes::{
     Drained, KeyTombstones, Loaded, Merged, MultiKeyBlocked, NotMerged, Part, Readers, Undrained,

@@ -1,7 +1,8 @@
 //! A client that gets no reply may retry on another node. The command counts once in the end, even
 //! if the two nodes had not heard of each other.
 
-use crate::clients::{ask, tell};
+use crate::clients::{ask, tell, try_ask};
+use crate::groups;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::eventually;
@@ -79,9 +80,28 @@ fn a_count_that_was_deleted_is_not_taken_back() {
     }
 }
 
-/// The note of what a node has to take back is on its disk.
+/// Runs all commands on a node, and then counts beside them, which shows when they have arrived.
+fn run_all(cluster: &Cluster, node: usize) {
+    COUNTS.iter().for_each(|(command, ..)| once(cluster, node, command));
+    ask::<i64>(&mut cluster.connect(node), "INCR attempts");
+}
+
+/// Waits until the running nodes have both attempts, and each command counts once.
+fn expect_once(cluster: &Cluster) {
+    for node in cluster.running() {
+        let mut client = cluster.connect(node);
+        eventually("both have arrived", || try_ask(&mut client, "GET attempts") == Ok(2));
+        for (command, read, expected) in COUNTS {
+            eventually(&format!("{command} counts once"), || {
+                ask::<String>(&mut client, read) == *expected
+            });
+        }
+    }
+}
+
+/// The node counts in another epoch after the restart.
 #[test]
-fn a_node_that_was_restarted_takes_its_count_back() {
+fn a_command_counts_once_if_its_first_node_restarts() {
     let folder = tempfile::tempdir().expect("a folder");
     let dir = ["--dir", folder.path().to_str().expect("UTF-8")];
     let mut cluster = Cluster::planned(&["--appendonly", "yes", "--appendfsync", "always"]);
@@ -89,20 +109,63 @@ fn a_node_that_was_restarted_takes_its_count_back() {
     cluster.run(1);
     cluster.wait_for_links();
     cluster.between(&[0], &[1], Way::Reset);
-    once(&cluster, 0, "INCR views");
+    run_all(&cluster, 0);
     cluster.kill(0);
-    once(&cluster, 1, "INCR views");
+    run_all(&cluster, 1);
     cluster.run_with(0, &dir);
-    let mut client = cluster.connect(0);
-    eventually("it has its count", || ask::<Option<i64>>(&mut client, "GET views") == Some(1));
-    cluster.heal();
-    for node in 0..2 {
-        let mut client = cluster.connect(node);
-        eventually("it counts once", || {
-            ask::<Option<i64>>(&mut client, "GET views") == Some(1)
-                && ask::<i64>(&mut client, "DBSIZE") == 1
-        });
-    }
+    expect_once(cluster.heal());
+}
+
+#[test]
+fn a_command_counts_once_if_its_first_node_is_lost() {
+    let mut cluster = Cluster::start(3);
+    cluster.between(&[0, 2], &[1], Way::Reset);
+    run_all(&cluster, 0);
+    let mut witness = cluster.connect(2);
+    eventually("it has arrived", || try_ask(&mut witness, "GET attempts") == Ok(1));
+    cluster.kill(0);
+    run_all(&cluster, 1);
+    expect_once(cluster.heal());
+}
+
+/// A removed node writes its counts again under a new epoch when it rejoins.
+#[test]
+fn a_command_counts_once_if_its_first_node_is_removed_and_rejoins() {
+    let cluster = Cluster::start(3);
+    tell(&mut cluster.connect(0), &["INCRBY sold 7", "DECRBY sold 7", "WAIT 2 30000"]);
+    let id: String = ask(&mut cluster.connect(0), "CLUSTER MYID");
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    run_all(&cluster, 0);
+    run_all(&cluster, 1);
+    tell(&mut cluster.connect(1), &[&format!("CLUSTER FORGET {id}")]);
+    expect_once(cluster.heal());
+}
+
+/// The old group may drop the keys before it has noticed the retries.
+#[test]
+fn a_command_counts_once_if_its_key_moves() {
+    let cluster = groups::start(&["main", "main", "b"]);
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    run_all(&cluster, 0);
+    run_all(&cluster, 1);
+    groups::give(cluster.heal(), (0, 16_383), 2);
+    expect_once(&cluster);
+}
+
+/// The third node keeps all tokens, but not the keys of the first group.
+#[test]
+fn a_token_does_not_arrive_through_another_group_without_its_count() {
+    let mut cluster = groups::start_with(&["main", "main", "b"], &["--cluster-sync-interval", "1"]);
+    cluster.between(&[0], &[1], Way::Reset);
+    tell(&mut cluster.connect(0), &["ONCE token INCR views"]);
+    let rounds = |cluster: &Cluster| -> u64 {
+        cluster.server(1).info("sync_rounds").and_then(|it| it.parse().ok()).expect("a number")
+    };
+    let before = rounds(&cluster);
+    eventually("it has asked the other group", || rounds(&cluster) >= before + 3);
+    cluster.kill(0);
+    assert_eq!(ask::<i64>(&mut cluster.connect(1), "ONCE token INCR views"), 1);
+    assert_eq!(ask::<Option<i64>>(&mut cluster.connect(1), "GET views"), Some(1));
 }
 
 /// The records of a user who may not write all keys are apart from those of others.

@@ -1,6 +1,6 @@
 //! Streams that several nodes write and read, while they are connected and while they are not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use crate::clients::{ask, tell};
 use crate::nodes::Cluster;
@@ -126,4 +126,57 @@ fn a_stream_does_not_inherit_the_order_of_a_deleted_one() {
         tell(writer, &[command, "WAIT 1 0"]);
     }
     assert_eq!(ask::<redis::Value>(reader, "XREAD STREAMS s 19-0"), redis::Value::Nil);
+}
+
+#[test]
+fn an_entry_that_both_sides_add_under_one_token_is_there_once() {
+    let cluster = Cluster::start(3);
+    let mut clients = [cluster.connect(0), cluster.connect(1)];
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    let add = |client: &mut Connection| ask::<String>(client, "XADD log IDMP shop 17 * text order");
+    let ids = clients.each_mut().map(add);
+    tell(&mut clients[0], &["XADD log IDMP shop 18 * text other"]);
+    cluster.heal().converge();
+    let kept = add(&mut clients[0]);
+    assert!(ids.contains(&kept));
+    for node in 0..3 {
+        let entries = read(&mut cluster.connect(node), "XRANGE log - +");
+        let orders: Vec<_> = entries.iter().filter(|(_, text)| text == "order").collect();
+        assert_eq!((orders, entries.len()), (vec![&(kept.clone(), "order".to_owned())], 2));
+    }
+}
+
+#[test]
+fn a_token_that_is_used_again_after_it_has_expired_adds_another_entry() {
+    let cluster = Cluster::start(2);
+    let mut clients = [cluster.connect(0), cluster.connect(1)];
+    let add = |client: &mut Connection| ask::<String>(client, "XADD log IDMP shop 17 * text order");
+    tell(&mut clients[0], &["XADD log * text first", "XCFGSET log IDMP-DURATION 1"]);
+    let first = add(&mut clients[0]);
+    tell(&mut clients[0], &["WAIT 1 30000"]);
+    cluster.between(&[0], &[1], Way::Reset);
+    eventually("the token has expired", || add(&mut clients[1]) != first);
+    cluster.heal().converge();
+    assert_eq!(clients.each_mut().map(|client| ask::<i64>(client, "XLEN log")), [3, 3]);
+}
+
+#[test]
+fn the_numbers_of_xinfo_are_right_after_both_sides_have_added_trimmed_and_read() {
+    let cluster = Cluster::start(2);
+    let mut clients = [cluster.connect(0), cluster.connect(1)];
+    tell(&mut clients[0], &["XGROUP CREATE log g $ MKSTREAM"]);
+    tell(&mut clients[0], &["XADD log * text shared"; 10]);
+    tell(&mut clients[0], &["WAIT 1 30000"]);
+    cluster.between(&[0], &[1], Way::Reset);
+    for client in &mut clients {
+        tell(client, &["XADD log MAXLEN 4 * text own"; 5]);
+        tell(client, &["XREADGROUP GROUP g c COUNT 3 STREAMS log >"]);
+    }
+    cluster.heal().converge();
+    for client in &mut clients {
+        let stream: HashMap<String, Value> = ask(client, "XINFO STREAM log");
+        let groups: Vec<HashMap<String, Value>> = ask(client, "XINFO GROUPS log");
+        let numbers = [&stream["entries-added"], &groups[0]["entries-read"], &groups[0]["lag"]];
+        assert_eq!(numbers, [&Value::Int(20), &Value::Int(18), &Value::Int(2)]);
+    }
 }

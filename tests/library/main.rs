@@ -41,6 +41,7 @@ mod records;
 mod rejoining;
 mod resp_replies;
 mod resp_requests;
+mod retries;
 mod router;
 mod script_locks;
 mod slow_disk;

@@ -2,8 +2,8 @@
 
 use crate::base::number::parse_i64;
 use crate::command::table::{Command, Flags, Reach};
-use crate::command::{Args, ResolvedRequest, shared::once_tokens, shared::sort_options};
-use crate::store::{KeyRef, Keys, Keyspace, Mode, Scope};
+use crate::command::{Args, ResolvedRequest, shared::sort_options};
+use crate::store::{KeyRef, Keys, Keyspace, Mode, Scope, once_tokens};
 use smallvec::SmallVec;
 
 /// Returns the mode in which a command's keys are locked first. If the command returns

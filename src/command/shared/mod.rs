@@ -12,7 +12,6 @@ pub mod linearizable_command;
 pub mod lua;
 pub mod member_cursor;
 pub mod member_deadline;
-pub mod once_tokens;
 pub mod popping;
 pub mod random_count;
 pub mod scan_options;

@@ -3,8 +3,8 @@
 use super::Key;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::{
-    Collections, Counter, DeadlineRegister, Field, Incarnation, LocalContribution, Tombstones,
-    Value,
+    Collections, Counter, DeadlineRegister, Field, Hash, Incarnation, LocalContribution,
+    Tombstones, Value,
 };
 use smallvec::SmallVec;
 
@@ -103,6 +103,17 @@ impl Key {
             tags.iter().any(|tag| tag.replica == replica)
                 || incarnation.counter.mentions(replica)
                 || incarnation.collections.each().any(|(_, members)| members.mentions(replica))
+        })
+    }
+
+    /// Whether one of these nodes has written a string or a field that has not expired.
+    #[must_use]
+    pub fn has_record_of(&self, is_among: &dyn Fn(u32) -> bool, now_ms: u64) -> bool {
+        self.present(now_ms).any(|incarnation| {
+            let string = incarnation.counter.base().get().map(|(tag, _)| tag);
+            let fields = incarnation.members::<Field>().into_iter().flat_map(Hash::additions);
+            let live = fields.filter(|(.., at_ms)| at_ms.is_none_or(|at_ms| at_ms > now_ms));
+            live.map(|(_, tag, _)| tag).chain(string).any(|tag| is_among(tag.replica.node))
         })
     }
 

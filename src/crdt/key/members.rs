@@ -207,7 +207,7 @@ impl Key {
     }
 
     /// The collections of all incarnations that have not expired.
-    fn present_members<V: Value>(
+    pub(super) fn present_members<V: Value>(
         &mut self,
         write: &Write,
     ) -> impl Iterator<Item = &mut Collection<V>> {

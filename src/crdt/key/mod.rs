@@ -6,6 +6,7 @@ mod fingerprint;
 mod guest;
 mod members;
 mod overlays;
+mod repeats;
 mod scores;
 mod tombstones;
 mod wire;

@@ -3,6 +3,7 @@
 
 mod order;
 mod packed;
+mod repeats;
 mod share;
 mod sum;
 mod value;

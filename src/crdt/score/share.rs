@@ -140,15 +140,17 @@ impl ScoreSlot {
     }
 
     /// Merges another state of the slot. The slot that was opened later replaces the other one. Of
-    /// two states of one slot, the later sum and the later forgotten sum win.
+    /// two states of one slot, the later sum and the later forgotten sum win. Only in a slot that
+    /// cancels repeated counts can two different sums be equally late. Their bits decide then.
     fn merge(&mut self, other: &ScoreSlot) {
         if other.opened > self.opened {
             *self = *other;
         } else if other.opened == self.opened {
-            if other.seq > self.seq {
+            if (other.seq, other.sum.bits()) > (self.seq, self.sum.bits()) {
                 (self.seq, self.sum) = (other.seq, other.sum);
             }
-            if other.seq_forgotten > self.seq_forgotten {
+            let forgotten = |slot: &ScoreSlot| (slot.seq_forgotten, slot.sum_forgotten.bits());
+            if forgotten(other) > forgotten(self) {
                 (self.seq_forgotten, self.sum_forgotten) =
                     (other.seq_forgotten, other.sum_forgotten);
             }

@@ -27,6 +27,7 @@ mod order;
 mod part;
 mod plain;
 mod reading;
+mod repeats;
 
 pub use bodies::{Activity, Delivered, Pending, Progress, TokenSettings, fields, put_fields};
 pub use entries::{Entries, Entry};

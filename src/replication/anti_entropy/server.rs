@@ -2,11 +2,12 @@
 
 use super::companions::{Companions, Lacked};
 use crate::base::{Name, Stamp, key_slot};
+use crate::crdt::Key;
 use crate::replication::garbage::{Collector, Keys};
 use crate::replication::wire::batch::{Deltas, Of, StatesHead};
 use crate::replication::wire::message::{Ask, KIND_STATES, Question, Reply};
 use crate::replication::wire::{SealedFrame, VersionVector, vector};
-use crate::store::{Keyspace, SlotSet, is_hidden};
+use crate::store::{Keyspace, SlotSet, TOKENS, is_hidden};
 use std::collections::HashSet;
 
 /// Number of entries that are looked at for one page of fingerprints.
@@ -53,6 +54,9 @@ pub struct Known<'a> {
     pub needed: Option<&'a SlotSet>,
     /// Whether both nodes are in the same group.
     pub is_alike: bool,
+    /// Whether the tokens of ONCE that a node has written are kept from the asking node, which has
+    /// to get them from its own group, together with the effects of their commands.
+    pub withholds_tokens_of: &'a dyn Fn(u32) -> bool,
     /// What the answering node holds.
     pub holds: &'a VersionVector,
     pub companions: &'a Companions,
@@ -166,7 +170,7 @@ impl SyncServer {
             let (db, name) = self.page.get(*at as usize)?;
             Some((*db, &**name))
         });
-        let answer = states(named, self.lacked(known), known, whole(known.keyspace));
+        let answer = states(named, self.lacked(known), known, whole(known));
         self.sent_merges = answer.upto.unwrap_or(self.sent_merges);
         Found::States(FoundStates {
             deltas: answer.deltas,
@@ -193,14 +197,14 @@ impl SyncServer {
                     }
                     self.sent.extend((self.sent.len() < SENT_MAX).then_some(key));
                     let state = keyspace.tombstones_of(db, name, known.now_ms);
-                    state.iter().for_each(|state| deltas.push(db, name, state));
+                    state.iter().for_each(|state| known.push(deltas, db, name, state));
                 };
                 states(named, lacked, known, push)
             }
             Some(from) => {
                 let named = self.revived.iter().skip(from);
                 let named = named.map(|(db, name)| is_needed(*db, name).then_some((*db, &**name)));
-                states(named, lacked, known, whole(keyspace))
+                states(named, lacked, known, whole(known))
             }
         };
         self.sent_merges = answer.upto.unwrap_or(self.sent_merges);
@@ -219,7 +223,7 @@ impl SyncServer {
         let named = keys.iter().map(|(db, name)| Some((*db, &name[..])));
         let push = |deltas: &mut Deltas, db, name: &[u8]| {
             if known.keyspace.has_database(db) {
-                whole(known.keyspace)(deltas, db, name);
+                whole(known)(deltas, db, name);
             }
         };
         let answer = states(named, self.lacked(known), known, push);
@@ -246,8 +250,10 @@ struct CollectedStates {
 }
 
 /// Appends the whole state of a key to an answer, if there is such a key.
-fn whole(keyspace: &Keyspace) -> impl Fn(&mut Deltas, u16, &[u8]) {
-    |deltas, db, name| keyspace.read_state(db, name, |state| deltas.push(db, name, state))
+fn whole(known: Known<'_>) -> impl Fn(&mut Deltas, u16, &[u8]) {
+    move |deltas, db, name| {
+        known.keyspace.read_state(db, name, |it| known.push(deltas, db, name, it))
+    }
 }
 
 /// Collects the states of as many requested keys as fit. If one of them was merged together with
@@ -256,10 +262,10 @@ fn whole(keyspace: &Keyspace) -> impl Fn(&mut Deltas, u16, &[u8]) {
 fn states<'n>(
     named: impl Iterator<Item = Option<(u16, &'n [u8])>>,
     mut lacked: Lacked<'n>,
-    Known { keyspace, now_ms, .. }: Known<'_>,
+    known: Known<'_>,
     mut push: impl FnMut(&mut Deltas, u16, &[u8]),
 ) -> CollectedStates {
-    let mut deltas = Deltas::new(Stamp::at_ms(now_ms));
+    let mut deltas = Deltas::new(Stamp::at_ms(known.now_ms));
     let (mut answered, mut has_companions) = (0, false);
     for named in named {
         if deltas.bytes() >= ANSWER_BYTES {
@@ -271,7 +277,7 @@ fn states<'n>(
         has_companions |= is_lacked;
         // A part of a key that was merged together with others could be half of what a command did.
         match is_lacked {
-            true => whole(keyspace)(&mut deltas, db, name),
+            true => whole(known)(&mut deltas, db, name),
             false => push(&mut deltas, db, name),
         }
     }
@@ -283,12 +289,19 @@ fn states<'n>(
     while deltas.bytes() < bytes_max
         && let Some((db, name)) = rest.next()
     {
-        whole(keyspace)(&mut deltas, db, name);
+        whole(known)(&mut deltas, db, name);
     }
     CollectedStates { deltas, answered, upto: rest.next().is_none().then_some(upto) }
 }
 
 impl Known<'_> {
+    /// Appends a state to an answer, unless it is withheld.
+    fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
+        if db != TOKENS || !state.has_record_of(self.withholds_tokens_of, self.now_ms) {
+            deltas.push(db, name, state);
+        }
+    }
+
     /// Whether the asking node keeps a key slot of a database. All nodes keep the hidden databases.
     fn is_needed(&self, db: u16, slot: u16) -> bool {
         self.needed.is_none_or(|needed| is_hidden(db) || needed.contains(slot))
@@ -331,6 +344,7 @@ mod tests {
                 keyspace,
                 needed: None,
                 is_alike: true,
+                withholds_tokens_of: &|_| false,
                 holds,
                 companions,
                 collector,

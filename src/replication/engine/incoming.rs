@@ -314,11 +314,15 @@ impl Engine {
             self.close_gc_epoch(keyspace, now);
         }
         let (needed, is_alike) = (self.slots_of(node), self.view.is_in_my_group(node));
+        // A group that is getting slots needs their tokens, even if it has written them earlier.
+        let (view, is_moving) = (&self.view, self.view.slot_map().is_moving());
+        let withholds = |writer| !is_alike && !is_moving && view.are_in_one_group(writer, node);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let known = Known {
             keyspace,
             needed: needed.as_ref(),
             is_alike,
+            withholds_tokens_of: &withholds,
             holds: self.versions.holds(),
             companions: &self.companions,
             collector: &self.collector,

@@ -4,6 +4,7 @@
 
 mod age;
 mod cells;
+mod count_note;
 mod databases;
 mod digest;
 mod direct;
@@ -16,16 +17,18 @@ mod list;
 mod list_view;
 mod member_deadlines;
 mod members;
+pub mod once_tokens;
 mod registers;
 mod reload;
+mod retries;
 mod set;
 mod sorted_set;
 mod stream;
 mod stream_value;
-mod take_back;
 mod text;
 mod value_snapshot;
 
+pub use count_note::Amount;
 pub use databases::ScanPage;
 pub use digest::Digest;
 pub use direct::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
@@ -37,9 +40,9 @@ pub use list::ListEdit;
 pub use list_view::ListView;
 pub use member_deadlines::{MemberDeadlines, MemberEnd};
 pub use members::{Missing, View};
+pub use retries::Retries;
 pub use set::{SetEdit, SetView};
 pub use sorted_set::{AnySet, SortedEdit, SortedView};
 pub use stream::{EntryIds, StreamEdit, StreamView};
 pub use stream_value::{StreamBuilder, stream_elements};
-pub use take_back::{Amount, CountMark};
 pub use value_snapshot::Value;

@@ -8,7 +8,7 @@ use crate::store::forms::{Entry, State};
 use crate::store::key::{KeyRef, TOKENS};
 use crate::store::locks::sync::RwLockWriteGuard;
 use crate::store::scope::Keys;
-use crate::store::table::{Account, Keyspace, Shard};
+use crate::store::table::{Account, Keyspace, Shard, may_show_retry};
 
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 4096;
@@ -24,6 +24,14 @@ pub struct Merged {
     pub news: bool,
     /// Whether anything that had expired lives again, because its deadline was replaced.
     pub revived: bool,
+    /// Whether this node has removed repeated entries of a stream, which it has to report.
+    pub has_removed: bool,
+}
+
+impl Merged {
+    /// The result of a merge in which nothing unusual has happened.
+    const USUAL: Merged =
+        Merged { whole: true, conflict: false, news: false, revived: false, has_removed: false };
 }
 
 /// Whether clients may have read a key on this node before a merge.
@@ -86,10 +94,9 @@ impl Keyspace {
             shard.insert(key.hash, self.new_entry(name, State::whole(Key::default())));
         }
         let sealed = shard.sealed_of(key.hash);
-        let nothing = Merged { whole: true, conflict: false, news: false, revived: false };
-        let Some(position) = shard.position(key.hash, name) else { return nothing };
+        let Some(position) = shard.position(key.hash, name) else { return Merged::USUAL };
         let fingerprint = shard.fingerprints.get(position);
-        let Some(entry) = shard.at_mut(position) else { return nothing };
+        let Some(entry) = shard.at_mut(position) else { return Merged::USUAL };
         let before = Account::of(entry);
         let (mut merged, after_merge) = self.merge_entry(entry, theirs, &sealed, readers, now_ms);
         self.account(db, entry, &before, now_ms);
@@ -102,13 +109,17 @@ impl Keyspace {
         shard.note_change(key.hash, before, after, now_ms);
         shard.keep_sealed(key.hash, &ended);
         if merged.news {
-            if db == TOKENS && !is_new {
+            if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
             }
             self.notify_change(shard, key, 0);
         }
         if gone {
             shard.remove(key.hash, name);
+        } else if merged.has_removed
+            && let Some(entry) = shard.find(key.hash, name)
+        {
+            self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
         }
         merged
     }
@@ -128,14 +139,13 @@ impl Keyspace {
             && sealed.is_empty()
             && let Some(fingerprint) = entry.merge_count(theirs, me, now_ms)
         {
-            let merged = Merged { whole: true, conflict: false, news: false, revived: false };
-            return (merged, fingerprint);
+            return (Merged::USUAL, fingerprint);
         }
         if !self.has_peers()
             && sealed.is_empty()
             && let Some(whole) = entry.merge_list(theirs, me, tombstones, now_ms)
         {
-            return (Merged { whole, conflict: false, news: false, revived: false }, 0);
+            return (Merged { whole, ..Merged::USUAL }, 0);
         }
         let mut key = entry.take_key(me);
         let is_new = key.incarnations().is_empty();
@@ -145,6 +155,7 @@ impl Keyspace {
                 && theirs.incarnations().iter().any(|l| is_anew(l, incarnation))
         });
         let whole = key.merge(theirs, tombstones);
+        let has_removed = self.has_peers() && key.remove_repeated_entries(theirs, tombstones);
         if readers == Readers::None {
             key.forget_arrival_order();
         }
@@ -162,7 +173,7 @@ impl Keyspace {
         if is_new && !self.has_peers() {
             entry.state.compact_list();
         }
-        (Merged { whole, conflict, news: false, revived }, fingerprint)
+        (Merged { whole, conflict, news: false, revived, has_removed }, fingerprint)
     }
 
     /// The whole state of a key, including changes not drained yet; `None` if nothing is known of

@@ -28,6 +28,7 @@ pub use keyspace::{Keyspace, SHARDS, db_of, lock_number};
 pub use mark::Dirty;
 pub use prefetch::{AT_ONCE, load_entries};
 pub use removals::{MERGING_MS, Removal, Removals};
+pub use retried::may_show_retry;
 pub use shard::{Account, Shard};
 pub use slots::SlotSet;
 pub use stats::{Counts, DatabaseStats, KeyspaceStats};

@@ -1,7 +1,7 @@
 //! ONCE: runs a command at most once for each idempotency token.
 //!
 //! The record of a token is in a hidden database
-//! ([`once_tokens`](crate::command::shared::once_tokens)), written while the command's keys are
+//! ([`once_tokens`](crate::store::once_tokens)), written while the command's keys are
 //! held. So it reaches peers and disk together with the command's effects, expires by its deadline,
 //! and is replicated and garbage-collected like every key.
 
@@ -16,11 +16,9 @@ use crate::command::request::refusal::{Refusal, resolve};
 use crate::command::table::{Command, Flags, KeySpec, Place, Reach, Route};
 use crate::command::{Args, Call, CommandError, ResolvedRequest, request::permission};
 use crate::resp::ReplyWriter;
-use counted::Counted;
+use crate::store::KeyRef;
 use record::Record;
 use user_token::UserToken;
-
-pub use counted::settle;
 
 pub const ONCE: Command = Command {
     name: "once",
@@ -66,11 +64,10 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let ends_ms = now_ms.saturating_add(u64::from(config.once.retention_s) * 1000);
     token.store(call.keys, &record.to_bytes(), ends_ms)?;
     if call.node.keyspace.has_peers()
-        && let ran = (entry.command.name, request)
-        && let Some(counted) = Counted::after(call.keys, call.session.db, ran, &reply)
+        && let Some(amount) = counted::amount_of(entry.command.name, request, &reply)
     {
-        let user = token.user.unwrap_or_default();
-        counted.store(call.keys, &args[1], user, call.node.keyspace.me().node, ends_ms);
+        let (key, user) = (KeyRef::new(call.session.db, &request[1]), token.user);
+        call.keys.note_count(&args[1], user.unwrap_or_default(), key, amount, ends_ms);
     }
     call.node.tokens.note(&account.name, now_ms, ends_ms);
     call.reply.written(&reply);

@@ -2,9 +2,9 @@
 
 use super::ANOTHER_COMMAND;
 use super::record::Record;
-use crate::command::{CommandError, shared::once_tokens};
+use crate::command::CommandError;
 use crate::node::Account;
-use crate::store::{Deadline, KeyRef, Keys, MemberDeadline, Missing, TOKENS};
+use crate::store::{Deadline, KeyRef, Keys, MemberDeadline, Missing, TOKENS, once_tokens};
 
 const RESERVED: CommandError = CommandError::fixed("ERR the token begins with a reserved prefix");
 

@@ -5,51 +5,46 @@
 //! token. Such a user cannot occupy the token for others, because a command of a user who may write
 //! all keys replaces the text. Nor can others occupy it for such a user, who always has the field.
 //!
-//! In a cluster, that hash also has notes of what each node has counted for the token, in fields
-//! that no user's name can have ([`field_of_node`]).
+//! In a cluster, that hash also has notes of what each replica has counted for the token, in fields
+//! that no user's name can have (`count_note.rs`).
 //!
 //! Older releases know only the text. So it is written whenever it is free, and they recognise a
 //! command that a client repeats there.
 
 use crate::base::hash::hash_name;
-use crate::store::{KeyRef, TOKENS};
+use crate::store::key::{KeyRef, TOKENS};
 
 /// What the names of the hashes begin with, before the token.
 const OF_USERS: &[u8] = b"\0tokens of users\0";
 
 /// Whether a token would have the name of a hash.
+#[must_use]
 pub fn is_reserved(token: &[u8]) -> bool {
     token.starts_with(OF_USERS)
 }
 
 /// The key of the record that all users share.
+#[must_use]
 pub fn shared(token: &[u8]) -> KeyRef<'_> {
     KeyRef::new(TOKENS, token)
 }
 
 /// The name of the hash with the records of single users.
+#[must_use]
 pub fn name_of_users(token: &[u8]) -> Vec<u8> {
     [OF_USERS, token].concat()
 }
 
 /// The keys to lock for a token. The second stands for the hash with the records of single users:
 /// it has the hash value of that name, which is all that a lock needs.
+#[must_use]
 pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
     let of_users = KeyRef { hash: hash_name(&name_of_users(token)), ..shared(token) };
     [shared(token), of_users]
 }
 
-/// The token to which the key of a record belongs.
-pub fn token_of(name: &[u8]) -> &[u8] {
-    name.strip_prefix(OF_USERS).unwrap_or(name)
-}
-
-/// The field with the note of a node about what a user has counted.
-pub fn field_of_node(node: u32, user: &[u8]) -> Vec<u8> {
-    [&[0], &node.to_be_bytes()[..], user].concat()
-}
-
-/// The user in the name of such a field, if it is one of this node.
-pub fn user_of_field(field: &[u8], node: u32) -> Option<&[u8]> {
-    field.strip_prefix(&[0])?.strip_prefix(&node.to_be_bytes())
+/// The key of the set with the counts that were repeated. No token can have it, because it is the
+/// name of the hash of a reserved one.
+pub(super) fn repeats() -> KeyRef<'static> {
+    KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0repeats")
 }

@@ -1,0 +1,51 @@
+//! Cancels what a client has repeated on another node, in all incarnations of a key.
+
+use super::Key;
+use crate::crdt::{Cancel, MemberDeadline, Repeats, StreamPart, Tombstones, Write};
+
+impl Key {
+    /// Cancels repeated counts of a string. Returns false if they were cancelled already.
+    pub fn cancel_counts(&mut self, now_ms: u64, repeats: &Repeats<i64>) -> bool {
+        let mut has_changed = false;
+        for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
+            if let Some(cancellation) = incarnation.counter.cancellation(repeats) {
+                incarnation.counter.merge(&cancellation);
+                has_changed = true;
+            }
+        }
+        has_changed
+    }
+
+    /// Cancels repeated counts of a field or score.
+    pub fn cancel_counts_of<V: Cancel>(
+        &mut self,
+        write: &Write,
+        name: &[u8],
+        repeats: &Repeats<V::Amount>,
+    ) {
+        for members in self.present_members::<V>(write) {
+            match members.get(name).and_then(|value| value.cancelled(repeats)) {
+                Some(value) if value.has_value() => {
+                    members.change(write, name, MemberDeadline::Keep, |known| *known = value);
+                }
+                Some(_) => _ = members.remove(name, write.tombstones),
+                None => {}
+            }
+        }
+    }
+
+    /// Removes the entries of a stream that were added again under the same idempotency token, for
+    /// the tokens in the state that was just `merged`. Returns whether there were any.
+    pub fn remove_repeated_entries(&mut self, merged: &Key, tombstones: Tombstones) -> bool {
+        let mut has_removed = false;
+        for theirs in &merged.incarnations {
+            if let Some(merged) = theirs.members::<StreamPart>()
+                && let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id)
+                && let Some(stream) = mine.collections.get_mut::<StreamPart>()
+            {
+                has_removed |= stream.remove_repeated_entries(merged, tombstones);
+            }
+        }
+        has_removed
+    }
+}

@@ -1,0 +1,36 @@
+//! Removes entries that a producer has added on two nodes under one idempotency token.
+//!
+//! The part of a token keeps the last write of each replica, and so the ids of all these entries.
+//! Every node that has merged them removes the same ones: all but the latest.
+
+use super::{EntryId, PartKind, PartName, Stream};
+use crate::crdt::Tombstones;
+
+impl Stream {
+    /// Removes the repeated entries of the tokens in the state that was just `merged`. Returns
+    /// whether there were any.
+    pub(in crate::crdt) fn remove_repeated_entries(
+        &mut self,
+        merged: &Stream,
+        tombstones: Tombstones,
+    ) -> bool {
+        let tokens = merged.index().with_prefix(&[PartKind::Token as u8]);
+        let repeated: Vec<EntryId> = tokens.flat_map(|token| self.repeated_under(token)).collect();
+        let remove = |id: &EntryId| self.remove(&PartName::Entry(*id).to_name(), tombstones);
+        repeated.iter().map(remove).filter(|was_there| *was_there).count() > 0
+    }
+
+    /// The entries of a token that were added again before the token had expired.
+    fn repeated_under(&self, token: &[u8]) -> Vec<EntryId> {
+        let Some(part) = self.get(token).filter(|part| !part.has_one_writer()) else {
+            return Vec::new();
+        };
+        let writes: Vec<_> = part.writes().collect();
+        let repeated = writes.windows(2).filter_map(|pair| {
+            let [(later, _), (earlier, id)] = pair else { return None };
+            let expires_at_ms = self.deadline_set_by(token, earlier.replica)?;
+            (later.stamp.ms() < expires_at_ms && *id != part.body()).then(|| EntryId::of_bytes(id))
+        });
+        repeated.collect()
+    }
+}

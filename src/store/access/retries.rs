@@ -1,0 +1,206 @@
+//! Makes a command count once that a client has repeated with ONCE on another node.
+//!
+//! A node that has two notes of one command (`count_note.rs`) adds the earlier one to the set of
+//! repeated counts, which is replicated like any key. Every node compares that set with its keys
+//! again and again, and cancels what is not cancelled yet (`crdt/repeats.rs`). Both steps are
+//! idempotent and depend on the merged state alone. So it does not matter which nodes restart, are
+//! lost, or get the key by a move.
+
+use super::count_note::{Amount, Note, Repeat};
+use super::members::Missing;
+use super::once_tokens;
+use crate::base::Name;
+use crate::crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedSlot, Repeats, Score};
+use crate::store::forms::Stored;
+use crate::store::key::{KeyRef, TOKENS};
+use crate::store::scope::{Keys, Mode, Scope};
+use crate::store::table::Keyspace;
+use std::collections::BTreeMap;
+
+/// Number of tokens that one step of a scan looks at, and of slots that one step compares.
+const STEP: usize = 1_000;
+
+/// The progress of one node in cancelling repeated counts. All of it can be rebuilt from the store.
+#[derive(Debug)]
+pub struct Retries {
+    /// Where the scan of all tokens goes on. One runs after the start, and whenever merges have
+    /// changed too many tokens to name them.
+    cursor: Option<u64>,
+    /// The set of repeated counts as it was last read, by slot.
+    slots: Vec<(Counted, SlotRepeats)>,
+    /// Whether the set has changed since.
+    is_outdated: bool,
+    /// The index of the next slot to compare.
+    next: usize,
+}
+
+/// A slot in a string, in a field or in a score.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Counted {
+    db: u16,
+    key: Name,
+    kind: Kind,
+    member: Name,
+    slot: RepeatedSlot,
+}
+
+/// The repeated counts of a slot. Scores have the second list, and all others the first one.
+#[derive(Debug)]
+struct SlotRepeats {
+    integers: Repeats<i64>,
+    scores: Repeats<f64>,
+    expires_at_ms: u64,
+}
+
+impl Default for Retries {
+    fn default() -> Retries {
+        Retries { cursor: Some(0), slots: Vec::new(), is_outdated: true, next: 0 }
+    }
+}
+
+impl Retries {
+    /// Does a bounded part of the work. Keys that a script holds are left to a later step.
+    pub fn step(&mut self, keyspace: &Keyspace, now_ms: u64) {
+        self.scan(keyspace, now_ms);
+        let changed = keyspace.take_retried();
+        if changed.is_none() {
+            (self.cursor, self.is_outdated) = (Some(0), true);
+        }
+        for name in changed.unwrap_or_default() {
+            if *name == *once_tokens::repeats().name {
+                self.is_outdated = true;
+                continue;
+            }
+            match record_repeats(keyspace, &name, now_ms) {
+                Some(has_added) => self.is_outdated |= has_added,
+                None => keyspace.note_retried(&name),
+            }
+        }
+        if self.is_outdated
+            && let Some(slots) = read_repeats(keyspace, now_ms)
+        {
+            (self.slots, self.is_outdated) = (slots, false);
+        }
+        self.slots.retain(|(_, repeats)| repeats.expires_at_ms > now_ms);
+        for _ in 0..self.slots.len().min(STEP) {
+            self.next = (self.next + 1) % self.slots.len();
+            let (counted, repeats) = &self.slots[self.next];
+            cancel(keyspace, counted, repeats, now_ms);
+        }
+    }
+
+    fn scan(&mut self, keyspace: &Keyspace, now_ms: u64) {
+        if let Some(from) = self.cursor
+            && let Some(keys) = keyspace.open_nowait(Scope::Scan, Mode::Shared, now_ms)
+        {
+            let page = keys.scan(TOKENS, from, STEP, &mut |_, kind| kind == Kind::Hash);
+            drop(keys);
+            page.names.iter().for_each(|name| keyspace.note_retried(name));
+            self.cursor = Some(page.cursor).filter(|cursor| *cursor != 0);
+        }
+    }
+}
+
+/// Adds the repeated counts among the notes in a token's hash to their set. Returns whether any was
+/// new, or `None` if a key is in use.
+fn record_repeats(keyspace: &Keyspace, hash: &[u8], now_ms: u64) -> Option<bool> {
+    let key = KeyRef::new(TOKENS, hash);
+    let notes: Vec<Note> = {
+        let keys = keyspace.open_nowait(key, Mode::Exclusive, now_ms)?;
+        let Ok(Some(all)) = keys.hash(key) else { return Some(false) };
+        let read = |name| Note::read(name, &all.value(name)?, all.deadline(name)??);
+        all.iter().filter_map(read).collect()
+    };
+    let repeated = notes.iter().filter(|note| notes.iter().any(|it| note.is_repeated_by(it)));
+    let mut has_added = false;
+    for repeat in repeated.filter_map(|note| note.to_repeat(keyspace.me())) {
+        let (set, member) = (once_tokens::repeats(), repeat.to_member(hash));
+        let mut keys = keyspace.open_nowait(set, Mode::Exclusive, now_ms)?;
+        if !matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(&member)) {
+            let deadline = MemberDeadline::Set(Some(repeat.expires_at_ms()));
+            let add = |all: &mut super::SetEdit<'_>| all.change(&member, deadline, |()| {});
+            has_added |= keys.edit_members(set, Missing::Create, add).is_ok();
+        }
+    }
+    Some(has_added)
+}
+
+/// Reads the set of repeated counts. Returns `None` if it is in use.
+fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(Counted, SlotRepeats)>> {
+    let set = once_tokens::repeats();
+    let mut repeats: Vec<Repeat> = {
+        let keys = keyspace.open_nowait(set, Mode::Exclusive, now_ms)?;
+        let Ok(Some(all)) = keys.members::<()>(set) else { return Some(Vec::new()) };
+        let mut members: Vec<&[u8]> = all.iter().collect();
+        members.sort_unstable();
+        members.into_iter().filter_map(|member| Repeat::of_member(member).ok()).collect()
+    };
+    repeats.sort_by_key(|repeat| repeat.count.position);
+    let mut slots = BTreeMap::new();
+    for repeat in repeats {
+        let (expires_at_ms, Repeat { slot, count }) = (repeat.expires_at_ms(), repeat);
+        let (kind, member) = match &count.amount {
+            Amount::Text(_) => (Kind::String, Name::default()),
+            Amount::Field(name, _) => (Kind::Hash, name.clone()),
+            Amount::Score(name, _) => (Kind::SortedSet, name.clone()),
+        };
+        let counted = Counted { db: count.db, key: count.key, kind, member, slot };
+        let known = slots.entry(counted).or_insert_with(|| SlotRepeats {
+            integers: Repeats { slot, counts: Vec::new() },
+            scores: Repeats { slot, counts: Vec::new() },
+            expires_at_ms,
+        });
+        match count.amount {
+            Amount::Text(by) | Amount::Field(_, by) => {
+                known.integers.counts.push((count.position, by))
+            }
+            Amount::Score(_, by) => known.scores.counts.push((count.position, by)),
+        }
+    }
+    Some(slots.into_iter().collect())
+}
+
+/// Cancels the repeated counts of a slot, if this node has it and its key is not in use.
+fn cancel(keyspace: &Keyspace, counted: &Counted, repeats: &SlotRepeats, now_ms: u64) {
+    if !keyspace.has_database(counted.db) {
+        return;
+    }
+    let key = KeyRef::new(counted.db, &counted.key);
+    let Some(mut keys) = keyspace.open_nowait(key, Mode::Exclusive, now_ms) else { return };
+    keys.no_touch = true;
+    match counted.kind {
+        Kind::Hash => keys.cancel_in_member::<Field>(key, &counted.member, &repeats.integers),
+        Kind::SortedSet => keys.cancel_in_member::<Score>(key, &counted.member, &repeats.scores),
+        _ => keys.cancel_in_string(key, &repeats.integers),
+    }
+}
+
+impl Keys<'_> {
+    fn cancel_in_string(&mut self, key: KeyRef<'_>, repeats: &Repeats<i64>) {
+        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
+        // The key may have become a large collection since, which must not be copied.
+        let entry = self.entry(key).ok().flatten();
+        let string = entry.filter(|entry| entry.kind(now_ms) == Some(Kind::String));
+        if string.is_some_and(|entry| entry.to_key(me).cancel_counts(now_ms, repeats)) {
+            self.change(key, |entry, write| {
+                entry.edit_key(me, write, |whole| whole.cancel_counts(now_ms, repeats))
+            });
+        }
+    }
+
+    fn cancel_in_member<V: Cancel + Stored>(
+        &mut self,
+        key: KeyRef<'_>,
+        name: &[u8],
+        repeats: &Repeats<V::Amount>,
+    ) {
+        let Ok(Some(entry)) = self.entry(key) else { return };
+        let (me, values) = (self.keyspace.me(), entry.values::<V>(name, self.now_ms));
+        if values.iter().any(|value| value.cancelled(repeats).is_some()) {
+            self.change(key, |entry, write| {
+                entry
+                    .edit_key(me, write, |whole| whole.cancel_counts_of::<V>(write, name, repeats));
+            });
+        }
+    }
+}
