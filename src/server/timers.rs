@@ -72,7 +72,7 @@ async fn expire(node: Arc<Node>) {
             evict_until(&node, &config, end);
             note_if_slow(&node, &config, "eviction-cycle", begun);
         }
-        node.tracking.broadcast();
+        node.tracking.broadcast_overdue();
         sleep(period.saturating_sub(begun.elapsed())).await;
     }
 }
@@ -146,6 +146,7 @@ async fn cancel_repeats(node: Arc<Node>) {
         ticks.tick().await;
         if !node.is_loading() && node.keyspace.has_peers() {
             retries.step(&node.keyspace, unix_ms());
+            node.tracking.broadcast();
         }
     }
 }

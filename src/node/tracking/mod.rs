@@ -130,8 +130,14 @@ impl Tracking {
         }
     }
 
-    /// Sends the collected invalidations to clients in BCAST mode. A thread that has changed keys
-    /// calls this before the replies are sent.
+    /// Like [`Tracking::broadcast`], also for what other threads have left since the last call.
+    pub fn broadcast_overdue(&self) {
+        self.prefixes.adopt_overdue();
+        self.broadcast();
+    }
+
+    /// Sends the invalidations that this thread has collected to clients in BCAST mode. A thread
+    /// that has changed keys calls this before the replies are sent.
     pub fn broadcast(&self) {
         self.prefixes.tell(|clients, changed| {
             let keys: Vec<&[u8]> = changed.keys().map(|key| &**key).collect();

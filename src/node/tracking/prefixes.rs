@@ -8,7 +8,8 @@ use crate::base::Name;
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::{Included, Unbounded};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::thread::{self, ThreadId};
 
 /// Number of changed keys of one prefix at which they are sent, even if the turn is not over.
 const MAX_KEYS: usize = 1024;
@@ -22,13 +23,16 @@ pub struct Prefixes {
     index: RwLock<Index>,
     /// Number of distinct prefixes in the index.
     count: AtomicUsize,
-    /// Changes that were not sent yet, by prefix.
-    changed: Mutex<BTreeMap<Box<[u8]>, Changed>>,
-    /// Whether `changed` has any entry.
-    has_news: AtomicBool,
-    /// Held while changes are sent. A thread that waits for this lock then finds that its own
-    /// changes have been sent.
-    telling: Mutex<()>,
+    /// The changes that each thread has yet to send. Another thread would send half of a command.
+    unsent: Mutex<HashMap<ThreadId, Unsent>>,
+}
+
+/// The changes of one thread that were not sent yet.
+#[derive(Default)]
+struct Unsent {
+    by_prefix: BTreeMap<Box<[u8]>, Changed>,
+    /// Whether they were there at the last [`Prefixes::adopt_overdue`].
+    is_overdue: bool,
 }
 
 /// Prefixes and clients, indexed both ways.
@@ -119,31 +123,42 @@ impl Prefixes {
         let mut is_much = false;
         let index = self.index.read();
         for prefix in prefixes_of(&index.by_prefix, key) {
-            let mut changed = self.changed.lock();
+            let mut unsent = self.unsent.lock();
+            let changed = &mut unsent.entry(thread::current().id()).or_default().by_prefix;
             let keys = match changed.get_mut(prefix) {
                 Some(keys) => keys,
                 None => changed.entry(prefix.into()).or_default(),
             };
             keys.insert(Name::from_slice(key), by);
             is_much |= keys.len() >= MAX_KEYS;
-            self.has_news.store(true, Relaxed);
         }
         is_much
     }
 
-    /// Calls `tell` for each prefix, with its clients and changed keys. When this returns, all
-    /// changes that the caller had recorded have been sent, perhaps by another thread.
+    /// Takes over the changes that other threads have not sent since the last call. These threads
+    /// serve no clients, or run a long script.
+    pub fn adopt_overdue(&self) {
+        let mut unsent = self.unsent.lock();
+        let overdue = unsent.extract_if(|_, it| std::mem::replace(&mut it.is_overdue, true));
+        let overdue: Vec<_> = overdue.flat_map(|(_, it)| it.by_prefix).collect();
+        for (prefix, keys) in overdue {
+            let own = unsent.entry(thread::current().id()).or_default();
+            let own = own.by_prefix.entry(prefix).or_default();
+            for (key, by) in keys {
+                // Which of two clients was the last is not known, so both are notified.
+                own.entry(key).and_modify(|other| *other = 0).or_insert(by);
+            }
+        }
+    }
+
+    /// Calls `tell` for each prefix, with its clients and the keys that this thread has changed.
     pub fn tell(&self, mut tell: impl FnMut(&[u64], &Changed)) {
         if self.len() == 0 {
             return;
         }
-        let _one_at_a_time = self.telling.lock();
-        if !self.has_news.swap(false, Relaxed) {
-            return;
-        }
-        let changed = std::mem::take(&mut *self.changed.lock());
+        let Some(own) = self.unsent.lock().remove(&thread::current().id()) else { return };
         let index = self.index.read();
-        for (prefix, keys) in changed {
+        for (prefix, keys) in own.by_prefix {
             if let Some(clients) = index.by_prefix.get(&prefix) {
                 tell(clients, &keys);
             }
@@ -241,6 +256,17 @@ mod tests {
         assert!(told(&prefixes).is_empty());
         prefixes.remove(7);
         assert_eq!((prefixes.len(), prefixes.of(7).len(), prefixes.of(8).len()), (1, 0, 1));
+    }
+
+    #[test]
+    fn the_changes_of_another_thread_are_sent_only_once_they_are_overdue() {
+        let prefixes = Prefixes::default();
+        prefixes.add(vec![b"a"[..].into()], 7);
+        thread::scope(|scope| _ = scope.spawn(|| prefixes.note(b"a1", 1)));
+        prefixes.adopt_overdue();
+        assert!(told(&prefixes).is_empty(), "the command may change more keys");
+        prefixes.adopt_overdue();
+        assert_eq!(told(&prefixes), [(vec![7], vec![(b"a1".to_vec(), 1)])]);
     }
 
     #[test]
