@@ -149,3 +149,32 @@ fn a_forgotten_node_that_had_counted_on_comes_back_with_its_counts() {
         assert_eq!(members(client, "online"), ["ann", "eve"], "node {node}");
     }
 }
+
+/// The node has deleted what another one wrote, so the keys do not name it.
+#[test]
+fn a_node_that_restarted_and_was_forgotten_comes_back_with_its_deletions() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let dir = folder.path().to_str().expect("UTF-8");
+    let flags = ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"];
+    let mut cluster = Cluster::planned(&SOON);
+    cluster.run(0);
+    cluster.run_with(1, &flags);
+    cluster.wait_for_links();
+    let mut client = cluster.connect(0);
+    tell(&mut client, &["SET plan free", "INCR visits", "SADD online ann bob"]);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+    cluster.between(&[1], &[0], Way::Reset);
+    tell(&mut cluster.connect(1), &["DEL plan visits", "SREM online bob", "INCR views"]);
+    cluster.kill(1);
+    cluster.run_with(1, &flags);
+    forget(&cluster, 0, 1);
+    cluster.heal();
+    cluster.wait_for_links();
+    eventually("its count is back", || ask::<Option<i64>>(&mut client, "GET views") == Some(1));
+    cluster.converge();
+    for node in 0..2 {
+        let client = &mut cluster.connect(node);
+        assert_eq!(ask::<i64>(client, "EXISTS plan visits"), 0, "node {node}");
+        assert_eq!(members(client, "online"), ["ann"], "node {node}");
+    }
+}

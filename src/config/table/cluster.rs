@@ -138,7 +138,8 @@ A peer that lags further behind is brought up to date by comparing the data inst
             number!(node_forget_after_s, Plain, 60..=INT_MAX),
             "Seconds of absence after which a node is removed from the cluster, and nothing waits for it any more.
 Until then, the other nodes keep a record of deleted keys for it. If it returns later, it first
-fetches the whole state, and then contributes the counts that only it had.",
+fetches the whole state, and then contributes the counts that only it had.
+A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
         ),
     ],
 };

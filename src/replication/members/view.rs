@@ -132,6 +132,8 @@ impl View {
     /// The members that are not `here`, if this side of a network partition may forget them. Each
     /// comes with whether another member runs at its address: then it has lost its data, and was
     /// started again with an empty `dir`. `is_agreed` means that the members agree on the view.
+    ///
+    /// A group of which no node is here keeps its members, because only they have its keys.
     pub fn missing(&mut self, is_agreed: bool, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
         let (present, away): (Vec<&Entry>, Vec<&Entry>) =
             self.members().partition(|entry| here.contains(&entry.node));
@@ -140,8 +142,12 @@ impl View {
             away.iter().map(|entry| (entry.node, is_taken(&entry.address))).collect();
         // A node that was replaced is not on the other side of a network partition.
         let is_here = |node: &u32| here.contains(node) || missing.get(node) == Some(&true);
-        match self.decides(is_agreed, is_here) {
-            true => missing.into_iter().collect(),
+        let decides = self.decides(is_agreed, is_here);
+        let has_group_here = |node: u32| {
+            here.iter().any(|other| self.is_member(*other) && self.are_in_one_group(node, *other))
+        };
+        match decides {
+            true => missing.into_iter().filter(|(node, _)| has_group_here(*node)).collect(),
             false => Vec::new(),
         }
     }
@@ -294,6 +300,17 @@ mod tests {
         assert!(!view.is_member(1));
         assert!(view.merge(&entry(1, 6, Standing::Member)));
         assert!(view.is_member(1));
+    }
+
+    #[test]
+    fn a_group_that_is_away_as_a_whole_keeps_its_members() {
+        let mut view = View::new(Entry::member(1, 5, "1:1"), "a");
+        for (node, group) in [(2, "a"), (3, "a"), (4, "b"), (5, "b")] {
+            view.merge(&Entry::member(node, 5, &format!("{node}:1")));
+            view.slot_map.join_group(node, 5, group);
+        }
+        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 3])), []);
+        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 4])), [(3, false), (5, false)]);
     }
 
     #[test]

@@ -98,7 +98,7 @@ impl Rejoining {
         let unreplicated = &mut self.unreplicated;
         unreplicated.note_lost_stream();
         keyspace.change_replica_id(new, now.wall_ms, |held| {
-            tails.iter_mut().for_each(|tail| tail.add_without_baseline(held));
+            tails.iter_mut().for_each(|tail| tail.add_without_baseline(held, what, now));
             if let Some(tail) = tails.first_mut() {
                 tail.add_undrained(held);
             }

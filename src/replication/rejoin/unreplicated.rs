@@ -204,11 +204,15 @@ impl StreamTail {
         (self.unnoted, self.is_earlier) = (Some(since), true);
     }
 
-    /// Adds the keys that `stream` has written to and for which there is no baseline. The scope
+    /// Adds the keys that `stream` may have written to and for which there is no baseline. A
+    /// tombstone does not name the node that deleted, so any key with one is among them. The scope
     /// must hold all shards.
-    pub fn add_without_baseline(&mut self, held: &Keys<'_>) {
+    pub fn add_without_baseline(&mut self, held: &Keys<'_>, what: Repeated, now: Now) {
         let Some(since) = self.unnoted else { return };
-        let written = held.written_by(self.stream).into_iter();
+        let is_written = |key: &Key| {
+            key.mentions(self.stream) || what == Repeated::All && key.has_tombstones(now.wall_ms)
+        };
+        let written = held.names_where(is_written).into_iter();
         for key in written.filter(|key| !self.certain.contains_key(key)).collect::<Vec<_>>() {
             let before = Baseline { own: LocalContribution::default(), since };
             let is_doubtful = self.upto > 0 || self.is_earlier;

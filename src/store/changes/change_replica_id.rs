@@ -112,18 +112,18 @@ impl Keys<'_> {
         undrained
     }
 
-    /// The keys that a replica has written to. The scope must hold all shards.
+    /// The keys whose state meets a condition. The scope must hold all shards.
     #[must_use]
-    pub fn written_by(&self, replica: Replica) -> Vec<(u16, Name)> {
+    pub fn names_where(&self, is_wanted: impl Fn(&Key) -> bool) -> Vec<(u16, Name)> {
         let me = self.keyspace.me();
-        let mut written = Vec::new();
+        let mut names = Vec::new();
         for lock in self.guards.locks().collect::<Vec<_>>() {
             self.with_shard(lock, |shard| {
-                let mine = shard.iter().filter(|entry| entry.to_key(me).mentions(replica));
-                written.extend(mine.map(|entry| (db_of(lock), entry.name.clone())));
+                let wanted = shard.iter().filter(|entry| is_wanted(&entry.to_key(me)));
+                names.extend(wanted.map(|entry| (db_of(lock), entry.name.clone())));
             });
         }
-        written
+        names
     }
 
     fn drop_all(&mut self) {
