@@ -59,6 +59,23 @@ fn a_write_that_survives_a_deletion_expires() {
     }
 }
 
+/// SINTERSTORE with an empty result, for example, deletes the key and then adds nothing.
+#[test]
+fn a_command_that_creates_nothing_leaves_the_deadline() {
+    let commands: [fn(&mut Keys<'_>) -> bool; 3] = [
+        |keys| keys.replace_set(key(), []),
+        |keys| keys.replace_sorted(key(), [].into_iter()),
+        |keys| keys.replace_list(key(), [].into_iter()),
+    ];
+    for (write, command) in WRITES.into_iter().flat_map(|write| commands.map(|it| (write, it))) {
+        let mut mesh = deleted_on(0, write);
+        assert!(!command(&mut open(&mesh, 0)));
+        write(&mut open(&mesh, 1), 1);
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(Some(DEADLINE_MS)); 3]);
+    }
+}
+
 /// The nodes collect at different times, and the key is created again at any step of that.
 #[test]
 fn a_key_that_is_created_again_has_no_deadline() {

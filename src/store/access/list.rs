@@ -91,13 +91,13 @@ fn edit_entry<R>(
     edit: impl FnOnce(&mut ListEdit<'_>) -> R,
 ) -> Edited<R> {
     let (is_past, list) = (entry.is_past(write.now_ms), ListView::of(&entry.state));
-    let (is_list, is_empty) = (list.is_some(), list.is_some_and(|list| list.is_empty()));
-    if !is_past && is_empty {
-        // A key that was invisible starts without a deadline.
-        entry.clear_ends();
-    }
+    let (is_list, was_empty) = (list.is_some(), list.is_some_and(|list| list.is_empty()));
     if is_list && !is_past {
-        return run(edit, Target::List(&mut entry.state), write, removals);
+        let edited = run(edit, Target::List(&mut entry.state), write, removals);
+        if was_empty {
+            entry.clear_ends_if_filled();
+        }
+        return edited;
     }
     entry.edit_key(me, write, |key| {
         key.edit_keeping_deadline(write, |key| run(edit, Target::Whole(key), write, removals))

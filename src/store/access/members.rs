@@ -122,12 +122,13 @@ fn edit_entry<V: Stored, R>(
     edit: impl FnOnce(&mut Edit<'_, V>) -> R,
 ) -> Edited<R> {
     let is_past = entry.is_past(write.now_ms);
-    if !is_past && V::of(&entry.state).is_some_and(Members::is_empty) {
-        // A key that was invisible starts without a deadline.
-        entry.clear_ends();
-    }
     if let (Some(members), false) = (V::of_mut(&mut entry.state), is_past) {
-        return run(edit, Target::Members(members), write, removals);
+        let was_empty = Members::is_empty(members);
+        let edited = run(edit, Target::Members(members), write, removals);
+        if was_empty {
+            entry.clear_ends_if_filled();
+        }
+        return edited;
     }
     entry.edit_key(me, write, |key| {
         key.edit_keeping_deadline(write, |key| run(edit, Target::Whole(key), write, removals))

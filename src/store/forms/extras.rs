@@ -219,9 +219,12 @@ impl Entry {
         }
     }
 
-    /// Removes the deadline without a write: the key was invisible, and starts anew.
-    pub fn clear_ends(&mut self) {
-        self.state.change(|extras| extras.ends.ms = NEVER_DUE);
+    /// Removes the deadline without a write, after an edit of a collection that was empty. If that
+    /// is still empty, the deadline stays for what other nodes have written meanwhile.
+    pub fn clear_ends_if_filled(&mut self) {
+        if self.state.members().is_some_and(|members| !members.is_empty()) {
+            self.state.change(|extras| extras.ends.ms = NEVER_DUE);
+        }
     }
 
     /// GC epoch in which the key was last noted as holding tombstones.
