@@ -15,6 +15,8 @@ const COUNTS: &[(&str, &str, &str)] = &[
     ("INCREX quota BYINT 2 UBOUND 9", "GET quota", "2"),
     ("HINCRBY user visits 7", "HGET user visits", "7"),
     ("ZINCRBY board 2.5 ann", "ZSCORE board ann", "2.5"),
+    ("ZADD board CH INCR 4 eve", "ZSCORE board eve", "4"),
+    ("ZADD board 1 incr 6 joe", "ZSCORE board joe", "6"),
     // Infinity cannot be taken back.
     ("ZINCRBY board inf bob", "ZSCORE board bob", "inf"),
 ];

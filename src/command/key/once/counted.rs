@@ -24,6 +24,18 @@ pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> 
         }
         "hincrby" => Amount::Field(word(2)?, number(3)?),
         "zincrby" => Amount::Score(word(3)?, parse_f64(request.get(2)?)?),
+        "zadd" if has_incremented(request, reply) => {
+            let last = request.len() - 1;
+            Amount::Score(word(last)?, parse_f64(request.get(last - 1)?)?)
+        }
         _ => return None,
     })
+}
+
+/// Whether ZADD has the option INCR, and no condition has kept it from counting. Its options end at
+/// the first score.
+fn has_incremented(request: Args<'_>, reply: &[u8]) -> bool {
+    let mut options = request.from(2).iter().take_while(|word| parse_f64(word).is_none());
+    let is_nil = matches!(reply, b"$-1\r\n" | b"_\r\n");
+    options.any(|option| option.eq_ignore_ascii_case(b"incr")) && !is_nil
 }
