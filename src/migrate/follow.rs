@@ -72,6 +72,7 @@ pub fn follow(options: &MigrateOptions) -> Result<(), MigrateError> {
         renewal: None,
         keeps_all: false,
         complete_until_ms: 0,
+        made_after_ms: 0,
         noted: Instant::now(),
     };
     if !options.again {
@@ -130,6 +131,8 @@ struct Follower<'o> {
     /// The time (Unix ms) up to which the folder had all changes of the source when the last
     /// connection ended.
     complete_until_ms: u64,
+    /// A time (Unix ms) before which the source has not made the changes that are not applied yet.
+    made_after_ms: u64,
     /// When Headcount last got a position.
     noted: Instant,
 }
@@ -144,7 +147,7 @@ impl Follower<'_> {
             // The first copy was not completed.
             Stored::Progress(progress) if progress.place.segment == 0 => None,
             Stored::Progress(progress) => {
-                self.guest = progress.guest;
+                (self.guest, self.made_after_ms) = (progress.guest, progress.made_after_ms);
                 let memory_max_bytes = self.options.memory_max_bytes;
                 Some(rebuild(&self.folder, progress, memory_max_bytes)?)
             }
@@ -406,14 +409,18 @@ impl Follower<'_> {
             Some(source) => self.observer.produced_after(source.offset + applier.place.offset),
             None => Some(self.complete_until_ms),
         };
-        let age_ms =
-            made_after_ms.map_or(0, |made_after_ms| unix_ms().saturating_sub(made_after_ms));
+        // The observer knows nothing of what an earlier run or connection has left in the folder.
+        let made_after_ms = made_after_ms.unwrap_or(self.made_after_ms);
+        let age_ms = unix_ms().saturating_sub(made_after_ms);
         let mut edits = Edits::new(&self.options.map, self.guest, age_ms);
         let evicts = self.observer.evicts();
         let mut refused = Vec::new();
         let effects = EffectSink { edits: &mut edits, evicts, refused: &mut refused };
         let step = applier.step(&segment, u64::MAX, wait, Some(effects))?;
         refused.iter().for_each(|reason| self.handover.refuse(reason));
+        if step == Step::Applied {
+            self.made_after_ms = made_after_ms;
+        }
         if step == Step::End
             && let Some(next) = self.folder.segment(segment.number + 1)
         {
@@ -458,6 +465,7 @@ impl Follower<'_> {
             guest: self.guest,
             copy: self.folder.id,
             place: applier.place,
+            made_after_ms: self.made_after_ms,
         }
     }
 }

@@ -33,6 +33,9 @@ pub struct Progress {
     pub copy: u64,
     /// The position in the segments of that folder.
     pub place: Place,
+    /// A time (Unix ms) before which the source has not made the changes that follow; 0 if none is
+    /// known.
+    pub made_after_ms: u64,
 }
 
 /// What the position's key contains.
@@ -80,9 +83,9 @@ impl Progress {
     /// The value of the key. It begins with the position in the source's stream, which is all that
     /// earlier releases read.
     pub fn encode(&self) -> Vec<u8> {
-        let Progress { source: Position { id, offset: at, db }, guest, copy, place } = self;
-        let Place { segment, offset } = place;
-        format!("{id} {at} {db} {guest} {copy} {segment} {offset}").into_bytes()
+        let Progress { source: Position { id, offset: at, db }, guest, copy, .. } = self;
+        let (Place { segment, offset }, made_after_ms) = (self.place, self.made_after_ms);
+        format!("{id} {at} {db} {guest} {copy} {segment} {offset} {made_after_ms}").into_bytes()
     }
 
     fn decode(text: &str) -> Option<Progress> {
@@ -93,7 +96,7 @@ impl Progress {
         let guest = u32::try_from(number()?).ok()?;
         let copy = number()?;
         let place = Place { segment: number()?, offset: number()? };
-        Some(Progress { source, guest, copy, place })
+        Some(Progress { source, guest, copy, place, made_after_ms: number().unwrap_or(0) })
     }
 }
 
@@ -105,10 +108,12 @@ mod tests {
     fn progress_is_read_as_it_was_written() {
         let source = Position { id: "abc".to_owned(), offset: 7, db: 3 };
         let place = Place { segment: 2, offset: 99 };
-        let progress = Progress { source, guest: 5, copy: 6, place };
+        let progress = Progress { source, guest: 5, copy: 6, place, made_after_ms: 1_000 };
         let text = String::from_utf8(progress.encode()).expect("a text");
-        assert_eq!(text, "abc 7 3 5 6 2 99");
-        assert_eq!(Progress::decode(&text), Some(progress));
+        assert_eq!(text, "abc 7 3 5 6 2 99 1000");
+        assert_eq!(Progress::decode(&text), Some(progress.clone()));
+        let without_time = Progress { made_after_ms: 0, ..progress };
+        assert_eq!(Progress::decode("abc 7 3 5 6 2 99"), Some(without_time));
         assert_eq!(Progress::decode("abc 7 3"), None, "of an earlier release");
     }
 }

@@ -60,6 +60,29 @@ fn what_headcount_has_lost_is_applied_again() {
     }
 }
 
+/// The changes are in the folder, and the run that knew their times has ended.
+#[test]
+fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
+    let Some(redis) = redis() else { return };
+    let mut headcount = Place::new(&[]);
+    headcount.start();
+    let has_said = |text: &str| {
+        fs::read_to_string(headcount.path().join("follow")).is_ok_and(|said| said.contains(text))
+    };
+    let (mut old, following) = (redis.connect(), follow(redis.port, &headcount));
+    eventually("it is in step", || has_said("In step"));
+    headcount.ask(&["CONFIG", "SET", "maxmemory", "1"]);
+    ask(&mut old, "SET plan free");
+    eventually("the change waits", || has_said("refuses writes"));
+    drop(following);
+    headcount.ask(&["CONFIG", "SET", "maxmemory", "0"]);
+    headcount.ask(&["SET", "plan", "paid"]);
+    ask(&mut old, "SET arrived 1");
+    let _following = follow(redis.port, &headcount);
+    eventually("it has the changes", || headcount.ask(&["GET", "arrived"]) == "\"1\"");
+    assert_eq!(headcount.ask(&["GET", "plan"]), "\"paid\"");
+}
+
 /// The source may choose the same number at the same time for another entry. So the id of a node
 /// that is alone has its number only as long as nothing was copied to it.
 #[test]
