@@ -293,10 +293,12 @@ impl Node {
         Some(&self.engine()?.progress)
     }
 
-    /// Number of changes since the start, by clients and by peers. Save points count them.
+    /// Number of changes since the start, by clients, peers and garbage collection. Save points
+    /// count them.
     #[must_use]
     pub fn changes(&self) -> u64 {
-        self.stats.changes() + self.progress().map_or(0, Progress::merged)
+        let merged = self.progress().map_or(0, Progress::merged);
+        self.stats.changes() + merged + self.keyspace.gc_changes()
     }
 
     /// The replication engine; `None` if the node has neither peers nor a disk.

@@ -119,6 +119,16 @@ fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_forgotten() {
     assert_eq!(members(client, "online"), ["ann"]);
 }
 
+/// The deadline is forgotten after the deletion has been saved, and has to be saved as well.
+#[test]
+fn a_deleted_key_with_a_deadline_is_collected_by_idle_nodes_with_snapshots() {
+    let cluster = Cluster::with(2, &[SOON[0], SOON[1], "--appendonly", "no", "--save", "1 1"]);
+    tell(&mut cluster.connect(0), &["SET session 1 EX 5000", "WAIT 1 10000", "DEL session"]);
+    for node in 0..2 {
+        eventually("it is collected", || tombstones(&cluster, node) == 0);
+    }
+}
+
 /// The forgotten node has missed deletions that were collected, and has counted on alone. It takes
 /// over the state of the others, and gives them its new counts.
 #[test]

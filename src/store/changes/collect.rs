@@ -193,7 +193,15 @@ impl Keyspace {
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());
         } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| forgets) {
             self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
+            self.gc_changes.fetch_add(self.has_peers().into(), Ordering::Relaxed);
         }
+    }
+
+    /// Number of changes that garbage collection has made for peers to receive. Their keys are
+    /// dropped only once these changes are on disk, too.
+    #[must_use]
+    pub fn gc_changes(&self) -> u64 {
+        self.gc_changes.load(Ordering::Relaxed)
     }
 }
 

@@ -73,6 +73,8 @@ pub struct Keyspace {
     pub(in crate::store) retried: Mutex<Retried>,
     /// When the last GC epoch was closed.
     pub(in crate::store) closed_ms: AtomicU64,
+    /// Number of changes that garbage collection has made for peers to receive.
+    pub(in crate::store) gc_changes: AtomicU64,
     /// The locks that come before those of shards.
     pub locks: LockManager,
     /// Entries written by commands on several keys since the last drain: lock numbers and hashes.
@@ -113,6 +115,7 @@ impl Keyspace {
             noted_ms: AtomicU64::new(0),
             retried: Mutex::default(),
             closed_ms: AtomicU64::new(0),
+            gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),
             counts: Counts::default(),
