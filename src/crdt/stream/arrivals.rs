@@ -58,8 +58,8 @@ impl Arrivals {
         self.notes.back().filter(|late| late.after >= highest).map_or(highest, |late| late.last)
     }
 
-    /// The entries that arrived after the one with the id `seen`, in the order of their arrival. An
-    /// id that no entry has had stands for the entries before it.
+    /// The entries that arrived after the one with the id `seen`, in the order of their arrival. If
+    /// no entry has had that id, the entries with lower ids count as seen.
     pub fn after<'s>(
         &'s self,
         seen: EntryId,

@@ -54,8 +54,8 @@ pub const DIVIDED_STATE: u8 = 12;
 /// Record kind: the node has dropped all keys in these key slots, because other groups have them.
 /// The payload is a list of slots.
 pub const DROPPED_SLOTS: u8 = 13;
-/// Record kind: a [`ReplicaState`] whose keepers and slot map are those of the one before. The slot
-/// map grows with each move, and rarely changes.
+/// Record kind: a [`ReplicaState`] with the same slot map and replicas of the node's group as the
+/// previous one. The slot map grows with each move, and rarely changes.
 pub const STATE_IN_SAME_GROUPS: u8 = 14;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub const OWN: u8 = 32;

@@ -92,7 +92,7 @@ impl ReplicaState {
         Record { kind: STATE_IN_SAME_GROUPS, payload }
     }
 
-    /// The same state with the keepers and the slot map of `before`.
+    /// The same state with the slot map and the replicas of the node's group from `before`.
     #[must_use]
     pub(in crate::replication) fn in_groups_of(self, before: &ReplicaState) -> ReplicaState {
         ReplicaState { keepers: before.keepers.clone(), slot_map: before.slot_map.clone(), ..self }

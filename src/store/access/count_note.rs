@@ -25,7 +25,7 @@ const SCORE: u8 = 2;
 
 /// The repeated counts whose tokens expire on one day are cancelled in one slot.
 const PERIOD_MS: u64 = 86_400_000;
-/// How long after its period a repeated count is remembered, so that all nodes hear of it.
+/// How long after its period a repeated count is kept, so that all nodes receive it.
 const MARGIN_MS: u64 = 3_600_000;
 
 /// What a command has added.

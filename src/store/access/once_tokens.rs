@@ -35,7 +35,7 @@ pub fn name_of_users(token: &[u8]) -> Vec<u8> {
     [OF_USERS, token].concat()
 }
 
-/// The keys to lock for a token. The second stands for the hash with the records of single users:
+/// The keys to lock for a token. The second locks the hash with the records of single users:
 /// it has the hash value of that name, which is all that a lock needs.
 #[must_use]
 pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
