@@ -84,6 +84,20 @@ fn pure_layers_know_no_clock_and_no_world() {
     holds(&rules::impurities(LAYERS, &files("src")));
 }
 
+/// The engine's lock is held while the store is drained, and simulators run both.
+#[test]
+fn the_store_and_replication_read_no_clock_and_do_not_sleep() {
+    let is_checked = |path: &str| {
+        (path.starts_with("store/") || path.starts_with("replication/"))
+            && path != "store/locks/overrun.rs"
+    };
+    for file in files("src").iter().filter(|file| is_checked(&file.path)) {
+        let code = file.text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
+        let found = ["Instant", "SystemTime", "sleep("].map(|word| code.contains(word));
+        assert_eq!(found, [false; 3], "src/{}", file.path);
+    }
+}
+
 #[test]
 fn unsafe_code_stands_where_it_is_allowed() {
     holds(&rules::unsafe_code(UNSAFE, &files("src")));

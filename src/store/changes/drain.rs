@@ -6,13 +6,12 @@ use crate::crdt::{DeadlineRegister, Delta, Key, LocalContribution};
 use crate::store::forms::{DIRTY, Entry, GROUPED, State};
 use crate::store::locks::sync::leave_to_others;
 use crate::store::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
-use std::time::Instant;
 
 /// Number of changed members of a large collection that are drained before others can lock its
-/// shard. This takes less than a millisecond.
-const MEMBERS_AT_ONCE: usize = 256;
-/// By how much this number rises with each step. So a drain overtakes clients that go on writing.
-const MORE_EACH_STEP: usize = 2;
+/// shard. Each request on that shard may wait for one such step.
+const MEMBERS_AT_ONCE: usize = 32;
+/// After this many steps the number rises by one. So a drain overtakes clients that go on writing.
+const STEPS_ALIKE: usize = 32;
 
 /// A key that changed since the last drain.
 #[derive(Clone, Debug)]
@@ -66,13 +65,12 @@ impl Keyspace {
         let mut garbage = Vec::new();
         self.drain_each(&mut |lock| {
             self.drain_flushed(lock, sink, &mut garbage);
-            for max in (MEMBERS_AT_ONCE..).step_by(MORE_EACH_STEP) {
+            for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_ALIKE) {
                 let mut shard = self.shard(lock).write();
-                let since = Instant::now();
                 if self.drain_shard_alone(db_of(lock), &mut shard, max, sink, &mut garbage) {
                     break;
                 }
-                leave_to_others(shard, since);
+                leave_to_others(shard);
             }
         });
         self.free_later(garbage);

@@ -18,8 +18,7 @@ pub use shuttle::sync::{RwLockReadGuard, RwLockWriteGuard};
 #[cfg(not(feature = "model"))]
 mod timed {
     use super::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-    use std::thread::sleep;
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     /// Locks shared, waiting for at most `wait`.
     pub fn read_for<T>(lock: &RwLock<T>, wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
@@ -31,11 +30,10 @@ mod timed {
         lock.try_write_for(wait)
     }
 
-    /// Unlocks, and leaves the lock to others for as long as this thread has held it. A worker
-    /// locks anew for each request, and would otherwise wait each time.
-    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>, since: Instant) {
-        drop(held);
-        sleep(since.elapsed());
+    /// Unlocks, and hands the lock to the threads that wait for it. Otherwise this thread would
+    /// have it again before they wake.
+    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
+        RwLockWriteGuard::unlock_fair(held);
     }
 }
 
@@ -44,7 +42,7 @@ mod model {
     use super::{RwLockReadGuard, RwLockWriteGuard};
     use shuttle::sync::MutexGuard;
     use std::sync::PoisonError;
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     /// Locks shared. A model has no time, so it waits without limit.
     pub fn read_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
@@ -57,7 +55,7 @@ mod model {
     }
 
     /// Unlocks. The scheduler of a model decides which thread is next.
-    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>, _since: Instant) {
+    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         drop(held);
     }
 
