@@ -4,9 +4,9 @@ use super::collection::Value;
 use super::members::FullMembers;
 use super::types::for_collection_types;
 use super::wire::Decoder;
-use super::{Collection, Kind, LocalContribution, Members, Tombstones};
+use super::{Collection, Delivery, Kind, Members, Tombstones};
+use crate::base::Replica;
 use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp};
 
 macro_rules! collections {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
@@ -71,22 +71,18 @@ macro_rules! collections {
                 only.without_blank()
             }
 
-            /// Applies [`Collection::reissue`] to each type, with the collection of that type in
-            /// `known`.
-            pub(super) fn reissue(
+            /// Applies [`Collection::undelivered`] to each type.
+            pub(super) fn undelivered(
                 &self,
-                lost: Replica,
-                before: Option<&LocalContribution>,
-                since: Stamp,
-                new: Replica,
-                known: Option<&Collections>,
+                delivered: &Delivery<'_>,
+                theirs: &Collections,
             ) -> Collections {
-                let again = Collections {
+                let part = Collections {
                     $($(#[$only])* $field: map(&self.$field, |mine| {
-                        mine.reissue(lost, before, since, new, known.and_then(Collections::get))
+                        mine.undelivered(delivered, theirs.get())
                     }),)*
                 };
-                again.without_blank()
+                part.without_blank()
             }
 
             /// Whether `other` has counts of the replica `me` that `mine` lacks.

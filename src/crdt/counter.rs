@@ -1,6 +1,7 @@
 //! Strings and counters: a base register, and what each replica has counted on top of it.
 
 mod overlays;
+mod undelivered;
 mod wire;
 
 use super::{FloatSlot, LocalContribution, LocalFloat, Overlays, Register, ReplicaMap, Slot};
@@ -236,62 +237,6 @@ impl Counter {
         part
     }
 
-    /// What the replica `lost` wrote after the stamp `since` or counted beyond the baseline
-    /// `before`, without what `known` has, as contributions of `new`.
-    ///
-    /// A slot that was opened after `since` has replaced an earlier one, of which peers may still
-    /// hold counts that are forgotten. So the result includes the new slot of `lost` without its
-    /// counts, to replace the earlier one there too.
-    #[must_use]
-    pub fn reissue(
-        &self,
-        lost: Replica,
-        before: Option<&LocalContribution>,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Counter>,
-    ) -> Counter {
-        let mut part = Counter::default();
-        if let Some((tag, value)) = self.base.get()
-            && tag.replica == lost
-            && tag.stamp > since
-            && known.is_none_or(|known| known.base.tag() != tag)
-        {
-            part.base.write(Tag::new(tag.stamp, new), value.into());
-        }
-        if let Some(slot) = self.slots.get(lost) {
-            let is_new = slot.opened() > since;
-            let before = slot.known_to_peers(before, known.and_then(|known| known.slots.get(lost)));
-            if before.is_some() || is_new {
-                slot.counted_since(before.as_ref())
-                    .into_iter()
-                    .for_each(|slot| part.put_slot(new, slot));
-            }
-            if is_new {
-                part.put_slot(lost, slot.tombstone());
-            }
-        }
-        if let Some(slot) = self.floats.get(lost) {
-            let is_new = slot.opened() > since;
-            let before = before.and_then(|before| before.float.as_deref());
-            let before =
-                slot.known_to_peers(before, known.and_then(|known| known.floats.get(lost)));
-            if before.is_some() || is_new {
-                slot.counted_since(before.as_ref())
-                    .into_iter()
-                    .for_each(|slot| part.put_float(new, slot));
-            }
-            if is_new {
-                part.put_float(lost, slot.tombstone());
-            }
-        }
-        part.overlays = self.reissue_overlays(lost, since, new, known);
-        if part != Counter::default() {
-            part.created = self.created;
-        }
-        part
-    }
-
     /// What the replica `me` alone has counted.
     #[must_use]
     pub fn own(&self, me: Replica) -> LocalContribution {
@@ -344,15 +289,6 @@ impl Counter {
         let float = self.floats.get(me);
         slot.is_some_and(|slot| slot.exceeds(known.and_then(|known| known.slots.get(me))))
             || float.is_some_and(|slot| slot.exceeds(known.and_then(|known| known.floats.get(me))))
-    }
-
-    /// Whether the counter has any contribution of the replica, live or forgotten.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.base.tag().replica == replica
-            || self.slots.get(replica).is_some()
-            || self.floats.get(replica).is_some()
-            || self.overlays.as_ref().is_some_and(|overlays| overlays.mentions(replica))
     }
 
     #[must_use]

@@ -5,7 +5,7 @@ use super::collection::{Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, MemberDeadline, Plain};
-use super::{PlainSlot, Reading, Visible, Write};
+use super::{Delivery, PlainSlot, Reading, Visible, Write};
 use crate::base::codec::Malformed;
 use crate::base::decimal::Decimal;
 use crate::base::{Name, Replica, Stamp, Tag};
@@ -293,19 +293,9 @@ impl Value for Field {
         }
     }
 
-    fn reissue(
-        &self,
-        lost: Replica,
-        before: Option<&LocalContribution>,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Field>,
-    ) -> Field {
-        let (before, known) =
-            (before.map(|own| own.opened_by(since)), known.map(Field::to_counter));
-        let counter = self.to_counter();
-        let again = counter.reissue(lost, before.as_ref(), since, new, known.as_ref());
-        Field(Form::of(Box::new(again)))
+    fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Field>) -> Field {
+        let theirs = theirs.map(Field::to_counter).unwrap_or_default();
+        Field::of_counter(self.to_counter().undelivered(delivered, &theirs))
     }
 
     fn written_by(&self, node: u32) -> Field {
@@ -316,15 +306,6 @@ impl Value for Field {
             }
             Form::Count { replica, .. } if replica.node == node => self.clone(),
             _ => Field::default(),
-        }
-    }
-
-    fn mentions(&self, replica: Replica) -> bool {
-        match &self.0 {
-            Form::Nothing => false,
-            Form::Text { tag, .. } | Form::Forgotten { tag } => tag.replica == replica,
-            Form::Count { replica: writer, .. } => *writer == replica,
-            Form::Whole(counter) => counter.mentions(replica),
         }
     }
 

@@ -1,6 +1,5 @@
 //! Float slots: what one replica has added to a counter by INCRBYFLOAT.
 
-use super::LocalFloat;
 use crate::base::Stamp;
 use crate::base::decimal::Decimal;
 
@@ -83,42 +82,6 @@ impl FloatSlot {
     #[must_use]
     pub fn has_forgotten(&self) -> bool {
         self.seq_forgotten > 0
-    }
-
-    /// Returns the highest counts of this slot that peers may have: those in the baseline `before`,
-    /// or in their current state `theirs`. Returns `None` if peers have nothing of the slot, or
-    /// only an earlier or later slot of its replica.
-    #[must_use]
-    pub fn known_to_peers(
-        &self,
-        before: Option<&LocalFloat>,
-        theirs: Option<&FloatSlot>,
-    ) -> Option<LocalFloat> {
-        let theirs = theirs.map(|slot| LocalFloat {
-            opened: slot.opened,
-            seq: slot.seq,
-            sum: slot.sum.clone(),
-        });
-        let known = before.cloned().into_iter().chain(theirs);
-        known.filter(|known| known.opened == self.opened).max_by_key(|known| known.seq)
-    }
-
-    /// Returns what was counted since the baseline `before` and is not forgotten, as a new slot.
-    /// Returns `None` if that is nothing.
-    #[must_use]
-    pub fn counted_since(&self, before: Option<&LocalFloat>) -> Option<FloatSlot> {
-        let mut known = (self.seq_forgotten, &self.sum_forgotten);
-        if let Some(before) = before.filter(|before| before.opened == self.opened)
-            && before.seq > known.0
-        {
-            known = (before.seq, &before.sum);
-        }
-        let beyond = FloatSlot {
-            seq: self.seq.saturating_sub(known.0),
-            sum: &self.sum - known.1,
-            ..FloatSlot::new(self.opened)
-        };
-        (!beyond.is_forgotten()).then_some(beyond)
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has

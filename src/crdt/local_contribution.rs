@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 /// A copy of one replica's slots in the newest incarnation of a key. The default value, all zeros,
 /// means that the replica has no slots there.
 ///
-/// Each batch for peers keeps such copies from before its writes, as *baselines*. If the node is
-/// forgotten and rejoins, it compares its slots with them to find the counts that peers lack.
+/// Each batch for peers keeps such copies from before its writes, as *baselines*. They tell which
+/// counts a peer lacks: for COUNTER.INFO, and when the node rejoins after it was removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalContribution {
     /// Stamp at which the integer slot was opened. No other slot of the replica in this key has

@@ -24,7 +24,6 @@ pub trait Members {
     fn has_member_tombstones(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn tombstones_hash(&self) -> u64;
-    fn mentions(&self, replica: Replica) -> bool;
     fn max_stamp(&self) -> Stamp;
     fn heap_bytes(&self) -> usize;
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet.
@@ -140,10 +139,6 @@ impl<V: Value> Members for Collection<V> {
 
     fn tombstones_hash(&self) -> u64 {
         Collection::tombstones_hash(self)
-    }
-
-    fn mentions(&self, replica: Replica) -> bool {
-        Collection::mentions(self, replica)
     }
 
     fn max_stamp(&self) -> Stamp {

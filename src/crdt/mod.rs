@@ -16,6 +16,7 @@ mod collection;
 mod collections;
 mod counter;
 mod deadline;
+mod delivered;
 mod field;
 mod float_slot;
 mod incarnation;
@@ -50,6 +51,7 @@ pub use collection::{
 pub use collections::{Collections, InCollections};
 pub use counter::Counter;
 pub use deadline::DeadlineRegister;
+pub use delivered::{Delivery, Missing};
 pub use field::{Field, Hash};
 pub use float_slot::FloatSlot;
 pub use incarnation::Incarnation;

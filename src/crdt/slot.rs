@@ -1,6 +1,6 @@
 //! The contribution of one replica to a counter.
 
-use super::{LocalContribution, PlainSlot};
+use super::PlainSlot;
 use crate::base::Stamp;
 
 /// `{opened, p, n, p_forgotten, n_forgotten}`: what one replica has added (`p`) and taken away
@@ -122,42 +122,6 @@ impl Slot {
     #[must_use]
     pub fn has_forgotten(&self) -> bool {
         self.get(Sum::AddedForgotten) > 0 || self.get(Sum::SubtractedForgotten) > 0
-    }
-
-    /// Returns the highest counts of this slot that peers may have: those in the baseline `before`,
-    /// or in their current state `theirs`. Returns `None` if peers have nothing of the slot, or
-    /// only an earlier or later slot of its replica.
-    #[must_use]
-    pub fn known_to_peers(
-        &self,
-        before: Option<&LocalContribution>,
-        theirs: Option<&Slot>,
-    ) -> Option<LocalContribution> {
-        let before = before.filter(|before| before.opened == self.opened);
-        let theirs = theirs.filter(|theirs| theirs.opened == self.opened);
-        let sums = before.map(|own| (own.added, own.subtracted)).into_iter();
-        let sums = sums.chain(theirs.map(|slot| (slot.added(), slot.subtracted())));
-        let most = |a: (u128, u128), b: (u128, u128)| (a.0.max(b.0), a.1.max(b.1));
-        let (added, subtracted) = sums.reduce(most)?;
-        Some(LocalContribution {
-            opened: self.opened,
-            added,
-            subtracted,
-            ..LocalContribution::default()
-        })
-    }
-
-    /// Returns what was counted since the baseline `before` and is not forgotten, as a new slot.
-    /// Returns `None` if that is nothing.
-    #[must_use]
-    pub fn counted_since(&self, before: Option<&LocalContribution>) -> Option<Slot> {
-        let before = before.filter(|before| before.opened == self.opened);
-        let (known_added, known_subtracted) =
-            before.map_or((0, 0), |own| (own.added, own.subtracted));
-        let [added, subtracted, added_forgotten, subtracted_forgotten] = self.sums();
-        let added = added.saturating_sub(known_added.max(added_forgotten));
-        let subtracted = subtracted.saturating_sub(known_subtracted.max(subtracted_forgotten));
-        (added > 0 || subtracted > 0).then(|| Slot::of(self.opened, [added, subtracted, 0, 0]))
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has

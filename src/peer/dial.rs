@@ -152,13 +152,12 @@ async fn try_one(
     let mut wire = Wire::new(secured.map_err(|_| LinkError::Silent)??);
     // Links are numbered in the order of their greetings.
     let (id, greeting) = (shared.next_link(), shared.engine(|engine, _| engine.greeting()));
-    let number = greeting.connection;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
     let (peer, resume) = answer.map_err(|_| LinkError::Silent)??;
     let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
     let node = peer.node;
-    shared.engine(|engine, now| engine.opened((id, number), address, peer, resume, now))?;
+    shared.engine(|engine, now| engine.opened(id, address, peer, resume, now))?;
     Ok((Link::new(shared.clone(), (id, node), true, title, &config), wire))
 }
 

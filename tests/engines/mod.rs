@@ -128,9 +128,8 @@ pub fn at(ms: u64) -> Now {
 pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), Refusal> {
     let address = to.engine.settings().address.clone();
     let (mine, theirs) = (from.engine.greeting(), to.engine.greeting());
-    let dialled = (link, mine.connection);
     match to.engine.accept(link, mine, at(ms)) {
-        Ok(resume) => from.engine.opened(dialled, &address, theirs, resume, at(ms)),
+        Ok(resume) => from.engine.opened(link, &address, theirs, resume, at(ms)),
         Err(refusal) => {
             from.engine.refused(&from.keyspace, &address, Some(refusal.clone()), at(ms));
             Err(refusal)

@@ -110,10 +110,9 @@ impl Mesh {
         let (greeting, answer) =
             (nodes[from].node.engine.greeting(), nodes[to].node.engine.greeting());
         let (from_now, to_now) = (nodes[from].now(ms), nodes[to].now(ms));
-        let dialled = (link, greeting.connection);
         let resume = nodes[to].node.engine.accept(link, greeting, to_now).expect("it is let in");
         let address = answer.address.clone();
-        let opened = nodes[from].node.engine.opened(dialled, &address, answer, resume, from_now);
+        let opened = nodes[from].node.engine.opened(link, &address, answer, resume, from_now);
         opened.expect("it is wanted");
         self.links.insert(pair, link);
     }

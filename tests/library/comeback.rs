@@ -61,10 +61,9 @@ fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
 
 fn dial(from: &mut Engine, to: &mut Engine, link: LinkId, ms: u64) {
     let greeting = from.greeting();
-    let number = greeting.connection;
     let resume = to.accept(link, greeting, at(ms)).expect("it may come");
     let (address, greeting) = (to.settings().address.clone(), to.greeting());
-    from.opened((link, number), &address, greeting, resume, at(ms)).expect("it is wanted");
+    from.opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
 }
 
 fn hand_over(from: &mut Engine, to: &mut Engine, keyspace: &Keyspace, link: LinkId, ms: u64) {
@@ -84,6 +83,8 @@ fn come_back(engine: &mut Engine, keyspace: &Keyspace, upto: u64, ms: u64) {
     let streams = vec![KnownStream { epoch: engine.settings().epoch, held: upto, upto }];
     let told = Forgotten { incarnation, settled: true, streams, ..Forgotten::default() };
     engine.refused(keyspace, "n2:1", Some(Refusal::Forgotten(Box::new(told))), at(ms));
+    // The refusal names no member, so the next housekeeping merges the undelivered writes.
+    engine.tick(keyspace, at(ms + 1_000));
 }
 
 /// Runs `work` while a client increments one key after another, as `next` names them.
@@ -149,10 +150,6 @@ fn nothing_counted_in_new_databases_meanwhile_is_lost() {
         );
         let held: u64 = (0..DATABASES).map(|db| value(&keyspace, db, b"a", 300)).sum();
         assert_eq!(held, counted);
-        for db in 0..DATABASES {
-            let own = keyspace.state(db, b"a").map(|state| state.own(engine.me()).added);
-            assert_eq!(u128::from(value(&keyspace, db, b"a", 300)), own.unwrap_or(0));
-        }
     }
 }
 
@@ -207,8 +204,8 @@ fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() 
     assert_eq!(text.as_deref(), Some(&b"\xe1bc"[..]));
 }
 
-/// Keys are created while others are drained. When A rejoins, it writes again only the keys that B
-/// lacks, and what is counted afterwards counts once.
+/// Keys are created while others are drained. When A rejoins, it brings the keys that B lacks, and
+/// what is counted afterwards counts once.
 #[test]
 fn what_is_born_during_a_drain_is_told_once() {
     for _ in 0..8 * effort() {
@@ -254,16 +251,15 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     let ticket = a.progress().ticket();
     a.tick(&keyspace, at(10));
     come_back(&mut a, &keyspace, 0, 12);
-    a.tick(&keyspace, at(15));
-    dial(&mut a, &mut b, 1, 16);
-    dial(&mut b, &mut a, 2, 16);
+    dial(&mut a, &mut b, 1, 1_016);
+    dial(&mut b, &mut a, 2, 1_016);
     // B sends something before it has received anything.
-    b.tick(&theirs, at(17));
-    hand_over(&mut b, &mut a, &keyspace, 2, 17);
-    a.tick(&keyspace, at(20));
-    assert_eq!((value(&theirs, 0, b"x", 30), a.progress().confirmed_by(ticket)), (0, 0));
-    hand_over(&mut a, &mut b, &theirs, 1, 30);
-    b.tick(&theirs, at(35));
-    hand_over(&mut b, &mut a, &keyspace, 2, 35);
-    assert_eq!((value(&theirs, 0, b"x", 40), a.progress().confirmed_by(ticket)), (1, 1));
+    b.tick(&theirs, at(1_017));
+    hand_over(&mut b, &mut a, &keyspace, 2, 1_017);
+    a.tick(&keyspace, at(1_020));
+    assert_eq!((value(&theirs, 0, b"x", 1_030), a.progress().confirmed_by(ticket)), (0, 0));
+    hand_over(&mut a, &mut b, &theirs, 1, 1_030);
+    b.tick(&theirs, at(1_035));
+    hand_over(&mut b, &mut a, &keyspace, 2, 1_035);
+    assert_eq!((value(&theirs, 0, b"x", 1_040), a.progress().confirmed_by(ticket)), (1, 1));
 }

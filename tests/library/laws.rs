@@ -8,8 +8,8 @@
 //! - `overlays` tests bits and registers that are sent as deltas until they lose their timestamps;
 //!   `cells` has single cases of them.
 //! - `parts` tests sets that are sent as deltas; `streams` does so for whole keys, their
-//!   fingerprints and their garbage collection; `planted` tests deliberate defects; `reissue` what
-//!   a forgotten node writes again; `wire` the encoding of keys.
+//!   fingerprints and their garbage collection; `planted` tests deliberate defects; `undelivered`
+//!   what a removed node brings back; `wire` the encoding of keys.
 //! - `guests` has the writes of servers outside of the cluster.
 //! - `hashes` and `sorted_sets` have the operations on these types and rules of their own.
 //! - `limits` has the operations on limits.
@@ -34,7 +34,7 @@ mod overlays;
 mod parts;
 #[cfg(debug_assertions)]
 mod planted;
-mod reissue;
 mod sorted_sets;
 mod streams;
+mod undelivered;
 mod wire;

@@ -312,7 +312,7 @@ fn come_back(a: &mut Node, b: &mut Node, ms: u64) {
 }
 
 #[test]
-fn who_comes_back_does_not_write_again_what_others_have_from_its_backup() {
+fn who_comes_back_does_not_count_again_what_others_have_from_its_backup() {
     let (mut a, mut b, payload) = cut_off_with_a_backup();
     assert_eq!(merge(&a, b"k", &payload, 2_200), Ok(()));
     assert_eq!(a.value(b"k", 2_200), "8");
@@ -322,12 +322,12 @@ fn who_comes_back_does_not_write_again_what_others_have_from_its_backup() {
 }
 
 #[test]
-fn what_a_node_has_written_again_is_not_taken_from_its_backup_too() {
+fn what_a_node_has_brought_back_is_not_taken_from_its_backup_too() {
     let (mut a, mut b, payload) = cut_off_with_a_backup();
     come_back(&mut a, &mut b, 4_000);
     assert_eq!([a.value(b"k", 14_000), b.value(b"k", 14_000)], ["8", "8"]);
     for node in [&a, &b] {
-        let merged = merge(node, b"k", &payload, 14_000);
-        assert_eq!(merged, Err(NotMerged::NotAdmitted(NotAdmitted::Forgotten(2))));
+        assert_eq!(merge(node, b"k", &payload, 14_000), Ok(()), "it changes nothing");
+        assert_eq!(node.value(b"k", 14_000), "8");
     }
 }

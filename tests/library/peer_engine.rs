@@ -78,7 +78,6 @@ impl Node {
 /// dialler only after [`Welcome::arrive`].
 struct Welcome {
     link: LinkId,
-    number: u64,
     peer: Greeting,
     resume: Resume,
 }
@@ -86,15 +85,13 @@ struct Welcome {
 impl Welcome {
     fn send(link: LinkId, dialler: &mut Node, acceptor: &mut Node, ms: u64) -> Welcome {
         let greeting = dialler.engine.greeting();
-        let number = greeting.connection;
         let resume = acceptor.engine.accept(link, greeting, at(ms)).expect("it is let in");
-        Welcome { link, number, peer: acceptor.engine.greeting(), resume }
+        Welcome { link, peer: acceptor.engine.greeting(), resume }
     }
 
     fn arrive(self, dialler: &mut Node, ms: u64) {
         let address = self.peer.address.clone();
-        let link = (self.link, self.number);
-        let opened = dialler.engine.opened(link, &address, self.peer, self.resume, at(ms));
+        let opened = dialler.engine.opened(self.link, &address, self.peer, self.resume, at(ms));
         opened.expect("it is wanted");
     }
 }

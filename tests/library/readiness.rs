@@ -237,7 +237,7 @@ fn nodes_that_start_together_do_not_wait_for_each_other() {
     assert!(is_ready(&a) && is_ready(&b));
 }
 
-/// Until the rejoining node has the others' data, it has only the writes that no other node knew.
+/// A rejoining node has no data until it has fetched that of the others.
 #[test]
 fn who_was_forgotten_and_comes_back_answers_when_it_has_everything() {
     let (mut a, mut b) = (elder(1), newcomer(&[], MET_MS));

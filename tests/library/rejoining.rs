@@ -55,10 +55,10 @@ fn a_forgotten_node_rejoins_while_a_member_is_away() {
     assert_eq!(values(&mesh, &[0, 1, AWAY, LOST], 9_000), ["5", "5", "5", "5"]);
 }
 
-/// The member that is away has met the lost node after the others had heard the last of it. If the
-/// lost node wrote its counts again, they would count twice.
+/// The member that is away has met the lost node after the others had heard the last of it, so the
+/// count arrives twice.
 #[test]
-fn a_forgotten_node_waits_for_a_member_that_may_have_more() {
+fn a_forgotten_node_does_not_wait_for_a_member_that_has_more() {
     let mut mesh = cut_off();
     mesh.cut_off(AWAY, 3_000);
     mesh.connect(LOST, AWAY, 3_000);
@@ -67,17 +67,104 @@ fn a_forgotten_node_waits_for_a_member_that_may_have_more() {
     mesh.cut_off(AWAY, 4_000);
     let refused = return_forgotten(&mut mesh, 4_000);
     assert!(matches!(refused, Err(Refusal::Awaiting(_))), "{refused:?}");
-    assert_eq!(awaited(&mesh, 5_000), [3]);
-    assert_eq!(values(&mesh, &[0, 1, LOST], 5_000), ["4", "4", "5"]);
+    assert_eq!(awaited(&mesh, 5_000), [0_u32; 0]);
+    (0..2).for_each(|member| mesh.connect(LOST, member, 5_100));
+    mesh.run(5_100..7_000);
+    assert_eq!(values(&mesh, &[0, 1, LOST], 7_000), ["5", "5", "5"]);
+    (0..4).filter(|other| *other != AWAY).for_each(|other| mesh.connect(AWAY, other, 7_000));
+    mesh.run(7_000..10_000);
+    assert_eq!(values(&mesh, &[0, 1, AWAY, LOST], 10_000), ["5", "5", "5", "5"]);
+}
 
-    (0..2).for_each(|member| mesh.connect(AWAY, member, 5_000));
-    mesh.run(5_000..8_000);
-    let refused = mesh.dial(LOST, 0, 8_000);
-    assert!(matches!(refused, Err(Refusal::Forgotten(_))), "{refused:?}");
-    assert_eq!(awaited(&mesh, 8_000), [0_u32; 0]);
-    (0..3).for_each(|member| mesh.connect(LOST, member, 8_100));
-    mesh.run(8_100..12_000);
-    assert_eq!(values(&mesh, &[0, 1, AWAY, LOST], 12_000), ["5", "5", "5", "5"]);
+/// Has the members forget the lost node at `ms` and collect their garbage. Then it rejoins, 10
+/// seconds later.
+fn rejoin(mesh: &mut Mesh, ms: u64) {
+    let lost = mesh.nodes[LOST].engine.settings().node;
+    assert!(mesh.nodes[0].engine.forget(lost));
+    mesh.run(ms..ms + 10_000);
+    assert_eq!(mesh.nodes[0].tombstones(ms + 10_000), 0);
+    assert!(mesh.dial(LOST, 0, ms + 10_000).is_err());
+    (0..LOST).for_each(|member| mesh.connect(LOST, member, ms + 10_000));
+    mesh.run(ms + 10_000..ms + 12_000);
+}
+
+/// A rate limiter is reset while one node is cut off. Its increment must not stay for ever.
+#[test]
+fn a_write_that_survives_a_deletion_keeps_the_deadline_of_another_node() {
+    let mut mesh = Mesh::default();
+    (1..=4).for_each(|node| mesh.join(Node::new(node, node, WINDOW_BYTES), 0));
+    mesh.nodes[0].count(b"k", 50);
+    mesh.nodes[0].expire(b"k", 50, 60_000);
+    mesh.run(50..2_000);
+    mesh.cut_off(LOST, 2_000);
+    mesh.nodes[LOST].count(b"k", 2_000);
+    mesh.nodes[0].delete(b"k", 2_000);
+    rejoin(&mut mesh, 2_000);
+    assert_eq!(values(&mesh, &[0, LOST], 60_000), ["1", "1"]);
+    assert_eq!(values(&mesh, &[0, LOST], 60_100), ["", ""]);
+}
+
+#[test]
+fn a_deadline_that_has_passed_ends_the_key_but_not_a_later_one() {
+    let mut mesh = cut_off();
+    mesh.nodes[LOST].count(b"later", 3_000);
+    [&b"k"[..], b"later"].iter().for_each(|name| mesh.nodes[LOST].expire(name, 3_000, 100));
+    mesh.nodes[0].count(b"later", 3_200);
+    rejoin(&mut mesh, 3_200);
+    assert_eq!(values(&mesh, &[0, LOST], 16_000), ["", ""]);
+    assert_eq!([0, LOST].map(|node| mesh.nodes[node].value(b"later", 16_000)), ["1", "1"]);
+}
+
+/// The lost node has met a new one, which is gone before the members could meet it.
+#[test]
+fn a_forgotten_node_does_not_wait_for_ever_for_a_node_that_only_it_knows() {
+    let mut mesh = cut_off();
+    mesh.nodes.push(Node::new(5, 5, WINDOW_BYTES));
+    mesh.connect(LOST, 4, 3_000);
+    mesh.run(3_000..4_000);
+    mesh.cut_off(4, 4_000);
+    let incarnation = |mesh: &Mesh| mesh.nodes[LOST].engine.settings().incarnation;
+    let before = incarnation(&mesh);
+    assert!(return_forgotten(&mut mesh, 4_000).is_err());
+    assert_eq!(incarnation(&mesh), before, "the members may yet meet it");
+    mesh.run(5_000..15_000);
+    assert!(mesh.dial(LOST, 0, 15_000).is_err());
+    (0..LOST).for_each(|member| mesh.connect(LOST, member, 15_000));
+    mesh.run(15_000..17_000);
+    assert_eq!(values(&mesh, &[0, LOST], 17_000), ["5", "5"]);
+}
+
+/// At the newcomer it would get a view in which its own cluster is new, and has to be refused.
+#[test]
+fn a_forgotten_node_does_not_rejoin_at_a_newcomer_that_has_forgotten_it() {
+    let mut mesh = cut_off();
+    mesh.nodes.push(Node::new(5, 5, WINDOW_BYTES));
+    // The newcomer meets the node, but does not get its view.
+    assert!(mesh.dial(4, LOST, 3_000).is_ok());
+    mesh.cut_off(4, 3_000);
+    assert!(mesh.nodes[4].engine.forget(4));
+    let before = mesh.nodes[LOST].engine.settings().incarnation;
+    for ms in [4_000, 20_000] {
+        assert!(matches!(mesh.dial(LOST, 4, ms), Err(Refusal::Forgotten(_))));
+    }
+    assert_eq!(mesh.nodes[LOST].engine.settings().incarnation, before);
+}
+
+#[test]
+fn writes_that_wait_are_logged_once() {
+    let mut mesh = cut_off();
+    (0..1_000).for_each(|at| mesh.nodes[LOST].count(format!("key:{at}").as_bytes(), 3_000));
+    mesh.nodes[LOST].engine.keep_journal();
+    assert!(return_forgotten(&mut mesh, 3_000).is_err());
+    let node = &mut mesh.nodes[LOST];
+    let mut logged = |ms| {
+        node.count(b"k", ms);
+        node.tick(ms);
+        let group = node.engine.take_group(&node.keyspace, at(ms)).expect("records");
+        group.records.iter().map(|record| record.payload.len()).sum::<usize>()
+    };
+    let (first, second) = (logged(4_100), logged(4_200));
+    assert!(first > 20_000 && second < 1_000, "{first} and {second} bytes");
 }
 
 /// The second of two nodes loses its disk and is started again at its address. Half of the members

@@ -2,7 +2,7 @@
 //! and a node that has collected does not differ from one that has not yet.
 
 use headcount::base::{Name, Replica};
-use headcount::crdt::{Deadline, GcEpoch, Key, MemberDeadline};
+use headcount::crdt::{Deadline, GcEpoch, MemberDeadline};
 use headcount::store::{
     AccessError, ChangeHistory, HashEdit, KeyRef, KeyTombstones, Keyspace, Missing, Mode, Scope,
 };
@@ -82,7 +82,7 @@ fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[KeyTombstones], now_ms: u
     node.drop_sealed(&ended, now_ms);
 }
 
-fn digests(keyspace: &Keyspace) -> (u64, Vec<u64>) {
+fn digests(keyspace: &Keyspace) -> (u64, Vec<(u16, u64)>) {
     (keyspace.root(0), keyspace.slot_digests(0))
 }
 
@@ -283,7 +283,7 @@ fn what_two_nodes_begin_after_an_end_counts_on_both() {
     assert_eq!(digests(&a), digests(&b));
 }
 
-/// A node that was forgotten rejoins as another replica, and writes again what only it had.
+/// After CLUSTER RESET a node continues as another replica, with what clients have written since.
 #[test]
 fn a_new_memory_holds_and_tells_what_it_was_given() {
     let (a, b) = (node(1), node(2));
@@ -292,15 +292,13 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     assert_eq!(add(&a, b"k", 5, START_MS), Ok(5));
     edit(&a, b"members", &[b"x", b"y"], &[], MemberDeadline::Keep);
     a.change_replica_id(renewed, LATER_MS, |held| {
-        let reissue = |name| {
-            let state = held.unsealed_state(key(name)).expect("it is there");
-            let part = state.reissue(a.me(), None, Default::default(), renewed, &Key::default());
-            (0, Name::from_slice(name), part)
+        let keep = |name| {
+            (0, Name::from_slice(name), held.unsealed_state(key(name)).expect("it is there"))
         };
-        [&b"k"[..], b"members"].map(reissue).to_vec()
+        [&b"k"[..], b"members"].map(keep).to_vec()
     });
     assert_eq!(a.me(), renewed);
-    assert_eq!(a.tombstones_waiting(), 2, "what it had written in its old name");
+    assert_eq!(a.tombstones_waiting(), 0);
     assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).len(0), 2);
     assert_eq!(a.keys_dirty(), 2);
     assert_eq!(add(&a, b"k", 1, LATER_MS), Ok(6));
@@ -312,7 +310,7 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     let state = b.state(0, b"k").expect("it was told");
     let living = state.incarnations()[0].counter().slots().filter(|(_, slot)| !slot.is_forgotten());
     let replicas: Vec<Replica> = living.map(|(replica, _)| replica).collect();
-    assert_eq!(replicas, [renewed], "nothing goes on in the old name");
+    assert_eq!(replicas, [Replica { epoch: 1, ..renewed }, renewed], "each has a slot");
 }
 
 /// In Redis a key that loses its last member is deleted together with its deadline.

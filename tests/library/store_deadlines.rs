@@ -97,7 +97,7 @@ fn a_key_that_is_created_again_has_no_deadline() {
 fn a_deleted_key_is_collected_before_its_deadline() {
     for write in WRITES {
         let mut mesh = deleted_on(0, write);
-        (0..2).for_each(|_| mesh.collect(&[true; 3]));
+        (0..3).for_each(|_| mesh.collect(&[true; 3]));
         assert!(mesh.nodes.iter().all(|node| node.state(0, key().name).is_none()));
     }
 }

@@ -416,7 +416,7 @@ fn removed_keys_leave_nothing_in_the_digests() {
     writer.open(key, Mode::Exclusive, START_MS).add(key, 5).expect("a counter");
     let state = writer.state(0, b"a").expect("a state");
     let node = keyspace(1);
-    let has_digests = || node.slot_digests(0).iter().any(|digest| *digest != 0);
+    let has_digests = || !node.slot_digests(0).is_empty();
     let load = |delta| node.load(&[Loaded { key, delta }], START_MS);
     for remove in [&|| _ = load(KeyDelta::Removed), &|| node.forget(0, b"a")] as [&dyn Fn(); 2] {
         load(KeyDelta::Key(Box::new(state.clone())));

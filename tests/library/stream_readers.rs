@@ -2,7 +2,7 @@
 //! once, and the numbers of XINFO are right when the nodes agree.
 
 use crate::store_replication::mesh::Mesh;
-use headcount::crdt::{Key, PartName, Progress, Stream, put_fields};
+use headcount::crdt::{GcEpoch, Key, PartName, Progress, Stream, put_fields};
 use headcount::store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -240,4 +240,38 @@ fn the_notes_on_deleted_entries_do_not_pile_up() {
     };
     let (early, late) = (bytes_after(340), bytes_after(680));
     assert!(late < early * 3 / 2, "{early} bytes have grown to {late}");
+}
+
+/// The second delta of a writer arrives before the first, as after a gap in its batches.
+#[test]
+fn a_group_waits_for_entries_that_its_node_has_missed() {
+    let mut world = World::new(false);
+    (0..2).for_each(|_| world.add_and_drain(0));
+    let inbox = std::mem::take(&mut world.inboxes[1]);
+    let [(_, first), (_, second)] = &inbox[inbox.len() - 2..] else { panic!("two deltas") };
+    world.merge(1, second);
+    let deliverable = |world: &World, now: u32| {
+        world.look(1, |it| it.group(GROUP).expect("a group").deliverable(GcEpoch(now)).count())
+    };
+    assert_eq!(deliverable(&world, 1), 0);
+    assert_eq!(deliverable(&world, 100), 1, "the missed entry may be lost for good");
+    world.merge(1, first);
+    assert_eq!(deliverable(&world, 1), 2);
+}
+
+/// A reader gets the second of three entries, which is then trimmed. The other two come together.
+#[test]
+fn a_reader_gets_late_entries_around_a_deleted_one() {
+    let mut world = World::new(false);
+    (0..2).for_each(|_| world.add_and_drain(0));
+    let (_, second) = world.inboxes[1].pop().expect("a delta");
+    world.merge(1, &second);
+    world.run(&Step::Add(0, 1));
+    world.mesh.now_ms += 1_000;
+    for step in
+        [Step::Read(1, 9), Step::Add(1, 1), Step::Trim(1, 1), Step::Pull(0, 1), Step::Read(1, 9)]
+    {
+        world.run(&step);
+    }
+    assert_eq!(world.read[1].len(), 4);
 }

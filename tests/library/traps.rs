@@ -7,7 +7,7 @@ use crate::engines::{Node as Peer, WINDOW_BYTES, dial, run, settings};
 use crate::laws::node::{Node, START_MS, text_at};
 use headcount::base::clock::Clock;
 use headcount::base::{Replica, Stamp};
-use headcount::crdt::{Deadline, Key, Kind, MemberDeadline, Tombstones};
+use headcount::crdt::{Deadline, Delivery, Key, Kind, MemberDeadline, Missing, Tombstones};
 use headcount::replication::message::{KIND_BATCH, KIND_STATES};
 use headcount::replication::{Refusal, Settings};
 use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode, Scope};
@@ -295,7 +295,7 @@ fn trap_5_a_member_away_too_long_brings_back_no_dead_and_loses_no_count() {
     }
 }
 
-/// The node takes over the others' state, and writes again in a new epoch what only it had.
+/// The node takes over the others' state, and merges what only it had.
 #[test]
 fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
     let (mut a, mut b) = (Node::new(1), Node::new(2));
@@ -304,9 +304,10 @@ fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
     let (heard, since) = (a.key.own(a.replica), a.key.max_stamp());
     incr(&mut a, 2, 4);
     incr(&mut b, 3, 16);
-    let lost = a.replica;
+    let (writer, missing) = (a.replica, Missing::Deleted);
     a.replica.epoch = 2;
-    let again = a.key.reissue(lost, Some(&heard), since, a.replica, &Key::default());
+    let delivered = Delivery { writer, upto: since, counts: Some(&heard), missing };
+    let again = a.key.undelivered(&delivered, &b.key, 0);
     a.key = Key::default();
     a.merge(&b.key);
     a.merge(&again);

@@ -90,7 +90,8 @@ fn deliver(
         let view = stream.view();
         let mut group = view.all().group(&reader.group)?;
         let claimed = find_idle(view.all(), &group, reader, count, now_ms);
-        let entries: Vec<_> = group.undelivered().take(count - claimed.len()).collect();
+        let deliverable = group.deliverable(stream.write.tombstones.gc_epoch());
+        let entries: Vec<_> = deliverable.take(count - claimed.len()).collect();
         if entries.is_empty() && claimed.is_empty() {
             return Some(0);
         }

@@ -162,7 +162,7 @@ pub fn has_news(keys: &Keys<'_>, key: KeyRef<'_>, read: &BlockedRead, waiter: &W
         return stream.all().entries_after(seen_of(read, key)).next().is_some();
     };
     let Some(group) = stream.all().group(&reader.group) else { return true };
-    if group.undelivered().next().is_some() {
+    if group.deliverable(keys.gc_epoch()).next().is_some() {
         return true;
     }
     let now_ms = keys.now_ms();

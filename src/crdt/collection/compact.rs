@@ -231,10 +231,6 @@ impl<V: Value> Members for Compact<V> {
         }
     }
 
-    fn mentions(&self, replica: Replica) -> bool {
-        either!(self, members => members.mentions(replica))
-    }
-
     fn max_stamp(&self) -> Stamp {
         either!(self, members => members.max_stamp())
     }

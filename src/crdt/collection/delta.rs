@@ -12,9 +12,9 @@ use super::tracking::Tracking;
 use super::unsent::Unsent;
 use super::wire::{Head, encode_member};
 use super::{Collection, Value};
-use crate::base::{Name, Replica, Stamp};
+use crate::base::{Name, Replica, Tag};
 use crate::crdt::wire::Encoder;
-use crate::crdt::{GcEpoch, LocalContribution};
+use crate::crdt::{Delivery, GcEpoch, Kind, LocalContribution, Missing};
 use either::Either::{Left, Right};
 use std::borrow::Cow;
 
@@ -192,48 +192,40 @@ impl<V: Value> Collection<V> {
         part
     }
 
-    /// Rewrites unreplicated additions of the replica `lost` as additions of `new`: those after the
-    /// stamp `since` that `known` has not seen. The dots of `lost` are included as dead ones, so
-    /// they have no effect should they still arrive.
+    /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the collection
+    /// that the members have now.
     ///
-    /// Each value holds what `lost` contributed beyond the baseline `before`.
+    /// An expired member is no tombstone here: its value would add to what the members have counted
+    /// in it since they dropped it.
     #[must_use]
-    pub fn reissue(
+    pub fn undelivered(
         &self,
-        lost: Replica,
-        before: Option<&LocalContribution>,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Collection<V>>,
+        delivered: &Delivery<'_>,
+        theirs: Option<&Collection<V>>,
     ) -> Collection<V> {
-        let mut part = Collection { created: self.created, ..Collection::default() };
-        for (name, member) in self.live() {
-            let is_lacking = |dot: &&Dot| {
-                let is_known = known.is_some_and(|known| known.has_seen(&name, lost, dot));
-                dot.stamp > since && dot.is_live() && !is_known
-            };
-            let mut again = Member::default();
-            let written = member.dots().iter().filter(|dot| lost.has_written_as(dot.replica));
-            for dot in written.filter(is_lacking) {
-                let new = if dot.replica == lost { new } else { new.for_deadlines() };
-                again.put(Dot::new(new, dot.stamp, dot.state()));
-                again.put(dot.killed());
+        let (created, forgotten) = (self.created, self.forgotten.clone());
+        let mut part = Collection { created, forgotten, ..Collection::default() };
+        let is_lacking =
+            |dot: &&Dot| dot.is_live() && delivered.lacks(Tag::new(dot.stamp, dot.replica));
+        for (name, member) in self.known() {
+            let mut written = Member::default();
+            member.dots().iter().filter(is_lacking).for_each(|dot| written.put(*dot));
+            let mut kept = member.only_tombstones();
+            if written.has_live_dot() {
+                let theirs = theirs.and_then(|theirs| theirs.find(&name));
+                let theirs = theirs.as_ref().map(|theirs| &theirs.value);
+                let delivered = delivered.of_member(V::KIND, &name);
+                written.value = member.value.undelivered(&delivered, theirs);
+                kept.merge(&written);
             }
-            if !again.dots().is_empty() {
-                let before = before.and_then(|before| before.member(V::KIND, &name));
-                let known = known.and_then(|known| known.find(&name));
-                let known = known.as_ref().map(|known| &known.value);
-                again.value = member.value.reissue(lost, before, since, new, known);
-                part.put(&name, again);
+            if !kept.is_blank() {
+                part.put(&name, kept);
             }
         }
+        if V::KIND == Kind::Stream && delivered.missing == Missing::Deleted {
+            part.follow_on(theirs, delivered.writer);
+        }
         part
-    }
-
-    /// Whether the collection has any contribution of the replica, live or dead.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.known().any(|(_, member)| member.mentions(replica))
     }
 
     /// Whether `other` has counts of the replica `me` that this collection lacks.
@@ -242,16 +234,6 @@ impl<V: Value> Collection<V> {
         other.known().any(|(name, theirs)| {
             theirs.value.exceeds(me, self.find(&name).as_ref().map(|mine| &mine.value))
         })
-    }
-
-    /// Whether a dot that `writer` has written was seen here, if only as a forgotten one.
-    fn has_seen(&self, name: &[u8], writer: Replica, dot: &Dot) -> bool {
-        let seen_dot = self.find(name).and_then(|member| {
-            member.dots().iter().find(|known| known.replica == dot.replica).copied()
-        });
-        let seen = self.tracking.as_ref().map(|tracking| tracking.seen(writer));
-        seen_dot.is_some_and(|seen| seen.stamp >= dot.stamp)
-            || seen.is_some_and(|seen| seen >= dot.stamp)
     }
 
     /// Adds a member of which the collection holds nothing yet.

@@ -2,7 +2,7 @@
 
 use super::Value;
 use super::dots::{Dot, DotState, Dots};
-use crate::base::{Replica, Stamp};
+use crate::base::Stamp;
 use crate::crdt::ReplicaMap;
 
 /// The value of a member and its dots: one for each replica that ever added or changed the member,
@@ -136,12 +136,6 @@ impl<V: Value> Member<V> {
     pub fn tombstones_to_send(&self) -> Member<V> {
         let part = self.only_tombstones();
         if part.value.is_blank() { part } else { self.clone() }
-    }
-
-    /// Whether the member has any contribution of the replica, live or dead.
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.dots.iter().any(|dot| replica.has_written_as(dot.replica))
-            || self.value.mentions(replica)
     }
 
     /// Drops the dots that a deletion of the whole collection had seen.

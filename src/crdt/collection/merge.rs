@@ -5,7 +5,7 @@ use super::member::Member;
 use super::series::Place;
 use super::{Collection, Index, Value};
 use crate::base::Name;
-use crate::crdt::{GcEpoch, Tombstones};
+use crate::crdt::{GcEpoch, Kind, Tombstones};
 
 impl<V: Value> Collection<V> {
     /// Merges the state of another replica, or a delta. Returns false when the delta does not
@@ -30,10 +30,16 @@ impl<V: Value> Collection<V> {
         }
         V::end_merge(&mut self.index, &self.series);
         self.tidy_expiry_queue();
-        let (Some(mine), Some(theirs)) = (&mut self.tracking, &other.tracking) else { return true };
-        // Forgotten stamps are known stamps, so a delta that carries them closes its own gap.
-        mine.merge_seen(&other.forgotten);
-        mine.merge_context(theirs)
+        let mut follows = true;
+        if let (Some(mine), Some(theirs)) = (&mut self.tracking, &other.tracking) {
+            // Forgotten stamps are known stamps, so a delta that carries them closes its own gap.
+            mine.merge_seen(&other.forgotten);
+            follows = mine.merge_context(theirs);
+        }
+        if V::KIND == Kind::Stream {
+            self.note_gaps(other, gc_epoch);
+        }
+        follows
     }
 
     /// Forgets in which order merges have brought the members.

@@ -7,6 +7,7 @@ mod collect;
 mod compact;
 mod delta;
 mod dots;
+mod gaps;
 mod guest;
 mod member;
 mod merge;

@@ -3,6 +3,7 @@
 
 use super::Value;
 use super::dots::{Dot, DotState};
+use super::gaps::Gaps;
 use super::member::Member;
 use super::unsent::Unsent;
 use crate::base::{Name, Replica, Stamp, Tag};
@@ -30,6 +31,8 @@ pub(super) struct Tracking {
     pub seen: ReplicaMap<Stamp>,
     /// What the latest deltas covered that did not follow on what was seen.
     ahead: Option<Chain>,
+    /// Only streams record their gaps.
+    pub gaps: Gaps,
     unsent: Unsent,
     /// Baselines: what this node alone had contributed to the value of a member before it changed
     /// it. The first entry for a member counts; in a delta each member has only one.
@@ -177,7 +180,11 @@ impl Tracking {
     /// Heap bytes, including this struct.
     pub fn heap_bytes(&self) -> usize {
         let baselines = self.baselines.capacity() * size_of::<(Name, LocalContribution)>();
-        size_of::<Tracking>() + self.seen.heap_bytes() + self.unsent.heap_bytes() + baselines
+        size_of::<Tracking>()
+            + self.seen.heap_bytes()
+            + self.unsent.heap_bytes()
+            + self.gaps.heap_bytes()
+            + baselines
     }
 
     /// Resets the running sums after all members were removed.
@@ -249,7 +256,7 @@ impl Tracking {
     /// The range of dots that the next delta of `me` covers.
     pub fn next_chain(&self, me: Replica) -> Chain {
         let since = if self.drained.replica == me { self.drained.stamp } else { Stamp::NEVER };
-        // Writes that were reissued after a rejoin may raise `since` above `seen`.
+        // `since` is above `seen` if a crash has taken earlier dots, but not the latest one.
         Chain { replica: me, since, upto: self.seen(me).max(since) }
     }
 

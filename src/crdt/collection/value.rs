@@ -6,7 +6,7 @@ use super::{Collection, MemberDeadline, Packer, Unpacker};
 use crate::base::codec::Malformed;
 use crate::base::{Name, Replica, Stamp, Tag};
 use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{InCollections, Key, LocalContribution, Write};
+use crate::crdt::{Delivery, InCollections, Key, LocalContribution, Write};
 use either::Either;
 use std::fmt::Debug;
 
@@ -130,17 +130,9 @@ pub trait Value:
         LocalContribution::default()
     }
 
-    /// What the replica `lost` wrote after the stamp `since` or counted beyond the baseline
-    /// `before`, without what `known` has, as contributions of `new`.
+    /// The writes that were not `delivered`. `theirs` is the value that the members have now.
     #[must_use]
-    fn reissue(
-        &self,
-        _lost: Replica,
-        _before: Option<&LocalContribution>,
-        _since: Stamp,
-        _new: Replica,
-        _known: Option<&Self>,
-    ) -> Self {
+    fn undelivered(&self, _delivered: &Delivery<'_>, _theirs: Option<&Self>) -> Self {
         self.clone()
     }
 
@@ -148,11 +140,6 @@ pub trait Value:
     #[must_use]
     fn written_by(&self, _node: u32) -> Self {
         self.clone()
-    }
-
-    /// Whether the value has any contribution of the replica, live or forgotten.
-    fn mentions(&self, _replica: Replica) -> bool {
-        false
     }
 
     /// Whether the value has counts of the replica `me` that `known` lacks.

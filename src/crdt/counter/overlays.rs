@@ -1,7 +1,7 @@
 //! Overlays of a counter: bits and HyperLogLog registers over its text.
 
 use super::Counter;
-use crate::base::{Replica, Stamp};
+use crate::base::Replica;
 use crate::crdt::{
     Bits, GcEpoch, Overlays, Reading, Register, Registers, Tombstones, Visible, Write,
 };
@@ -161,17 +161,5 @@ impl Counter {
 
     fn drop_blank_overlays(&mut self) {
         self.overlays.take_if(|overlays| overlays.is_blank());
-    }
-
-    pub(super) fn reissue_overlays(
-        &self,
-        lost: Replica,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Counter>,
-    ) -> Option<Box<Overlays>> {
-        let known = known.and_then(|known| known.overlays.as_deref());
-        let part = self.overlays.as_ref()?.reissue(lost, since, new, known);
-        Some(part).filter(|part| !part.is_blank()).map(Box::new)
     }
 }

@@ -25,14 +25,17 @@ impl Key {
         members.fold(false, |forgot, members| forgot | members.forget_expired(upto, now))
     }
 
-    /// Forgets the deadlines that are still to come of a key that users do not see. Sound only once
-    /// the removal of its data is causally stable, so that no write is left that they have to end.
-    /// Returns whether peers have to receive the change.
-    pub fn forget_unused_deadlines(&mut self, now_ms: u64) -> bool {
-        let has_unused = self.kind(now_ms).is_none()
-            && self.incarnations.iter().any(|incarnation| incarnation.expires_later(now_ms));
+    /// Whether users do not see the key, and a deadline of it is still to come.
+    #[must_use]
+    pub fn has_unused_deadlines(&self, now_ms: u64) -> bool {
+        self.kind(now_ms).is_none()
+            && self.incarnations.iter().any(|incarnation| incarnation.expires_later(now_ms))
+    }
+
+    /// Forgets such deadlines. Sound only once the removal of the key's data is causally stable, so
+    /// that no write is left that they have to end. Peers have to receive the change.
+    pub fn forget_unused_deadlines(&mut self, now_ms: u64) {
         self.clear_deadlines_if_missing(now_ms);
-        has_unused
     }
 
     /// Drops tombstones. Sound only once they are causally stable, so that nothing can bring back

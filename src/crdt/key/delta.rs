@@ -1,12 +1,8 @@
 //! Deltas: parts of a key's state, which peers merge into theirs.
 
 use super::Key;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{
-    Collections, Counter, DeadlineRegister, Field, Hash, Incarnation, LocalContribution,
-    Tombstones, Value,
-};
-use smallvec::SmallVec;
+use crate::base::Replica;
+use crate::crdt::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, Value};
 
 impl Key {
     /// Takes the delta for the replication stream of `me`. It has the whole state of the key,
@@ -95,17 +91,6 @@ impl Key {
         })
     }
 
-    /// Whether the key has any contribution of the replica, even if only as a tombstone.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.incarnations.iter().any(|incarnation| {
-            let tags = [incarnation.id, incarnation.deadline.tag()];
-            tags.iter().any(|tag| tag.replica == replica)
-                || incarnation.counter.mentions(replica)
-                || incarnation.collections.each().any(|(_, members)| members.mentions(replica))
-        })
-    }
-
     /// Whether one of these nodes has written a string or a field that has not expired.
     #[must_use]
     pub fn has_record_of(&self, is_among: &dyn Fn(u32) -> bool, now_ms: u64) -> bool {
@@ -115,65 +100,6 @@ impl Key {
             let live = fields.filter(|(.., at_ms)| at_ms.is_none_or(|at_ms| at_ms > now_ms));
             live.map(|(_, tag, _)| tag).chain(string).any(|tag| is_among(tag.replica.node))
         })
-    }
-
-    /// Rewrites unreplicated contributions of the replica `lost` as contributions of `new`: writes
-    /// after the stamp `since`, and counts beyond the baseline `before`. The result also has all
-    /// tombstones of the key.
-    ///
-    /// A node calls this when it rejoins after the other members had forgotten it. They have its
-    /// earlier contributions. Later ones that are in their state, `theirs`, are left out.
-    #[must_use]
-    pub fn reissue(
-        &self,
-        lost: Replica,
-        before: Option<&LocalContribution>,
-        since: Stamp,
-        new: Replica,
-        theirs: &Key,
-    ) -> Key {
-        // Tags that the peers know are kept, whether they belong to an incarnation or to a
-        // deadline.
-        let is_known = |tag: Tag| {
-            theirs
-                .incarnations
-                .iter()
-                .any(|incarnation| incarnation.id == tag || incarnation.deadline.tag() == tag)
-        };
-        let rename = |tag: Tag| match tag.replica == lost && tag.stamp > since && !is_known(tag) {
-            true => Tag::new(tag.stamp, new),
-            false => tag,
-        };
-        let reissue = |incarnation: &Incarnation| {
-            let (tag, at_ms) = (incarnation.deadline.tag(), incarnation.deadline.at_ms());
-            let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == incarnation.id);
-            let known = theirs.map(|theirs| &theirs.collections);
-            let collections = incarnation.collections.reissue(lost, before, since, new, known);
-            let known = theirs.map(Incarnation::counter);
-            let mut part = Incarnation {
-                id: incarnation.id,
-                deadline: DeadlineRegister::default(),
-                counter: incarnation.counter.reissue(lost, before, since, new, known),
-                collections,
-            };
-            part.merge(&tombstones_of(incarnation), Tombstones::KEEP);
-            // A deadline may have been cleared by a deletion, which has no tag of its own.
-            let is_known = theirs.is_some_and(|theirs| theirs.deadline.tag() >= tag);
-            let is_new = at_ms.is_none() || (rename(tag) != tag && !is_known);
-            part.deadline = if is_new {
-                DeadlineRegister::written(rename(tag), at_ms)
-            } else {
-                DeadlineRegister::default()
-            };
-            part
-        };
-        let incarnations =
-            self.incarnations.iter().map(reissue).filter(|incarnation| !is_blank(incarnation));
-        let mut incarnations: SmallVec<[Incarnation; 1]> = incarnations
-            .map(|incarnation| Incarnation { id: rename(incarnation.id), ..incarnation })
-            .collect();
-        incarnations.sort_unstable_by_key(|incarnation| incarnation.id);
-        Key { incarnations }
     }
 }
 

@@ -9,6 +9,7 @@ mod overlays;
 mod repeats;
 mod scores;
 mod tombstones;
+mod undelivered;
 mod wire;
 
 pub use guest::GuestWrite;

@@ -2,7 +2,7 @@
 
 use super::{Cells, Fresh, Overlay, is_within, raise};
 use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{GcEpoch, ReplicaMap};
+use crate::crdt::{Delivery, GcEpoch, ReplicaMap};
 
 /// Changes of this node that it has not yet handed to its replication stream.
 #[derive(Clone, Debug)]
@@ -121,47 +121,23 @@ impl<C: Cells> Overlay<C> {
         part
     }
 
-    /// What the replica `lost` wrote after the stamp `since` and `known` lacks, as cells of `new`.
+    /// The live cells that were not `delivered`, and that the members' state `theirs` lacks.
     #[must_use]
-    pub fn reissue(
-        &self,
-        lost: Replica,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Overlay<C>>,
-    ) -> Overlay<C> {
+    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlay<C>>) -> Overlay<C> {
         let mut part = Overlay::default();
-        // What was written after `since` can be plain only if the node had no other members then.
-        // All plain cells get the latest stamp, because they have none of their own.
-        if let Some(stamp) = self.plain.get(lost).filter(|stamp| **stamp > since) {
-            let tag = Tag::new(*stamp, new);
-            self.shown.each(|place, value| {
-                if !known.is_some_and(|known| known.shown.shows(place, value)) {
-                    part.add_received(place, tag, Some(value));
-                }
-            });
+        // An undelivered cell can be plain only if the node had no other members then. All plain
+        // cells get the latest stamp, because they have none of their own.
+        let plain = self.plain.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
+        if let Some(tag) = plain.filter(|tag| delivered.lacks(*tag)) {
+            self.shown.each(|place, value| part.add_received(place, tag, Some(value)));
         }
         for (key, fresh) in &self.fresh {
-            let is_known = known.is_some_and(|known| known.has_seen(*key, fresh));
-            let Tag { stamp, replica } = fresh.tag;
-            if replica != lost || stamp <= since || fresh.value.is_none() || is_known {
-                continue;
-            }
-            part.add_fresh(
-                C::key(C::place(*key), new),
-                Fresh { tag: Tag::new(stamp, new), ..*fresh },
-            );
-            if !C::REPLACES {
-                part.add_fresh(*key, Fresh { value: None, ..*fresh });
+            let is_known = theirs.is_some_and(|theirs| theirs.has_seen(*key, fresh));
+            if delivered.lacks(fresh.tag) && fresh.value.is_some() && !is_known {
+                part.add_fresh(*key, *fresh);
             }
         }
         part
-    }
-
-    /// Whether the overlay has any contribution of the replica, live or forgotten.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.seen.get(replica).is_some()
     }
 
     /// Whether a fresh cell of another state was seen here, if only as a forgotten one. A later

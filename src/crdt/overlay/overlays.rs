@@ -4,7 +4,7 @@ use super::{Bits, Registers};
 use crate::base::codec::Malformed;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::wire::{Decoder, Encoder, flag_if};
-use crate::crdt::{GcEpoch, Register, Tombstones};
+use crate::crdt::{Delivery, GcEpoch, Register, Tombstones};
 
 // Flags in the first byte: which overlays follow.
 const BITS: u8 = 1;
@@ -114,23 +114,13 @@ impl Overlays {
         !(base.is_live() && is_known)
     }
 
+    /// Applies [`Overlay::undelivered`](super::Overlay::undelivered) to bits and registers.
     #[must_use]
-    pub fn reissue(
-        &self,
-        lost: Replica,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Overlays>,
-    ) -> Overlays {
-        let bits = self.bits.reissue(lost, since, new, known.map(|known| &known.bits));
-        let known = known.map(|known| &known.registers);
-        let registers = self.registers.reissue(lost, since, new, known);
+    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlays>) -> Overlays {
+        let bits = self.bits.undelivered(delivered, theirs.map(|theirs| &theirs.bits));
+        let theirs = theirs.map(|theirs| &theirs.registers);
+        let registers = self.registers.undelivered(delivered, theirs);
         Overlays { bits, registers, sent_base: Tag::NEVER }
-    }
-
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.bits.mentions(replica) || self.registers.mentions(replica)
     }
 
     #[must_use]

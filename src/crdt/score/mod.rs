@@ -9,7 +9,7 @@ mod sum;
 mod value;
 mod wire;
 
-use super::{LocalScore, ReplicaMap};
+use super::{Delivery, LocalScore, ReplicaMap};
 use crate::base::{Replica, Stamp, Tag};
 pub use order::ScoreOrder;
 use share::{Base, ScoreSlot, Share};
@@ -180,48 +180,26 @@ impl Score {
         share.slot.exists().then(|| LocalScore { opened, seq, sum: sum.bits() })
     }
 
-    /// What the replica `lost` wrote after the stamp `since` or counted beyond the baseline
-    /// `before`, without what `known` has, as contributions of `new`. The rewritten base of `lost`
-    /// is forgotten.
-    ///
-    /// A slot that was opened after `since` has replaced an earlier one, of which peers may still
-    /// hold counts that are forgotten. So the result includes the new slot of `lost` without its
-    /// counts, to replace the earlier one there too.
+    /// Returns the writes that were not `delivered`, as
+    /// [`Counter::undelivered`](super::Counter::undelivered) does, without tombstones.
     #[must_use]
-    pub fn reissue(
-        &self,
-        lost: Replica,
-        before: Option<&LocalScore>,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Score>,
-    ) -> Score {
-        let Some(share) = self.shares(|shares| shares.get(lost).copied()) else {
-            return Score::default();
-        };
-        let theirs = known.and_then(|known| known.shares(|shares| shares.get(lost).copied()));
-        let (mut again, mut dead) = (Share::default(), Share::default());
-        let is_known = theirs.is_some_and(|theirs| theirs.base.stamp >= share.base.stamp);
-        if share.base.score.is_some() && share.base.stamp > since && !is_known {
-            again.base = share.base;
-            dead.base = Base { score: None, ..share.base };
+    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Score>) -> Score {
+        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
+        let mut share = share_of(self).unwrap_or_default();
+        if share.base.stamp <= delivered.upto {
+            share.base = Base::default();
         }
-        let is_new = share.slot.opened > since;
-        let before = before.filter(|before| before.opened <= since).map(ScoreSlot::from_baseline);
-        let known = before.into_iter().chain(theirs.map(|theirs| theirs.slot));
-        let known =
-            known.filter(|slot| slot.opened == share.slot.opened).max_by_key(|slot| slot.seq);
-        if is_new || known.is_some() {
-            again.slot = share.slot.counted_since(known.as_ref()).unwrap_or_default();
-        }
-        if is_new {
-            dead.slot = share.slot.tombstone();
+        let (opened, theirs) = (share.slot.opened, theirs.and_then(share_of).unwrap_or_default());
+        let is_live = theirs.slot.opened == opened && !theirs.slot.is_forgotten();
+        if delivered.is_deleted(opened, is_live) {
+            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
+                Some(had) if had.opened == opened => share.merge(&Share::forgetting(had)),
+                _ => share.slot = ScoreSlot::default(),
+            }
         }
         let mut part = ReplicaMap::default();
-        for (replica, share) in [(new, again), (lost, dead)] {
-            if share != Share::default() {
-                part.get_or_insert_with(replica, || share);
-            }
+        if share != Share::default() {
+            part.get_or_insert_with(delivered.writer, || share);
         }
         Score::of(part)
     }
@@ -236,12 +214,6 @@ impl Score {
             }
         });
         Score::of(part)
-    }
-
-    /// Whether the score has any contribution of the replica, live or forgotten.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.shares(|shares| shares.get(replica).is_some())
     }
 
     #[must_use]

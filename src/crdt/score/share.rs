@@ -33,6 +33,14 @@ pub(super) struct ScoreSlot {
 }
 
 impl Share {
+    /// The tombstone of the increments that a baseline has recorded.
+    pub fn forgetting(own: &LocalScore) -> Share {
+        let sum = Sum::of_bits(own.sum);
+        let mut slot = ScoreSlot { opened: own.opened, seq: own.seq, sum, ..ScoreSlot::default() };
+        slot.forget();
+        Share { base: Base::default(), slot }
+    }
+
     /// Whether anything is live.
     pub fn has_value(&self) -> bool {
         self.base.score.is_some() || !self.slot.is_forgotten()
@@ -100,12 +108,6 @@ impl PartialEq for Base {
 impl Eq for Base {}
 
 impl ScoreSlot {
-    /// The slot as it was when a baseline was taken. A baseline does not record what was forgotten.
-    pub fn from_baseline(own: &LocalScore) -> ScoreSlot {
-        let sum = Sum::of_bits(own.sum);
-        ScoreSlot { opened: own.opened, seq: own.seq, sum, ..ScoreSlot::default() }
-    }
-
     pub fn exists(&self) -> bool {
         self.seq > 0 || self.opened != Stamp::NEVER
     }
@@ -160,22 +162,5 @@ impl ScoreSlot {
     /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
     pub fn tombstone(&self) -> ScoreSlot {
         ScoreSlot { seq: self.seq_forgotten, sum: self.sum_forgotten, ..*self }
-    }
-
-    /// Returns what was counted since `known`, an earlier state of this slot, and is not forgotten,
-    /// as a new slot. Ignores `known` if it is another slot of the replica. Returns `None` if
-    /// nothing was counted.
-    pub fn counted_since(&self, known: Option<&ScoreSlot>) -> Option<ScoreSlot> {
-        let known =
-            known.filter(|known| known.opened == self.opened && known.seq > self.seq_forgotten);
-        let (seq, sum) =
-            known.map_or((self.seq_forgotten, self.sum_forgotten), |known| (known.seq, known.sum));
-        let beyond = ScoreSlot {
-            opened: self.opened,
-            seq: self.seq.saturating_sub(seq),
-            sum: self.sum.minus(sum),
-            ..ScoreSlot::default()
-        };
-        (beyond.seq > 0 && beyond.sum.is_finite()).then_some(beyond)
     }
 }

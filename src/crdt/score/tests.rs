@@ -184,17 +184,14 @@ fn a_small_whole_score_is_short_on_the_wire() {
 }
 
 #[test]
-fn reissued_is_what_others_may_lack() {
+fn increments_that_were_delivered_and_deleted_do_not_come_back() {
     let mut score = written(1, A, 10.0);
+    count(&mut score, 2, A, 1.0);
+    let (had, theirs) = (crate::crdt::Value::own(&score, A), score.clone());
     count(&mut score, 5, A, 2.0);
-    let since = tag(3, A).stamp;
-    let part = score.reissue(A, None, since, B, None);
-    assert_eq!(part.get(), Some(2.0), "the base was told before");
-    let others = written(1, A, 10.0);
-    assert_eq!(joined(&others, &part).get(), Some(12.0));
-    let known = score.reissue(A, None, since, B, Some(&score));
-    assert_eq!(known.get(), None, "others have it");
-    let mut late = joined(&part, &others);
-    late.merge(&score.only_tombstones());
-    assert_eq!(late.get(), Some(12.0));
+    let (upto, missing) = (tag(3, A).stamp, crate::crdt::Missing::Deleted);
+    let delivered = Delivery { writer: A, upto, counts: Some(&had), missing };
+    assert_eq!(joined(&theirs, &score.undelivered(&delivered, Some(&theirs))).get(), Some(13.0));
+    assert_eq!(score.undelivered(&delivered, None).get(), Some(2.0));
+    assert_eq!(score.undelivered(&Delivery { counts: None, ..delivered }, None).get(), None);
 }

@@ -5,7 +5,8 @@ use crate::base::codec::Malformed;
 use crate::base::{Replica, Stamp};
 use crate::crdt::wire::{Decoder, Encoder};
 use crate::crdt::{
-    Collection, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker, Value, Write,
+    Collection, Delivery, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker, Value,
+    Write,
 };
 
 /// A sorted set: members with scores, in the order of their scores.
@@ -73,24 +74,12 @@ impl Value for Score {
         }
     }
 
-    fn reissue(
-        &self,
-        lost: Replica,
-        before: Option<&LocalContribution>,
-        since: Stamp,
-        new: Replica,
-        known: Option<&Score>,
-    ) -> Score {
-        let before = before.and_then(|before| before.score.as_deref());
-        Score::reissue(self, lost, before, since, new, known)
+    fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Score>) -> Score {
+        Score::undelivered(self, delivered, theirs)
     }
 
     fn written_by(&self, node: u32) -> Score {
         Score::written_by(self, node)
-    }
-
-    fn mentions(&self, replica: Replica) -> bool {
-        Score::mentions(self, replica)
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {

@@ -83,12 +83,21 @@ impl Arrivals {
         rest.into_iter().flatten().chain(pieces.flatten())
     }
 
-    /// Notes that one merge has brought these entries, whose ids are below `after`.
-    pub fn note(&mut self, mut late: Vec<(Replica, EntryId)>, after: EntryId, entries: &Entries) {
+    /// Notes that one merge has brought these entries, whose ids are below `after`. `deleted` is
+    /// the highest id that was deleted of a writer. Below it each entry gets a note of its own,
+    /// because a range could include a deleted entry at which a reader has stopped.
+    pub fn note(
+        &mut self,
+        mut late: Vec<(Replica, EntryId)>,
+        after: EntryId,
+        deleted: impl Fn(Replica) -> EntryId,
+        entries: &Entries,
+    ) {
         late.sort_unstable();
         let is_next = |(writer, id): &(Replica, EntryId), next: &(Replica, EntryId)| {
             let mut between = entries.range(*id..=next.1).skip(1);
             *writer == next.0
+                && *id > deleted(*writer)
                 && between
                     .find(|it| it.tag().replica == *writer)
                     .is_some_and(|it| it.id() == next.1)

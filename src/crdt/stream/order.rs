@@ -17,6 +17,8 @@ pub struct Added {
     pub top: EntryId,
     /// Number of those that are in the stream.
     pub live: u64,
+    /// The highest id of those that were deleted here.
+    deleted: EntryId,
 }
 
 /// A merge that is under way.
@@ -26,8 +28,9 @@ struct Merge {
     top: EntryId,
     /// The new entries with lower ids.
     late: Vec<(Replica, EntryId)>,
-    /// The entry that was removed last, which the merge adds again if it only changes it.
-    removed: Option<EntryId>,
+    /// The entry that was removed last, which the merge adds again if it only changes it, and what
+    /// [`Added::deleted`] was before.
+    removed: Option<(EntryId, EntryId)>,
 }
 
 /// An entry that waits for acknowledgement: its group, when it was delivered, when it was given
@@ -127,7 +130,8 @@ impl StreamOrder {
         if let Some(Merge { top, late, .. }) = self.merge.take()
             && (!late.is_empty() || self.has_late())
         {
-            self.arrivals.note(late, top, entries);
+            let deleted = |writer| self.writers.get(writer).map_or(EntryId::MIN, |it| it.deleted);
+            self.arrivals.note(late, top, deleted, entries);
         }
     }
 
@@ -139,11 +143,12 @@ impl StreamOrder {
 
     fn add_entry(&mut self, id: EntryId, writer: Replica) {
         let added = self.writers.get_or_insert_with(writer, Added::default);
-        *added = Added { top: id.max(added.top), live: added.live + 1 };
+        *added = Added { top: id.max(added.top), live: added.live + 1, ..*added };
         match &mut self.merge {
-            Some(merge) if merge.removed != Some(id) && id < merge.top => {
-                merge.late.push((writer, id))
+            Some(Merge { removed: Some((same, deleted)), .. }) if *same == id => {
+                added.deleted = *deleted;
             }
+            Some(merge) if id < merge.top => merge.late.push((writer, id)),
             // XSETID has lowered the ids, so the notes no longer say where new entries belong.
             None if id < self.arrivals.top() && id == added.top => self.forget_arrival_order(),
             _ => {}
@@ -190,10 +195,10 @@ impl Index<StreamPart> for StreamOrder {
     fn remove_member(&mut self, name: &[u8], part: &StreamPart) {
         if let Some(PartName::Entry(id)) = PartName::of(name) {
             if let Some(added) = self.writers.get_mut(part.tag().replica) {
-                added.live = added.live.saturating_sub(1);
-            }
-            if let Some(merge) = &mut self.merge {
-                merge.removed = Some(id);
+                if let Some(merge) = &mut self.merge {
+                    merge.removed = Some((id, added.deleted));
+                }
+                (added.live, added.deleted) = (added.live.saturating_sub(1), id.max(added.deleted));
             }
             return;
         }

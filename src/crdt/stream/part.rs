@@ -4,7 +4,7 @@ use super::{Entries, PartKind, Stream, StreamOrder};
 use crate::base::codec::Malformed;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{LocalContribution, Packer, Tombstones, Unpacker, Value, Write};
+use crate::crdt::{Packer, Tombstones, Unpacker, Value, Write};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::Xxh3Default;
 
@@ -131,21 +131,6 @@ impl Value for StreamPart {
 
     fn max_stamp(&self) -> Stamp {
         self.tag().stamp
-    }
-
-    fn reissue(
-        &self,
-        lost: Replica,
-        _before: Option<&LocalContribution>,
-        _since: Stamp,
-        new: Replica,
-        _known: Option<&StreamPart>,
-    ) -> StreamPart {
-        let written = self.writes.iter().find(|written| written.tag.replica == lost);
-        let again = |written: &Written| {
-            StreamPart::new(Tag::new(written.tag.stamp, new), written.body.clone())
-        };
-        written.map(again).unwrap_or_default()
     }
 
     fn written_by(&self, node: u32) -> StreamPart {

@@ -7,9 +7,13 @@ use super::{
     TokenSettings,
 };
 use crate::base::rank_tree::Ranks;
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::Series;
+use crate::base::{Name, Replica, Stamp, Tag};
+use crate::crdt::{GcEpoch, Series};
 use std::ops::RangeInclusive;
+
+/// Number of GC epochs, of about a second each, for which entries wait for missed ones. These may
+/// be lost with their writer.
+const GAP_EPOCHS: u32 = 60;
 
 impl Stream {
     #[must_use]
@@ -110,7 +114,8 @@ impl Stream {
                 progress.is_concurrent |= of_node.is_concurrent;
             }
         }
-        progress.is_concurrent |= !has_all || self.has_concurrent_additions();
+        let has_gaps = self.gaps_since(GcEpoch(0)).next().is_some();
+        progress.is_concurrent |= !has_all || has_gaps || self.has_concurrent_additions();
         Some(GroupView { stream: self, name, progress })
     }
 
@@ -165,6 +170,17 @@ impl<'s> GroupView<'s> {
         from.into_iter()
             .flat_map(|from| stream.entries_in(from..=EntryId::MAX))
             .filter(move |entry| entry.id() > delivered.upto(entry.tag().replica))
+    }
+
+    /// The undelivered entries that consumers may get in the GC epoch `now`. An entry waits for
+    /// earlier ones of its writer that this node has missed, because the group would skip them.
+    pub fn deliverable(&self, now: GcEpoch) -> impl Iterator<Item = Entry<'s>> + use<'s> {
+        let since = GcEpoch(now.0.saturating_sub(GAP_EPOCHS));
+        let gaps: Vec<Tag> = self.stream.gaps_since(since).collect();
+        self.undelivered().filter(move |entry| {
+            let Tag { stamp, replica } = entry.tag();
+            gaps.iter().all(|known| known.replica != replica || stamp <= known.stamp)
+        })
     }
 
     /// Number of entries that follow the last one that was delivered; `None` if deletions have made

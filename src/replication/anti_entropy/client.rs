@@ -140,9 +140,7 @@ impl SyncClient {
             }
             (Phase::Slots { db }, Reply::Slots { slots: theirs }) => {
                 let mine = keyspace.slot_digests(db);
-                let differ = |(slot, digest): &&(u16, u64)| {
-                    mine.get(usize::from(*slot)).is_some_and(|mine| mine != digest)
-                };
+                let differ = |theirs: &&(u16, u64)| mine.binary_search(theirs).is_err();
                 let slots = theirs.iter().filter(differ).map(|(slot, _)| *slot).collect();
                 let mine = HashSet::default();
                 self.phase = Phase::Walking { differing: Differing { db, slots, mine }, from: 0 };

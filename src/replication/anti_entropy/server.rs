@@ -318,8 +318,8 @@ fn roots(known: Known<'_>) -> Reply {
 
 /// The digests of the slots that have any key for the asking node.
 fn slots(db: u16, known: Known<'_>) -> impl Iterator<Item = (u16, u64)> {
-    let digests = (0..).zip(known.keyspace.slot_digests(db));
-    digests.filter(move |(slot, digest)| *digest != 0 && known.is_needed(db, *slot))
+    let digests = known.keyspace.slot_digests(db).into_iter();
+    digests.filter(move |(slot, _)| known.is_needed(db, *slot))
 }
 
 #[cfg(test)]
@@ -394,7 +394,7 @@ mod tests {
             keyspace.drain(ms, &mut |_| {});
             let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
             let (may, now) = (VersionVector::from([(me, ms)]), Now { wall_ms: ms, mono_ms: ms });
-            state.collector.close(gc_epoch, keys, &may, true, now);
+            state.collector.close(gc_epoch, keys, (&may, &may), true, now);
         }
         let mut server = SyncServer::default();
         let mut ask = |what| server.answer(&Ask { round: 1, what }, state.known(&keyspace, 10));

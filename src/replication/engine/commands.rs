@@ -1,5 +1,6 @@
 //! What commands, the configuration and the shutdown ask of the engine.
 
+use super::identity::Cause;
 use super::{Departure, Engine};
 use crate::base::Name;
 use crate::base::clock::MedianClock;
@@ -8,7 +9,6 @@ use crate::crdt::Key;
 use crate::replication::caller::Now;
 use crate::replication::outbound::AsOf;
 use crate::replication::peers::Peer;
-use crate::replication::rejoin::Repeated;
 use crate::replication::settings::Settings;
 use crate::replication::status::{CounterReport, Health, PeerStatus, Status};
 use crate::replication::wire::message::Message;
@@ -65,9 +65,9 @@ impl Engine {
             false => self.settings().node,
         };
         // Other nodes are taken to have everything up to batch `since`. So only what clients wrote
-        // after the request is written again under the new identity.
+        // after the request is kept.
         let known = [KnownStream { epoch: self.me().epoch, held: since, upto: since }];
-        self.start_anew(keyspace, node, &known, Repeated::ExceptDeletions, now.wall_ms, now);
+        self.start_anew(keyspace, node, &known, Cause::Reset, now.wall_ms, now);
         self.peers.forget_addresses();
     }
 
@@ -174,7 +174,7 @@ impl Engine {
             view_agreed: self.reports().agreed(),
             stream_batches: stream.last(),
             window_bytes: stream.bytes() as u64,
-            keys_in_doubt: self.rejoining.unreplicated().count_waiting() as u64,
+            keys_in_doubt: self.rejoining.waiting() as u64,
             full_resyncs: counts.full_resyncs,
             sync_rounds: counts.rounds,
             keys_pulled: counts.keys_pulled,

@@ -236,7 +236,11 @@ impl Engine {
         );
         engine.view.restore_quorum(replica_state.quorum);
         engine.view.restore_keepers(replica_state.keepers);
-        engine.rejoining = Rejoining::restored(replica_state.unreplicated);
+        engine.rejoining = Rejoining::restored(
+            replica_state.unreplicated,
+            replica_state.node,
+            engine.versions.holds(),
+        );
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());

@@ -7,12 +7,22 @@ use crate::replication::caller::Now;
 use crate::replication::identity::Decision;
 use crate::replication::journal::Anew;
 use crate::replication::members::{FailureDetector, View};
-use crate::replication::outbound::SharedPrefix;
-use crate::replication::rejoin::{OwnStreams, Repeated, Return};
+use crate::replication::outbound::{Drain, Extent, SharedPrefix};
+use crate::replication::rejoin::{Fetched, OwnStreams, Return};
 use crate::replication::versions::{VersionReports, Versions};
+use crate::replication::wire::batch::Deltas;
 use crate::replication::wire::{Away, Forgotten, KnownStream};
 use crate::store::Keyspace;
 use rand::RngExt;
+
+/// Why a node continues as a new incarnation.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Cause {
+    /// The members have removed it.
+    Removed,
+    /// CLUSTER RESET.
+    Reset,
+}
 
 impl Engine {
     /// Returns the replica id that the store is to use.
@@ -54,20 +64,27 @@ impl Engine {
     }
 
     /// Handles a peer's message that it has met a later run of this incarnation, so this node's
-    /// disk has gone back. The node lacks what it had confirmed, and has to be forgotten by all
-    /// members.
+    /// disk has gone back. The node lacks what it had confirmed.
     pub(super) fn mark_outdated(&mut self, address: &str, now: Now) {
-        if self.departure.is_some() || !self.identity.mark_outdated() {
-            return;
+        if self.ask_to_be_forgotten(now) {
+            tracing::error!(
+                "The data in `dir` is out of date, perhaps because it was copied: the node at \
+                 {address} has met this one with later data. This node now fetches the others' data"
+            );
         }
-        tracing::error!(
-            "The data in `dir` is out of date, perhaps because it was copied: the node at {address} \
-             has met this one with later data. This node now fetches the others' data"
-        );
+    }
+
+    /// Has all members forget this incarnation, whose data is out of date. Returns false if the
+    /// node is leaving or has asked already.
+    pub(super) fn ask_to_be_forgotten(&mut self, now: Now) -> bool {
+        if self.departure.is_some() || !self.identity.mark_outdated() {
+            return false;
+        }
         self.write_fresh();
         self.gate.close(false, now);
         self.gate.release();
-        self.peers.hang_up_all("the data in this node's `dir` is out of date");
+        self.peers.hang_up_all("this node's data is out of date");
+        true
     }
 
     /// Handles a peer's message that this incarnation is forgotten, and rejoins as a new one if
@@ -85,12 +102,7 @@ impl Engine {
         if !is_about_me || self.departure.is_some() {
             return;
         }
-        let Engine { identity, versions, view, peers, outbound, .. } = self;
-        let reports = VersionReports { identity, versions, view, peers };
-        let (present, known) = (outbound.stream(), &refusal.streams[..]);
-        let is_divided = view.slot_map().is_divided();
-        let own = OwnStreams { identity, versions, present, known, is_divided };
-        let Some(how) = self.rejoining.may_rejoin(own, reports, address, refusal, away) else {
+        let Some(how) = self.rejoining.may_rejoin(&self.view, address, refusal, away, now) else {
             return;
         };
         let (node, slot_map) = (self.settings().node, self.view.slot_map().clone());
@@ -98,11 +110,16 @@ impl Engine {
         match how {
             Return::Anew => {
                 tracing::warn!(
-                    "The cluster had forgotten this node, which was away for too long. The node \
-                     rejoins: it fetches the others' data, and adds what only it had written"
+                    "The cluster had forgotten this node. The node rejoins: it fetches the others' \
+                     data, and adds what only it had written"
                 );
                 self.gate.close(false, now);
-                self.start_anew(keyspace, node, known, Repeated::All, latest, now);
+                let members = refusal.members.iter().filter(|entry| entry.is_member()).count();
+                let known = match away.is_empty() || 2 * away.len() < members {
+                    true => refusal.streams.clone(),
+                    false => self.confirmed_by_all(&refusal.streams),
+                };
+                self.start_anew(keyspace, node, &known, Cause::Removed, latest, now);
             }
             Return::WithData => {
                 tracing::warn!(
@@ -121,6 +138,19 @@ impl Engine {
         refusal.members.iter().for_each(|entry| self.admit(entry, now));
     }
 
+    /// Limits what is `known` to members of this node's streams to what all had confirmed. Members
+    /// without a majority may have been removed, too, by the ones that they cannot reach.
+    fn confirmed_by_all(&self, known: &[KnownStream]) -> Vec<KnownStream> {
+        let limited = |known: &KnownStream| {
+            let shared = match known.epoch == self.me().epoch {
+                true => self.outbound.stream().shared(),
+                false => self.identity.epochs().shared(known.epoch),
+            };
+            KnownStream { held: known.held.min(shared.last()), ..*known }
+        };
+        known.iter().map(limited).collect()
+    }
+
     /// Continues without knowing any other node.
     fn forget_members(&mut self) {
         self.peers.start_anew();
@@ -137,22 +167,23 @@ impl Engine {
         keyspace: &Keyspace,
         node: u32,
         known: &[KnownStream],
-        what: Repeated,
+        cause: Cause,
         latest: u64,
         now: Now,
     ) {
-        let (rng, present) = (&mut self.rng, self.identity.replica().epoch);
-        let mut draw_epoch = || loop {
-            let epoch = rng.random();
-            if epoch != present {
-                return epoch;
+        let mut new = Replica { node, ..self.me() };
+        while new.epoch == self.me().epoch {
+            new.epoch = self.rng.random();
+        }
+        let (identity, versions) = (&self.identity, &self.versions);
+        let own = OwnStreams { identity, versions, present: self.outbound.stream(), known };
+        let kept = match cause {
+            Cause::Reset => self.rejoining.reset(keyspace, own, new, now),
+            Cause::Removed => {
+                self.rejoining.set_aside(keyspace, own, new, now);
+                Deltas::new(keyspace.stamp(now.wall_ms))
             }
         };
-        let new = Replica { node, epoch: draw_epoch() };
-        let (identity, versions) = (&self.identity, &self.versions);
-        let (present, is_divided) = (self.outbound.stream(), self.division.is_some());
-        let own = OwnStreams { identity, versions, present, known, is_divided };
-        let again = self.rejoining.change_replica(keyspace, own, new, what, draw_epoch, now);
         self.identity.renew(new, latest);
         self.gate.release();
         self.outbound.restart(0, SharedPrefix::default());
@@ -160,9 +191,40 @@ impl Engine {
         self.collector.start_anew();
         self.forget_members();
         self.ticks.put_off_housekeeping(now);
-        let (replica_state, count) = (self.replica_state(), again.count());
+        let (replica_state, count) = (self.replica_state(), kept.count());
         if let Some(journal) = &mut self.journal {
-            journal.start_anew(&Anew { replica_state, count, states: again.finish(&()) });
+            journal.start_anew(&Anew { replica_state, count, states: kept.finish(&()) });
         }
+    }
+
+    /// Merges and sends the undelivered writes from before this node was removed, as soon as it has
+    /// the members' data to compare them with.
+    pub(super) fn merge_undelivered(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
+            return;
+        }
+        let Engine { identity, versions, view, peers, division, rejoining, outbound, .. } = self;
+        let division = division.as_ref();
+        let has_all_abroad = division.is_none_or(|it| rejoining.fetch_abroad(view, it, peers));
+        let reports = VersionReports { identity, versions, view, peers };
+        let fetched = Fetched { reports, division, has_all_abroad };
+        for deltas in rejoining.merge_due(keyspace, &fetched, outbound.stream().last(), now) {
+            let (me, progress, extent) = (self.me(), &*self.progress, Extent::Whole);
+            let drain = Drain { keyspace, me, extent, division: None, progress, now };
+            let frame = self.outbound.append(&drain, deltas);
+            self.record_batches(&[frame]);
+            self.progress.set_journal_bytes(self.journal_bytes() as u64);
+            // No group may drop a key before its new one has this batch.
+            self.begin_anew();
+        }
+    }
+
+    /// Whether this node has compared itself with the other nodes of its group, if there are any.
+    fn has_fetched(&self) -> bool {
+        let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
+        let compared_ms = |node| self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
+        let Some(first) = group.next() else { return true };
+        group.chain([first]).any(|entry| compared_ms(entry.node).is_some())
+            && !self.awaits_comparison()
     }
 }

@@ -8,12 +8,13 @@ use crate::replication::caller::{Fault, LinkId, Now};
 use crate::replication::groups::SlotMap;
 use crate::replication::merging::Merged;
 use crate::replication::peers::Peer;
+use crate::replication::versions::VersionReports;
 use crate::replication::wire::batch::{Of, Received};
 use crate::replication::wire::message::{
     Answer, Ask, Holds, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message,
 };
 use crate::replication::wire::{
-    Frame, Marked, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
+    Entry, Frame, Marked, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
 };
 use crate::store::Keyspace;
 
@@ -150,27 +151,27 @@ impl Engine {
             journal.states(payload);
         }
         let interval_ms = self.settings().sync_interval_ms;
-        if let Some(held) = self.peers.states_merged(node, &head, interval_ms, now) {
-            self.note_compared(node, held);
+        let held = self.peers.states_merged(node, &head, interval_ms, now);
+        let has_compared = held.is_some_and(|held| self.note_compared(node, held));
+        self.merge_undelivered(keyspace, now);
+        if has_compared {
+            self.gate.open("the data was compared with other nodes");
         }
-        self.write_unreplicated(keyspace, now);
         Ok(())
     }
 
     /// Notes that this node has everything that a peer held, as far as both keep the same keys. Of
     /// other groups' streams a peer holds empty batches only, so those of a peer abroad prove
-    /// nothing, except for its own.
-    fn note_compared(&mut self, node: u32, mut held: VersionVector) {
+    /// nothing, except for its own. Returns whether this node has enough to answer clients.
+    fn note_compared(&mut self, node: u32, mut held: VersionVector) -> bool {
         let is_alike = self.view.is_in_my_group(node);
         if !is_alike {
             held.retain(|stream, _| stream.node == node);
         }
         let is_alone = !self.view.others().any(|entry| self.view.is_in_my_group(entry.node));
-        if (is_alike || is_alone) && !self.awaits_comparison() {
-            self.gate.open("the data was compared with other nodes");
-        }
         self.versions.joined(&held);
         self.peers.ack_all_soon();
+        (is_alike || is_alone) && !self.awaits_comparison()
     }
 
     /// Whether this node can reach one of its group that answers clients, and has not compared
@@ -208,6 +209,7 @@ impl Engine {
     fn merge(&mut self, keyspace: &Keyspace, states: &[Received], now: Now) -> Vec<(u16, Vec<u8>)> {
         let Merged { misfits, revived } =
             self.merger.merge(keyspace, &self.slot_table, states, now);
+        self.look_for_foreign_deadlines(states);
         self.peers.note_revived(&revived);
         self.progress.note_merged(states.len() as u64);
         misfits
@@ -248,7 +250,7 @@ impl Engine {
                 }
             }
             Message::Holds(report) => self.receive_report(node, report, now),
-            Message::View(entries) => entries.iter().for_each(|entry| self.admit(entry, now)),
+            Message::View(entries) => self.receive_view(node, &entries, now),
             Message::Gossip(packet) => self.receive_packet(keyspace, node, &packet, now),
             Message::Ask(ask) => self.answer(keyspace, node, &ask, now),
             Message::Answer(answer) => {
@@ -262,6 +264,22 @@ impl Engine {
                 }
             }
         }
+    }
+
+    fn receive_view(&mut self, node: u32, entries: &[Entry], now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        let met = std::mem::take(&mut peer.met);
+        let is_first = !std::mem::replace(&mut peer.has_sent_view, true);
+        // The peer has admitted this node by a greeting from before it met that incarnation.
+        if is_first && self.view.has_met_forgotten(entries) && self.ask_to_be_forgotten(now) {
+            tracing::warn!(
+                "This node has met one that the cluster has forgotten, and may have deleted data of \
+                 it. This node now fetches the others' data"
+            );
+            return;
+        }
+        self.view.inherit(&met, entries);
+        entries.iter().for_each(|entry| self.admit(entry, now));
     }
 
     fn receive_report(&mut self, node: u32, report: Holds, now: Now) {
@@ -284,6 +302,8 @@ impl Engine {
             }
         }
         self.peers.publish_types();
+        let Engine { identity, versions, view, peers, .. } = self;
+        self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
         self.report_progress();
     }
 

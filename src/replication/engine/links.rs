@@ -36,14 +36,13 @@ impl Engine {
         self.identity.greeting(clients, self.view.met().collect())
     }
 
-    /// Admits a connection that this node dialled, after its handshake. `number` is that of the
-    /// greeting.
+    /// Admits a connection that this node dialled, after its handshake.
     ///
     /// # Errors
     /// The connection is not wanted, and has to be closed.
     pub fn opened(
         &mut self,
-        (link, number): (LinkId, u64),
+        link: LinkId,
         address: &str,
         peer: Greeting,
         resume: Resume,
@@ -66,7 +65,7 @@ impl Engine {
         let slot_map = self.division.is_some().then(|| self.view.slot_map().seal());
         let first = [self.notices.latest().seal(), Message::View(self.view.entries()).seal()];
         let first = first.into_iter().chain(slot_map);
-        self.peers.opened(peer.node, (link, number), address, delivered, first, now);
+        self.peers.opened(peer.node, link, address, delivered, first, now);
         self.detector.announce_to(&peer, now);
         self.follow_detector(now);
         // An acknowledgement goes ahead of any batch, because it carries this node's clock. The
@@ -316,10 +315,14 @@ impl Engine {
     /// Updates what WAIT and WAITAOF see of the peers.
     pub(super) fn report_progress(&mut self) {
         let (me, stream) = (self.me(), self.outbound.stream());
-        // A peer that has sent no version report yet has confirmed nothing.
+        let drain_of = |seq: u64| match self.rejoining.is_delivered_by(me, seq) {
+            true => stream.drain_of(seq),
+            false => 0,
+        };
         let confirmed = |(&node, peer): (&u32, &Peer)| {
+            // A peer that has sent no version report yet has confirmed nothing.
             let (has, keeps) = match peer.version_report() {
-                Some(_) => (stream.drain_of(peer.has(me)), stream.drain_of(peer.holds(me))),
+                Some(_) => (drain_of(peer.has(me)), drain_of(peer.holds(me))),
                 None => (0, 0),
             };
             Confirmed { node, is_in_my_group: self.view.is_in_my_group(node), has, keeps }
@@ -373,7 +376,7 @@ mod tests {
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms);
         let peer =
             Identity::new(Settings::for_tests(2), 1).greeting(ClientAddress::default(), Vec::new());
-        engine.opened((OUT, 1), "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
+        engine.opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
         engine.accept(INCOMING, peer, now)?;
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));

@@ -264,8 +264,8 @@ impl Engine {
         self.note_unshared(keyspace);
         let drain = self.progress.begin();
         self.drain_to_stream(keyspace, Extent::Whole, now);
-        // The drained batches contain the payloads that were merged. Without this, a forgotten node
-        // that rejoins would write again what others have from a payload.
+        // The drained batches contain the payloads that were merged, so the upper bound has to
+        // cover them.
         let mut merged = self.collector.record().take_merged();
         merged.remove(&self.me());
         self.versions.expect(&merged);
@@ -309,24 +309,6 @@ impl Engine {
             self.versions.wrote(self.identity.replica(), self.outbound.stream().last());
         }
     }
-
-    /// Writes again what the members turn out to lack of what this node wrote before it was
-    /// forgotten.
-    fn write_unreplicated(&mut self, keyspace: &Keyspace, now: Now) {
-        let (holds, seq) = (self.versions.holds(), self.outbound.stream().last() + 1);
-        let is_due = !self.identity.is_asking() && self.rejoining.unreplicated().are_due(holds);
-        if !is_due || !self.rejoining.fetch_abroad(&self.view, &mut self.peers) {
-            return;
-        }
-        if let Some(deltas) = self.rejoining.write_due(keyspace, holds, seq, now) {
-            let (me, progress) = (self.me(), &*self.progress);
-            let extent = Extent::Whole;
-            let drain = Drain { keyspace, me, extent, division: None, progress, now };
-            let frame = self.outbound.append(&drain, deltas);
-            self.record_batches(&[frame]);
-            self.progress.set_journal_bytes(self.journal_bytes() as u64);
-        }
-    }
 }
 
 /// Housekeeping.
@@ -342,7 +324,7 @@ impl Engine {
             self.collect(keyspace, now);
         }
         self.trim_stream();
-        self.rejoining.drop_held(self.held_by_all());
+        self.merge_undelivered(keyspace, now);
         self.forget_missing(now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms()) {
             let timeout_ms = self.settings().node_timeout_ms;
@@ -362,7 +344,13 @@ impl Engine {
         if keyspace.take_deleted_in(gc_epoch) {
             self.collector.record().note(gc_epoch, self.versions.may());
         }
-        self.collector.close(gc_epoch, keys, self.versions.may(), is_swept, now);
+        self.collector.close(
+            gc_epoch,
+            keys,
+            (self.versions.holds(), self.versions.may()),
+            is_swept,
+            now,
+        );
     }
 
     /// Drops the garbage that all members have confirmed.
@@ -422,20 +410,14 @@ impl Engine {
         }
         if doubts.is_empty() && self.identity.has_greeted() {
             // A node may have admitted this one and lost the connection before it could reply. If
-            // it forgets this node, everything is written again.
+            // it removes this node, all writes are undelivered.
             doubts.push(0..=0);
         }
-        // After CLUSTER RESET, this node writes again what clients have written since the command.
+        // After CLUSTER RESET, this node keeps what clients have written since the command.
         if let Some(Departure::Reset { since, .. }) = self.departure {
             doubts.push(since..=since);
         }
         self.outbound.trim(&doubts, self.identity.settings());
-    }
-
-    /// The last batch of this node's stream that all members hold durably.
-    fn held_by_all(&self) -> u64 {
-        let held = |node: u32| self.peers.get(&node).map_or(0, |peer| peer.holds(self.me()));
-        self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0)
     }
 
     /// Forgets members that were away for longer than `node-forget-after`, and those whose place

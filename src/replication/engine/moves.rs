@@ -6,14 +6,16 @@
 //! consent of all.
 
 use super::Engine;
+use crate::base::key_slot;
 #[cfg(debug_assertions)]
 use crate::base::planted::{self, Bug};
 use crate::replication::caller::Now;
 use crate::replication::groups::{Division, HandingOver, Home, Phase, SlotMap, Stage};
 use crate::replication::journal::Journal;
 use crate::replication::wire::VersionVector;
+use crate::replication::wire::batch::Received;
 use crate::replication::wire::message::MoveProgress;
-use crate::store::{Keyspace, Kind, SlotSet};
+use crate::store::{Keyspace, Kind, SlotSet, is_hidden};
 
 /// How far this node has come with the present step.
 #[derive(Debug, Default)]
@@ -134,7 +136,7 @@ impl Engine {
         }
         self.settle(now);
         // Other nodes must not drop keys that this node has yet to compare with its own writes.
-        let has_doubts = self.rejoining.unreplicated().count_waiting() > 0;
+        let has_doubts = self.rejoining.waiting() > 0;
         if self.moves.progress == MoveProgress::Delivered && !has_doubts && self.has_exchanged() {
             self.moves.progress = MoveProgress::Exchanged;
             self.moves.compared_with = Some(self.view.hash_of_members());
@@ -215,10 +217,11 @@ impl Engine {
     }
 
     /// Whether the others may have something for this node that their streams do not bring: keys
-    /// that it has not kept before, or what members had before they met.
+    /// that it has not kept before, or what members had before they met. A member that has tried to
+    /// cancel a move too late has left its keys out of some batches.
     fn needs_comparison(&self) -> bool {
         let group = &self.settings().group;
-        let is_mine = |home: &Home| home.phase() == Phase::Copying && home.to() == group;
+        let is_mine = |home: &Home| home.is_moving() && home.to() == group;
         let is_known = self.moves.compared_with == Some(self.view.hash_of_members());
         !is_known || self.view.slot_map().runs().any(|run| is_mine(run.home))
     }
@@ -247,6 +250,21 @@ impl Engine {
             && self.division.as_ref().is_some_and(has_foreign)
         {
             self.moves.progress = MoveProgress::Exchanged;
+        }
+    }
+
+    /// Notices deadlines that have arrived for keys that this node does not keep. It has to drop
+    /// them, or it would find that their keys are empty and have all nodes forget them.
+    pub(super) fn look_for_foreign_deadlines(&mut self, states: &[Received]) {
+        let Some(division) = &self.division else { return };
+        let is_foreign = |it: &Received| {
+            it.state.incarnations().iter().any(|life| life.deadline().at_ms().is_some())
+                && !is_hidden(it.db)
+                && !division.kept().contains(key_slot(&it.name))
+        };
+        if states.iter().any(is_foreign) {
+            self.moves.dropped_all_but = None;
+            self.moves.progress = self.moves.progress.min(MoveProgress::Exchanged);
         }
     }
 

@@ -3,8 +3,7 @@
 //! A payload carries the version vector that its node held when the key was read. If that vector
 //! covers the upper bound of a collected GC epoch, the payload reflects all of its deletions and
 //! cannot bring back what they deleted. The payload also carries an upper bound of its own
-//! state, so that a forgotten node that rejoins does not write again what others have from the
-//! payload. docs/design/backup.md has the whole argument.
+//! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
 
 use crate::base::Replica;
 use crate::crdt::GcEpoch;

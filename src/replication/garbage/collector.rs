@@ -40,6 +40,8 @@ enum Phase {
 struct Closed {
     gc_epoch: GcEpoch,
     may: VersionVector,
+    /// What this node held. It cannot seal the expired incarnations of later batches.
+    holds: VersionVector,
     closed: Now,
     /// Whether everything that had expired when the GC epoch was closed is noted in it or in an
     /// earlier one.
@@ -118,20 +120,21 @@ impl Collector {
         &mut self,
         gc_epoch: GcEpoch,
         keys: Vec<KeyTombstones>,
-        may: &VersionVector,
+        (holds, may): (&VersionVector, &VersionVector),
         is_swept: bool,
         now: Now,
     ) {
         if keys.is_empty() {
             // No earlier GC epoch has anything left to seal, so all that has expired is sealed.
             if is_swept && self.gc_epochs.iter().all(|closed| closed.phase == Phase::Sealed) {
-                self.announce(gc_epoch, may.clone(), now.wall_ms);
+                self.announce(gc_epoch, holds.clone(), now.wall_ms);
             }
             return;
         }
         self.gc_epochs.push_back(Closed {
             gc_epoch,
             may: may.clone(),
+            holds: holds.clone(),
             closed: now,
             is_swept,
             keys: Arc::new(keys),
@@ -193,8 +196,8 @@ impl Collector {
         // nodes could wait for each other: each has seen a batch that the other's announcement
         // does not cover.
         let news = sealed.filter(|it| it.is_swept && it.gc_epoch > self.sealed_upto).last();
-        if let Some(Closed { gc_epoch, may, closed, .. }) = news {
-            self.announce(*gc_epoch, may.clone(), closed.wall_ms);
+        if let Some(Closed { gc_epoch, holds, closed, .. }) = news {
+            self.announce(*gc_epoch, holds.clone(), closed.wall_ms);
         }
         self.gc_epochs.retain(|closed| !closed.keys.is_empty());
         steps
@@ -306,7 +309,7 @@ mod tests {
         for (gc_epoch, keys) in [(1, vec![expired]), (2, Vec::new()), (3, Vec::new())] {
             let now = Now { wall_ms: gc_epoch * 1_000, mono_ms: gc_epoch * 1_000 };
             let may = VersionVector::from([(me, gc_epoch)]);
-            collector.close(GcEpoch(gc_epoch as u32), keys, &may, true, now);
+            collector.close(GcEpoch(gc_epoch as u32), keys, (&may, &may), true, now);
             let _ = collector.advance(&keyspace, &Unsealed { confirm: true }, |_, _| true, 0, now);
             assert_eq!(collector.gc_epochs.len(), 1, "it waits until the others have sealed it");
             assert_eq!(collector.sealed(), (&may, now.wall_ms));
@@ -331,7 +334,7 @@ mod tests {
             let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
             assert_eq!(keys.len(), 2);
             let may = VersionVector::from([(me, ms)]);
-            collector.close(gc_epoch, keys, &may, true, now);
+            collector.close(gc_epoch, keys, (&may, &may), true, now);
             let _ = collector.advance(&keyspace, &Unsealed { confirm: false }, |_, _| true, 0, now);
         }
         assert!(collector.gc_epochs.len() <= WAITING_MAX);
@@ -342,5 +345,21 @@ mod tests {
         assert!(upto.is_sorted(), "{upto:?}");
         let none = VersionVector::new();
         assert_eq!(collector.unconfirmed_by(&none).map(|keys| keys.len()).sum::<usize>(), keys);
+    }
+
+    /// A node that is still fetching may get an expired incarnation that it has not sealed.
+    #[test]
+    fn only_what_is_held_is_announced_as_sealed() {
+        let stream = crate::base::Replica { node: 2, epoch: 1 };
+        let [holds, may] = [3, 7].map(|seq| VersionVector::from([(stream, seq)]));
+        let mut collector = Collector::default();
+        collector.close(
+            GcEpoch(1),
+            Vec::new(),
+            (&holds, &may),
+            true,
+            Now { wall_ms: 9, mono_ms: 9 },
+        );
+        assert_eq!(collector.sealed(), (&holds, 9));
     }
 }

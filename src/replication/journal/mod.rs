@@ -57,6 +57,9 @@ pub const DROPPED_SLOTS: u8 = 13;
 /// Record kind: a [`ReplicaState`] with the same slot map and replicas of the node's group as the
 /// previous one. The slot map grows with each move, and rarely changes.
 pub const STATE_IN_SAME_GROUPS: u8 = 14;
+/// Record kind: like [`STATE_IN_SAME_GROUPS`], and with the same undelivered writes of a rejoining
+/// node. These may be many, and stay until all members hold them.
+pub const STATE_WITH_SAME_WRITES: u8 = 15;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub const OWN: u8 = 32;
 /// Flag that is added to the kind of a record with a compressed payload.
@@ -88,7 +91,13 @@ pub fn has_states(kind: u8) -> bool {
     let kind = kind & !(COMPRESSED | OWN);
     !matches!(
         kind,
-        REPLICA_STATE | DIVIDED_STATE | STATE_IN_SAME_GROUPS | ANEW | SUSPENDED | RESUMED
+        REPLICA_STATE
+            | DIVIDED_STATE
+            | STATE_IN_SAME_GROUPS
+            | STATE_WITH_SAME_WRITES
+            | ANEW
+            | SUSPENDED
+            | RESUMED
     )
 }
 

@@ -5,7 +5,7 @@ use super::replica_state::ReplicaState;
 use super::{
     ANEW, Anew, BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, OWN,
     REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, SEALED, STATE_IN_SAME_GROUPS,
-    STATES, SUSPENDED, has_states,
+    STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
 };
 use crate::base::codec::Malformed;
 use crate::base::{Name, Replica};
@@ -190,9 +190,9 @@ impl Replay {
                 let replica_state = ReplicaState::read_divided(&payload).ok_or(INVALID)?;
                 self.take_replica_state(keyspace, replica_state)
             }
-            STATE_IN_SAME_GROUPS => {
+            same @ (STATE_IN_SAME_GROUPS | STATE_WITH_SAME_WRITES) => {
                 let before = self.replica_state.as_ref().ok_or(INVALID)?;
-                let replica_state = read::<ReplicaState>(&payload)?.in_groups_of(before);
+                let replica_state = read::<ReplicaState>(&payload)?.completed(same, before);
                 self.take_replica_state(keyspace, replica_state)
             }
             SUSPENDED => {

@@ -1,7 +1,9 @@
 //! What a node that survives a crash has to keep about replication, along with the states of its
 //! keys.
 
-use super::{DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record, STATE_IN_SAME_GROUPS};
+use super::{
+    DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record, STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES,
+};
 #[cfg(debug_assertions)]
 use crate::base::planted;
 use crate::base::{Replica, Stamp};
@@ -85,16 +87,32 @@ impl ReplicaState {
         let has_same_groups = |before: &ReplicaState| {
             before.slot_map == self.slot_map && before.keepers == self.keepers
         };
-        if !self.slot_map.is_divided() || !before.is_some_and(has_same_groups) {
+        let Some(before) = before.filter(|before| has_same_groups(before)) else {
+            return self.record();
+        };
+        if !self.unreplicated.is_empty() && self.unreplicated == before.unreplicated {
+            let rest = ReplicaState { unreplicated: UnreplicatedKeys::default(), ..self.clone() };
+            let payload = postcard::to_stdvec(&rest).unwrap_or_default();
+            return Record { kind: STATE_WITH_SAME_WRITES, payload };
+        }
+        if !self.slot_map.is_divided() {
             return self.record();
         }
         let payload = postcard::to_stdvec(self).unwrap_or_default();
         Record { kind: STATE_IN_SAME_GROUPS, payload }
     }
 
-    /// The same state with the slot map and the replicas of the node's group from `before`.
+    /// Completes the state from a record of this `kind` by what the record leaves out, because it
+    /// is the same as `before`.
     #[must_use]
-    pub(in crate::replication) fn in_groups_of(self, before: &ReplicaState) -> ReplicaState {
+    pub(in crate::replication) fn completed(
+        mut self,
+        kind: u8,
+        before: &ReplicaState,
+    ) -> ReplicaState {
+        if kind == STATE_WITH_SAME_WRITES {
+            self.unreplicated = before.unreplicated.clone();
+        }
         ReplicaState { keepers: before.keepers.clone(), slot_map: before.slot_map.clone(), ..self }
     }
 

@@ -22,6 +22,9 @@ pub struct View {
     /// The latest incarnation of each node that was a member here and no longer is. This node may
     /// have data of it that nobody else has.
     former: BTreeMap<u32, u64>,
+    /// The earliest incarnation of each node that a peer had met before a later one replaced it.
+    /// This node has the peer's data, and so may have what that incarnation had.
+    inherited: BTreeMap<u32, u64>,
     slot_map: SlotMap,
     keepers: Keepers,
 }
@@ -97,7 +100,32 @@ impl View {
     pub fn met(&self) -> impl Iterator<Item = (u32, u64)> {
         let members = self.members().map(|entry| (entry.node, entry.incarnation));
         let former = self.former.iter().map(|(node, incarnation)| (*node, *incarnation));
-        members.chain(former).filter(|(node, _)| *node != self.me)
+        let inherited = self.inherited.iter().map(|(node, incarnation)| (*node, *incarnation));
+        members.chain(former).filter(|(node, _)| *node != self.me).chain(inherited)
+    }
+
+    /// Whether a peer's view, `entries`, has forgotten an incarnation that this node has met, while
+    /// this node has never agreed on the view with anybody.
+    pub fn has_met_forgotten(&self, entries: &[Entry]) -> bool {
+        let is_forgotten = |(node, incarnation): (u32, u64)| {
+            self.get(node).is_none_or(|known| known.forgotten < incarnation)
+                && entries.iter().any(|it| it.node == node && it.forgotten >= incarnation)
+        };
+        self.quorum.is_empty() && self.met().any(is_forgotten)
+    }
+
+    /// Counts as met what a peer has `met` and its view, `entries`, no longer shows. An incarnation
+    /// that the peer knows to be forgotten is left out: the peer is among those who forgot it.
+    pub fn inherit(&mut self, met: &[(u32, u64)], entries: &[Entry]) {
+        for &(node, incarnation) in met {
+            let is_replaced = |it: &Entry| {
+                it.node == node && it.incarnation > incarnation && it.forgotten < incarnation
+            };
+            if entries.iter().any(is_replaced) {
+                let known = self.inherited.entry(node).or_insert(incarnation);
+                *known = incarnation.min(*known);
+            }
+        }
     }
 
     /// The members that last agreed on the view.

@@ -66,6 +66,12 @@ impl SharedPrefix {
         if self.is_within(held) { self.upto } else { Stamp::NEVER }
     }
 
+    /// The last batch of this prefix.
+    #[must_use]
+    pub fn last(&self) -> u64 {
+        self.seq
+    }
+
     /// Whether a peer that has acknowledged batch `held` has all of this prefix.
     #[must_use]
     pub fn is_within(&self, held: u64) -> bool {

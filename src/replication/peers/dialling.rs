@@ -84,14 +84,14 @@ impl Peers {
     pub fn opened(
         &mut self,
         node: u32,
-        (link, number): (LinkId, u64),
+        link: LinkId,
         address: &str,
         delivered: u64,
         first: impl IntoIterator<Item = SealedFrame>,
         now: Now,
     ) {
         let Some(peer) = self.get_mut(&node) else { return };
-        let old = peer.opened((link, number), address, delivered, now);
+        let old = peer.opened(link, address, delivered, now);
         first.into_iter().for_each(|frame| peer.send(frame));
         self.close(old, "a newer connection to the same peer");
     }

@@ -43,8 +43,9 @@ pub struct Peer {
     incoming: Option<Incoming>,
     /// Number of the latest connection that the peer has dialled in its current run.
     connection: u64,
-    /// Number of the latest connection that this node has dialled to the peer's current run.
-    dialled: u64,
+    /// The incarnations that the peer has met, from its greeting until its view arrives.
+    pub met: Vec<(u32, u64)>,
+    pub has_sent_view: bool,
     copy: StreamCopy,
     version_report: Option<ArrivedReport>,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
@@ -162,13 +163,6 @@ impl Peer {
         if self.run == run { self.connection } else { 0 }
     }
 
-    /// Number of the latest connection that this node has dialled to the peer's current run, 0 for
-    /// none.
-    #[must_use]
-    pub fn dialled(&self) -> u64 {
-        self.dialled
-    }
-
     /// Whether the peer has dialled a later connection than the one of this greeting.
     #[must_use]
     pub fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
@@ -196,7 +190,7 @@ impl Peer {
             return Vec::new();
         }
         (self.replica, self.run) = (Some(greeting.replica()), greeting.run);
-        (self.connection, self.dialled) = (0, 0);
+        self.connection = 0;
         (self.version_report, self.service) = (None, None);
         self.copy.note_restart();
         let links = self.hang_up();
@@ -205,16 +199,14 @@ impl Peer {
     }
 
     /// Takes a connection that this node has dialled, and returns the one that it replaces.
-    /// `number` counts this node's connections. The peer has merged this node's stream up to batch
-    /// `delivered`.
+    /// The peer has merged this node's stream up to batch `delivered`.
     pub fn opened(
         &mut self,
-        (link, number): (LinkId, u64),
+        link: LinkId,
         address: &str,
         delivered: u64,
         now: Now,
     ) -> Option<LinkId> {
-        self.dialled = number;
         let next_seq = self.copy.resume(delivered);
         let old = self.out.replace(Outgoing::new(link, address, next_seq, now));
         // Questions on the old connection may not have arrived.
@@ -227,6 +219,7 @@ impl Peer {
     pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) -> Option<LinkId> {
         let old = self.incoming.replace(Incoming::new(link, greeting.replica(), now));
         self.connection = greeting.connection;
+        self.met.clone_from(&greeting.met);
         self.heard_ms = Some(now.mono_ms);
         self.sync.interrupt();
         self.sync.request_round();

@@ -1,128 +1,154 @@
-//! Rule R8: a node that the cluster has forgotten comes back as a new incarnation, and writes again
-//! what it alone had contributed (see "Members that were away for too long" in
-//! docs/design/replication.md). CLUSTER RESET takes the same steps.
-//!
-//! What the node had sent after the last batch that any member has of its stream is written again
-//! at once. If batches before that one are missing, only the members' states show which writes have
-//! arrived. The keys in question are kept aside, and compared with these states once they have been
-//! pulled.
+//! Rule R8: a node that the cluster has removed comes back as a new incarnation. It drops its data
+//! and fetches that of the members. Then it merges its undelivered writes and its tombstones under
+//! their original tags (see "Members that were away for too long" in docs/design/replication.md).
 
 mod refusal;
 mod refused;
 mod saved;
+mod streams;
 mod unreplicated;
 
 use super::caller::Now;
-use super::identity::Identity;
+use super::groups::Division;
 use super::members::View;
-use super::outbound::Stream;
 use super::peers::Peers;
-use super::versions::Versions;
+use super::versions::VersionReports;
 use super::wire::batch::Deltas;
-use super::wire::{KnownStream, Run, VersionVector};
-use crate::base::Replica;
-use crate::store::Keyspace;
+use super::wire::{Run, VersionVector};
+use crate::base::{Replica, key_slot};
+use crate::crdt::{Key, Missing};
+use crate::store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
-use unreplicated::StreamTail;
+use unreplicated::UnreplicatedKey;
 
 pub use refusal::check;
 pub use refused::Return;
-pub use unreplicated::{Repeated, UnreplicatedKeys};
+pub use streams::OwnStreams;
+pub use unreplicated::UnreplicatedKeys;
 
-/// What a node that was forgotten still has to do.
+/// Size at which a batch of undelivered writes is cut.
+const BATCH_BYTES_MAX: usize = 16 << 20;
+
+/// What a node that was removed still has to do.
 #[derive(Debug, Default)]
 pub struct Rejoining {
     /// The writes that the members may lack.
     unreplicated: UnreplicatedKeys,
+    /// Number of those keys whose writes were not sent yet.
+    waiting: usize,
+    /// A member that holds these batches has all writes that were sent.
+    sent: VersionVector,
     /// The members that have to be back before this node can rejoin.
     awaited: Vec<u32>,
-    /// The members of other groups that were asked for the keys in doubt, each with its run.
+    /// When the members first refused this incarnation (monotonic ms).
+    refused_since_ms: Option<u64>,
+    /// The members of other groups that were asked for keys, each with its run.
     asked: BTreeMap<u32, Run>,
 }
 
-/// The streams that this node has written, which it gives up.
-#[derive(Clone, Copy)]
-pub struct OwnStreams<'a> {
-    pub identity: &'a Identity,
-    pub versions: &'a Versions,
-    /// The stream of the present run.
-    pub present: &'a Stream,
-    /// What other nodes have of the streams.
-    pub known: &'a [KnownStream],
-    /// Whether the cluster has several groups.
-    pub is_divided: bool,
+/// How much of the members' data a rejoining node has fetched. It has finished a round with its own
+/// group.
+pub struct Fetched<'a> {
+    pub reports: VersionReports<'a>,
+    /// `None` if all nodes keep all keys.
+    pub division: Option<&'a Division>,
+    /// Whether all members of other groups have sent the keys that they were asked for.
+    pub has_all_abroad: bool,
 }
 
 impl Rejoining {
-    /// The rejoining that an earlier run has begun.
+    /// The rejoining that an earlier run of `node` has begun. `holds` is what that run had.
     #[must_use]
-    pub fn restored(unreplicated: UnreplicatedKeys) -> Rejoining {
-        Rejoining { unreplicated, ..Rejoining::default() }
+    pub fn restored(unreplicated: UnreplicatedKeys, node: u32, holds: &VersionVector) -> Rejoining {
+        let waiting = unreplicated.waiting().count();
+        let mut sent = holds.clone();
+        sent.retain(|stream, _| stream.node == node && waiting < unreplicated.all().len());
+        Rejoining { unreplicated, waiting, sent, ..Rejoining::default() }
     }
 
-    /// The keys that may have to be written again.
+    /// The writes that the members may lack.
     #[must_use]
     pub fn unreplicated(&self) -> &UnreplicatedKeys {
         &self.unreplicated
     }
 
-    /// The members that have to be back before this node, which is forgotten, can rejoin.
+    /// Number of keys whose writes were not sent yet.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.waiting
+    }
+
+    /// Whether a member that has the present stream `me` up to batch `seq` has the writes from
+    /// before this node was removed.
+    #[must_use]
+    pub fn is_delivered_by(&self, me: Replica, seq: u64) -> bool {
+        self.waiting == 0 && self.sent.get(&me).is_none_or(|sent| seq >= *sent)
+    }
+
+    /// The members that have to be back before this node, which is removed, can rejoin.
     #[must_use]
     pub fn awaited(&self) -> &[u32] {
         &self.awaited
     }
 
-    /// Has the store continue as the replica `new`, with only those writes of this node that others
-    /// lack for certain, and returns these. Writes that others may lack are kept for
-    /// [`Rejoining::write_due`]. `draw_epoch` returns unused epochs.
-    pub fn change_replica(
+    /// Empties the store, which continues as the replica `new`. What the members may lack is kept
+    /// for [`Rejoining::merge_due`].
+    pub fn set_aside(&mut self, keyspace: &Keyspace, old: OwnStreams<'_>, new: Replica, now: Now) {
+        let are_delivered = self.sent.iter().all(|(stream, seq)| {
+            old.known.iter().all(|known| known.epoch != stream.epoch || known.held >= *seq)
+        });
+        let mut unreplicated = std::mem::take(self).unreplicated;
+        keyspace.change_replica_id(new, now.wall_ms, |keys| {
+            let all = unreplicated.all_mut();
+            let undelivered = |key: UnreplicatedKey| match key.sent_in {
+                None => Some(key),
+                Some(_) if are_delivered => None,
+                Some(_) => key.read(keys),
+            };
+            *all = std::mem::take(all).into_iter().filter_map(undelivered).collect();
+            all.extend(old.take_present(keys));
+            all.extend(old.earlier(keys));
+            Vec::new()
+        });
+        (self.waiting, self.unreplicated) = (unreplicated.all().len(), unreplicated);
+    }
+
+    /// Has the store continue as the replica `new` after CLUSTER RESET, and returns what it keeps:
+    /// the writes that `old` does not list as known. Deletions are left out, because they must not
+    /// remove anything in a cluster that the node joins later.
+    pub fn reset(
         &mut self,
         keyspace: &Keyspace,
         old: OwnStreams<'_>,
         new: Replica,
-        what: Repeated,
-        mut draw_epoch: impl FnMut() -> u32,
         now: Now,
     ) -> Deltas {
-        let me = old.identity.replica();
-        // The node's present replica cannot write the doubtful keys, as it has counted on them
-        // since.
-        let again = Replica { epoch: draw_epoch(), ..me };
-        let known = known_stream(old.known, me.epoch);
-        let present = StreamTail::of_present_run(old.present, me, again, known, old.is_divided);
-        let mut tails = vec![present];
-        if what == Repeated::All {
-            tails.extend(old.earlier_tails(draw_epoch));
-        }
-        let mut first = Deltas::new(keyspace.stamp(now.wall_ms));
-        let unreplicated = &mut self.unreplicated;
-        unreplicated.note_lost_stream();
-        keyspace.change_replica_id(new, now.wall_ms, |held| {
-            tails.iter_mut().for_each(|tail| tail.add_without_baseline(held, what, now));
-            if let Some(tail) = tails.first_mut() {
-                tail.add_undrained(held);
+        *self = Rejoining::default();
+        let mut deltas = Deltas::new(keyspace.stamp(now.wall_ms));
+        keyspace.change_replica_id(new, now.wall_ms, |keys| {
+            let mut kept = Vec::new();
+            for key in old.take_present(keys) {
+                let mut state = key.part(&Key::default(), Missing::Deleted, now.wall_ms);
+                state.drop_tombstones(now.wall_ms);
+                if state != Key::default() {
+                    deltas.push(key.db, &key.name, &state);
+                    kept.push((key.db, key.name, state));
+                }
             }
-            let mut again = Vec::new();
-            for tail in tails {
-                unreplicated.extend(tail.doubtful(held));
-                again.extend(tail.certain(held, new, what, now));
-            }
-            again.iter().for_each(|(db, name, key)| first.push(*db, name, key));
-            again
+            kept
         });
-        self.awaited.clear();
-        self.asked.clear();
-        first
+        deltas
     }
 
-    /// Asks the members of other groups for the keys in doubt, and returns whether all have
-    /// answered. A key may have moved there, and rounds bring only the keys that this node keeps.
-    pub fn fetch_abroad(&mut self, view: &View, peers: &mut Peers) -> bool {
+    /// Asks the members of other groups for the waiting keys that have moved or are moving, and
+    /// returns whether all have answered. Rounds bring only the keys that this node keeps.
+    pub fn fetch_abroad(&mut self, view: &View, division: &Division, peers: &mut Peers) -> bool {
         let mut has_all = true;
         for entry in view.others().filter(|entry| !view.is_in_my_group(entry.node)) {
             let Some(peer) = peers.get_mut(&entry.node) else { return false };
             if self.asked.insert(entry.node, peer.run()) != Some(peer.run()) {
-                peer.sync.fetch(self.unreplicated.waiting());
+                let abroad = self.unreplicated.waiting().filter(|key| is_abroad(key, division));
+                peer.sync.fetch(abroad.map(|key| (key.db, key.name.to_vec())));
                 peer.request_misfits();
             }
             has_all &= !peer.sync.is_fetching();
@@ -130,43 +156,80 @@ impl Rejoining {
         has_all
     }
 
-    /// Writes again what the members turn out to lack, once everything that they have has arrived.
-    /// `holds` is what this node has of each stream. The caller sends the result in batch `seq`.
-    pub fn write_due(
+    /// Merges the waiting writes to keys of which the store has all that the members have. The
+    /// caller sends the results as the batches after `last`.
+    pub fn merge_due(
         &mut self,
         keyspace: &Keyspace,
-        holds: &VersionVector,
-        seq: u64,
+        fetched: &Fetched<'_>,
+        last: u64,
         now: Now,
-    ) -> Option<Deltas> {
-        self.asked.clear();
-        let deltas = self.unreplicated.write_due(keyspace, holds, seq, now);
-        Some(deltas).filter(|deltas| deltas.count() > 0)
+    ) -> Vec<Deltas> {
+        let mut batches: Vec<Deltas> = Vec::new();
+        if !self.unreplicated.waiting().any(|key| fetched.missing(key).is_some()) {
+            return batches;
+        }
+        self.unreplicated.all_mut().retain_mut(|key| {
+            let Some(missing) = fetched.missing(key).filter(|_| key.sent_in.is_none()) else {
+                return true;
+            };
+            let theirs = keyspace.state(key.db, &key.name).unwrap_or_default();
+            let part = key.part(&theirs, missing, now.wall_ms);
+            if part == Key::default() {
+                return false;
+            }
+            keyspace.merge_delta(key.db, &key.name, &part, now.wall_ms);
+            let open = batches.pop_if(|batch| batch.bytes() < BATCH_BYTES_MAX);
+            let mut batch = open.unwrap_or_else(|| Deltas::new(keyspace.stamp(now.wall_ms)));
+            batch.push(key.db, &key.name, &part);
+            batches.push(batch);
+            key.sent_in = Some(last + batches.len() as u64);
+            true
+        });
+        self.unreplicated.all_mut().shrink_to_fit();
+        self.waiting = self.unreplicated.waiting().count();
+        if !batches.is_empty() {
+            self.sent.insert(fetched.reports.identity.replica(), last + batches.len() as u64);
+        }
+        batches
     }
 
-    /// Forgets the writes that were repeated in batches up to `held`, which all members have.
-    pub fn drop_held(&mut self, held: u64) {
-        self.unreplicated.drop_held(held);
+    /// Drops the writes that were sent, once all members hold them.
+    pub fn drop_held(&mut self, reports: VersionReports<'_>) {
+        if !self.sent.is_empty() && reports.all_hold(&self.sent) {
+            self.sent.clear();
+            let keys = self.unreplicated.all_mut();
+            keys.retain(|key| key.sent_in.is_none());
+            keys.shrink_to_fit();
+        }
     }
 }
 
-impl OwnStreams<'_> {
-    /// What other nodes lack of the streams that were written in earlier runs.
-    fn earlier_tails(&self, mut draw_epoch: impl FnMut() -> u32) -> Vec<StreamTail> {
-        let (me, epochs) = (self.identity.replica(), self.identity.epochs());
-        let tail = |epoch: u32| {
-            let (stream, known) = (Replica { epoch, ..me }, known_stream(self.known, epoch));
-            let again = Replica { epoch: draw_epoch(), ..me };
-            let since = epochs.shared(epoch).upto(known.held);
-            (self.versions.last_of(stream) > known.held)
-                .then(|| StreamTail::of_earlier_run(stream, again, known.upto, since))
-        };
-        epochs.others_than(me.epoch).filter_map(tail).collect()
+impl Fetched<'_> {
+    /// What has become of the delivered writes to a key that the store lacks; `None` while more of
+    /// the key may arrive.
+    fn missing(&self, key: &UnreplicatedKey) -> Option<Missing> {
+        let VersionReports { versions, view, .. } = self.reports;
+        if self.division.is_some_and(|division| is_abroad(key, division)) {
+            if !self.has_all_abroad {
+                return None;
+            }
+            let (slot_map, slot) = (view.slot_map(), key_slot(&key.name));
+            let owner = slot_map.home(slot).owner();
+            // A group that was removed as a whole may come back with its keys.
+            if !view.members().any(|entry| slot_map.group_of(entry.node) == owner) {
+                return Some(Missing::Unknown);
+            }
+        }
+        if versions.held(key.stream) >= key.held {
+            return Some(Missing::Deleted);
+        }
+        // The members that had the stream have lost their data since.
+        self.reports.has_compared_since(0).then_some(Missing::Unknown)
     }
 }
 
-/// What other nodes have of the stream of one epoch, by the list `known`.
-fn known_stream(known: &[KnownStream], epoch: u32) -> KnownStream {
-    let nothing = KnownStream { epoch, ..KnownStream::default() };
-    known.iter().find(|known| known.epoch == epoch).copied().unwrap_or(nothing)
+/// Whether another group may have more of a key than this node's group.
+fn is_abroad(key: &UnreplicatedKey, division: &Division) -> bool {
+    !is_hidden(key.db) && division.is_abroad(key.db, &key.name)
 }

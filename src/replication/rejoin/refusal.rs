@@ -1,10 +1,9 @@
 //! Refuses forgotten incarnations of nodes. The refusal has what such a node needs to rejoin.
 //!
-//! A member is forgotten if it was away for too long, or by CLUSTER FORGET. It rejoins as a new
-//! incarnation and writes again what it alone had contributed. So no member may let in a node that
-//! would bring back the contributions of the old incarnation: neither that incarnation itself, nor
-//! a node that met it on the other side of a network partition and that the members which forgot it
-//! had never heard of.
+//! A member is forgotten if it was away for too long, or by CLUSTER FORGET. The members then
+//! collect tombstones without it. So no member may let in a node that would bring back deleted
+//! data: neither the old incarnation itself, nor a node that met it on the other side of a network
+//! partition and that the members which forgot it had never heard of.
 
 use crate::base::Replica;
 #[cfg(debug_assertions)]
@@ -103,7 +102,7 @@ fn forgotten(reports: VersionReports<'_>, peer: &Greeting) -> Refusal {
     }
 }
 
-/// What the refused node has to know about a member that is away.
+/// Describes a member that is away. Only earlier releases read more than its id.
 fn describe_away(reports: VersionReports<'_>, node: u32, refused: &Greeting) -> Away {
     let run = reports.peers.get(&node).map(Peer::run).unwrap_or_default();
     Away { node, run, last_connection: reports.last_connection(refused.node, refused.run, node) }

@@ -1,16 +1,17 @@
 //! What a node does that the members have forgotten and therefore refuse.
 
-use super::{OwnStreams, Rejoining};
-use crate::base::Replica;
+use super::Rejoining;
+use crate::replication::caller::Now;
 use crate::replication::members::View;
-use crate::replication::peers::Peers;
-use crate::replication::versions::VersionReports;
 use crate::replication::wire::{Away, Forgotten};
+
+/// How long a removed node waits for the members to meet the nodes that only it knows.
+const STRANGERS_WITHIN_MS: u64 = 10_000;
 
 /// How a node that was forgotten becomes a member again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Return {
-    /// It fetches the members' data, and writes again what only it had written.
+    /// It fetches the members' data, and merges its undelivered writes.
     Anew,
     /// It keeps its data, because no member is known to have it: its group may have no other node.
     WithData,
@@ -21,24 +22,24 @@ impl Rejoining {
     /// forgotten; `away` are the members that the others cannot reach. Logs what is in the way.
     pub fn may_rejoin(
         &mut self,
-        own: OwnStreams<'_>,
-        reports: VersionReports<'_>,
+        view: &View,
         address: &str,
         refusal: &Forgotten,
         away: &[Away],
+        now: Now,
     ) -> Option<Return> {
-        let has_no_more = |away: &Away| knows_end_at(reports.peers, away) || own.are_all_known();
-        let keepers = keepers(reports.view, refusal);
+        let is_settled = refusal.settled || self.gives_up_strangers(view, address, refusal, now);
+        let (keepers, is_divided) = (keepers(view, refusal), view.slot_map().is_divided());
         let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
         // Keepers that are away may yet be forgotten, and then nobody else has this node's keys.
-        let are_all_away = own.is_divided && !keepers.is_empty() && keepers.iter().all(is_away);
-        if !refusal.settled || !away.iter().all(has_no_more) || are_all_away {
+        let are_all_away = is_divided && !keepers.is_empty() && keepers.iter().all(is_away);
+        if !is_settled || are_all_away {
             self.wait_for(away);
             return None;
         }
         let by = refusal.members.iter().find(|entry| entry.node == refusal.by);
         let is_mutual = by.is_some_and(|by| {
-            let known = reports.view.get(by.node);
+            let known = view.get(by.node);
             known.is_some_and(|known| known.incarnation == by.incarnation && !known.is_member())
         });
         if is_mutual {
@@ -48,8 +49,38 @@ impl Rejoining {
             );
             return None;
         }
-        self.awaited.clear();
-        Some(if own.is_divided && keepers.is_empty() { Return::WithData } else { Return::Anew })
+        (self.awaited, self.refused_since_ms) = (Vec::new(), None);
+        Some(if is_divided && keepers.is_empty() { Return::WithData } else { Return::Anew })
+    }
+
+    /// Whether this node rejoins although it has met nodes that the refusing one does not know. No
+    /// refusal is settled then, but these nodes may be gone for good.
+    ///
+    /// The refusing node has to know all members that had last agreed with this one. Otherwise this
+    /// node would refuse its own cluster next, and all members would drop their data.
+    fn gives_up_strangers(
+        &mut self,
+        view: &View,
+        address: &str,
+        refusal: &Forgotten,
+        now: Now,
+    ) -> bool {
+        let knows = |(node, incarnation): (u32, u64)| {
+            refusal.members.iter().any(|it| it.node == node && it.incarnation >= incarnation)
+        };
+        let since_ms = *self.refused_since_ms.get_or_insert(now.mono_ms);
+        if now.mono_ms < since_ms + STRANGERS_WITHIN_MS || view.met().all(knows) {
+            return false;
+        }
+        if view.quorum().len() > 1 {
+            return view.quorum().iter().all(|node| knows((*node, 0)));
+        }
+        tracing::error!(
+            "This node cannot rejoin, because it has met nodes that the one at {address} does not \
+             know. Introduce them to each other by CLUSTER MEET"
+        );
+        self.refused_since_ms = None;
+        false
     }
 
     /// Records that this node, which is forgotten, cannot rejoin before these members are back.
@@ -61,8 +92,8 @@ impl Rejoining {
         let names: Vec<String> = nodes.iter().map(|node| format!("{node:08x}")).collect();
         let names = names.join(", ");
         tracing::error!(
-            "The cluster has forgotten this node, which was away for too long. The node cannot rejoin \
-             while {names} is away, which may have writes of this node that no other has. Until then \
+            "The cluster has forgotten this node. The node cannot rejoin while {names} is away, which \
+             may have data of this node that no other has. Until then \
              this node and the others count apart. Start {names}, or run CLUSTER FORGET {names} on a \
              member"
         );
@@ -74,29 +105,4 @@ impl Rejoining {
 fn keepers(view: &View, refusal: &Forgotten) -> Vec<u32> {
     let members = refusal.members.iter().filter(|entry| entry.is_member());
     members.filter(|entry| view.is_keeper(entry)).map(|entry| entry.node).collect()
-}
-
-/// Whether a member that is away can have no more of this node's streams than it had reported: this
-/// node has not connected with it since.
-fn knows_end_at(peers: &Peers, away: &Away) -> bool {
-    let peer = peers.get(&away.node);
-    let (run, dialled) = peer.map(|peer| (peer.run(), peer.dialled())).unwrap_or_default();
-    match run == away.run {
-        true => away.last_connection.is_some_and(|last| dialled <= last),
-        false => away.last_connection.is_some() && run < away.run,
-    }
-}
-
-impl OwnStreams<'_> {
-    /// Whether the members have everything of these streams that was ever sent.
-    fn are_all_known(&self) -> bool {
-        let me = self.identity.replica();
-        self.known.iter().all(|known| {
-            let sent = match known.epoch == me.epoch {
-                true => self.present.sent().max(self.present.before()),
-                false => self.versions.held(Replica { epoch: known.epoch, ..me }),
-            };
-            sent <= known.upto
-        })
-    }
 }

@@ -1,6 +1,13 @@
 //! Serde encodings for those parts of a `ReplicaState` whose types have
 //! none.
 
+use crate::base::Stamp;
+use crate::base::codec::Malformed;
+use crate::crdt::Key;
+use crate::crdt::wire::{Decoder, Encoder};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
 /// Encodes the name of a key.
 pub mod name {
     use crate::base::Name;
@@ -15,23 +22,56 @@ pub mod name {
     }
 }
 
-/// Encodes the state of a key.
-pub mod key {
-    use crate::base::Stamp;
-    use crate::crdt::Key;
-    use crate::crdt::wire::{Decoder, Encoder};
-    use serde::de::Error;
-    use serde::{Deserialize, Deserializer, Serializer};
+/// The state of a key in its encoded form, which takes a tenth of the memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EncodedKey(Box<[u8]>);
 
-    pub fn serialize<S: Serializer>(key: &Key, serializer: S) -> Result<S::Ok, S::Error> {
+impl EncodedKey {
+    pub fn of(key: &Key) -> EncodedKey {
         let mut encoder = Encoder::new(Stamp::NEVER);
         encoder.key(key);
-        serializer.serialize_bytes(&encoder.finish())
+        EncodedKey(encoder.finish().into())
     }
 
-    pub fn deserialize<'d, D: Deserializer<'d>>(deserializer: D) -> Result<Key, D::Error> {
-        let bytes = <&[u8]>::deserialize(deserializer)?;
-        let read = Decoder::new(bytes).and_then(|mut decoder| decoder.key());
-        read.map_err(D::Error::custom)
+    /// # Errors
+    /// The bytes were read from a damaged file. Deserializing checks that.
+    pub fn decode(&self) -> Result<Key, Malformed> {
+        Decoder::new(&self.0)?.key()
+    }
+}
+
+impl Serialize for EncodedKey {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
+}
+
+impl<'d> Deserialize<'d> for EncodedKey {
+    fn deserialize<D: Deserializer<'d>>(deserializer: D) -> Result<EncodedKey, D::Error> {
+        let key = EncodedKey(<&[u8]>::deserialize(deserializer)?.into());
+        key.decode().map_err(D::Error::custom)?;
+        Ok(key)
+    }
+}
+
+/// Encodes a shared value as the value itself.
+pub mod shared {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::sync::Arc;
+
+    pub fn serialize<T, S>(value: &Arc<T>, serializer: S) -> Result<S::Ok, S::Error>
+    where
+        T: Serialize,
+        S: Serializer,
+    {
+        T::serialize(value, serializer)
+    }
+
+    pub fn deserialize<'d, T, D>(deserializer: D) -> Result<Arc<T>, D::Error>
+    where
+        T: Deserialize<'d>,
+        D: Deserializer<'d>,
+    {
+        T::deserialize(deserializer).map(Arc::new)
     }
 }

@@ -101,8 +101,7 @@ pub struct Status {
     pub stream_batches: u64,
     /// Bytes of batches that are kept for peers that lag.
     pub window_bytes: u64,
-    /// Number of keys that this node, having been forgotten, may have to write again because the
-    /// members lack its writes.
+    /// Number of keys whose undelivered writes this node, having been removed, has yet to merge.
     pub keys_in_doubt: u64,
     /// Number of keys that were changed here and are not drained yet.
     pub keys_waiting: u64,

@@ -151,7 +151,7 @@ impl Versions {
     }
 
     /// Records how much of a former member's stream is here, unless that is known already. The
-    /// former member writes the rest again if it rejoins.
+    /// former member brings the rest if it rejoins.
     pub fn note_end_of(&mut self, stream: Replica) {
         let held = self.held(stream);
         self.ends.entry(stream).or_insert(held);

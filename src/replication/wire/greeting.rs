@@ -90,7 +90,7 @@ pub enum Refusal {
     Superseded,
     #[error("it was forgotten (node-forget-after, CLUSTER FORGET)")]
     Forgotten(Box<Forgotten>),
-    #[error("it is still starting")]
+    #[error("the node that was dialled is still starting")]
     NotReady,
     #[error(
         "the data in the `dir` of the node that connects is out of date: others have met it with later data"
@@ -104,7 +104,7 @@ pub enum Refusal {
 }
 
 /// The answer to a forgotten node while members are away. `refusal` is as if these members did not
-/// exist. The node may rejoin only if none of them can have more of its streams than that.
+/// exist. The node waits if it needs the data of one of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Awaiting {
     pub refusal: Forgotten,

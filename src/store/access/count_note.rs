@@ -110,18 +110,10 @@ impl Note {
         let (tag, text) = counter.base().get()?;
         let mut user = name.strip_prefix(&[0])?.get(size_of::<u32>()..)?;
         let mut reader = Reader::new(text);
-        let (format, mut count) = (reader.byte().ok()?, Count::read(&mut reader).ok()?);
+        let (format, count) = (reader.byte().ok()?, Count::read(&mut reader).ok()?);
         match format {
             CANCELLED_BY_WRITER => {}
-            CANCELLED_BY_ALL => {
-                let (epoch, rest) = user.split_first_chunk()?;
-                user = rest;
-                if u32::from_be_bytes(*epoch) != tag.replica.epoch {
-                    // The writer was removed, and has written the note and the count again under a
-                    // new epoch. All such counts arrive at once, at the start of their new slot.
-                    count.position = count.position.min(1);
-                }
-            }
+            CANCELLED_BY_ALL => user = user.get(size_of::<u32>()..)?,
             _ => return None,
         }
         Some(Note { tag, user: user.to_vec(), format, count, expires_at_ms })
@@ -160,7 +152,7 @@ impl Repeat {
             put_varint(&mut member, number);
         }
         self.count.put(&mut member);
-        // Counts that were written again after a removal differ in nothing else.
+        // Counts that an earlier release has repeated after a rejoin may differ in nothing else.
         member.extend(xxhash_rust::xxh3::xxh3_64(token).to_le_bytes());
         member
     }

@@ -2,7 +2,9 @@
 
 use super::members::{Edit, Missing, Target, View};
 use crate::base::Replica;
-use crate::crdt::{EntryId, Ledger, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart};
+use crate::crdt::{
+    EntryId, GcEpoch, Ledger, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
+};
 use crate::store::forms::AccessError;
 use crate::store::key::KeyRef;
 use crate::store::scope::Keys;
@@ -31,6 +33,12 @@ impl Keys<'_> {
         edit: impl FnOnce(&mut StreamEdit<'_>) -> R,
     ) -> Result<Option<R>, AccessError> {
         self.edit_members(key, missing, edit)
+    }
+
+    /// The present GC epoch, by which consumer groups know how long they have waited for a gap.
+    #[must_use]
+    pub fn gc_epoch(&self) -> GcEpoch {
+        self.keyspace.gc_epoch()
     }
 
     /// How this node chooses the ids of entries.

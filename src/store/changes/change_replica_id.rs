@@ -112,15 +112,14 @@ impl Keys<'_> {
         undrained
     }
 
-    /// The keys whose state meets a condition. The scope must hold all shards.
+    /// The databases and names of all keys, including those that have only tombstones. The scope
+    /// must hold all shards.
     #[must_use]
-    pub fn names_where(&self, is_wanted: impl Fn(&Key) -> bool) -> Vec<(u16, Name)> {
-        let me = self.keyspace.me();
+    pub fn all_names(&self) -> Vec<(u16, Name)> {
         let mut names = Vec::new();
         for lock in self.guards.locks().collect::<Vec<_>>() {
             self.with_shard(lock, |shard| {
-                let wanted = shard.iter().filter(|entry| is_wanted(&entry.to_key(me)));
-                names.extend(wanted.map(|entry| (db_of(lock), entry.name.clone())));
+                names.extend(shard.iter().map(|entry| (db_of(lock), entry.name.clone())));
             });
         }
         names

@@ -168,10 +168,17 @@ impl Keyspace {
         let mut state = entry.take_key(self.me());
         let mut forgets = state.forget_expired(now_ms, upto, self.gc_epoch());
         let is_confirmed = entry.renewed() <= upto.0;
+        let had_member_tombstones = state.has_member_tombstones();
         state.collect(now_ms, upto, is_confirmed, ended);
-        if is_confirmed && !state.has_member_tombstones() {
-            forgets |= state.forget_unused_deadlines(now_ms);
+        let is_unused =
+            is_confirmed && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
+        // No batch says that a member has expired, so peers may still have been writing to the key
+        // when they confirmed this GC epoch. They confirm one more batch before the deadline goes.
+        let waits = is_unused && had_member_tombstones && self.has_peers();
+        if is_unused && !waits {
+            state.forget_unused_deadlines(now_ms);
         }
+        forgets |= is_unused;
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
         entry.set_key(state, self.me(), now_ms);
@@ -179,6 +186,8 @@ impl Keyspace {
         if is_empty && !is_gone {
             // A dirty entry is removed in a later GC epoch, once it has been drained.
             self.note_tombstones(key.db, entry, false);
+        } else if waits {
+            self.note_tombstones(key.db, entry, true);
         }
         let held = entry.ended(self.me(), now_ms);
         let after = Account::of(entry);

@@ -2,7 +2,7 @@
 
 use super::keyspace::Keyspace;
 use super::shard::Account;
-use crate::base::Tag;
+use crate::base::{Replica, Tag};
 use crate::crdt::Write;
 use crate::store::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
 use std::sync::atomic::Ordering;
@@ -77,8 +77,21 @@ impl Entry {
         let has_unused_deadline = !self.flags.has(VISIBLE) && self.ends_ms() != NEVER_DUE;
         match self.state.tombstones() ^ past {
             0 => 0,
-            hash if has_unused_deadline => hash.wrapping_add(1).max(1),
-            hash => hash,
+            hash => (hash ^ self.writers_hash()).wrapping_add(has_unused_deadline.into()).max(1),
+        }
+    }
+
+    /// A hash of the writers of a compact form, whose digests have only stamps. Two nodes may write
+    /// with the same stamp.
+    fn writers_hash(&self) -> u64 {
+        let bits = |writer: Replica| u64::from(writer.epoch) << 32 | u64::from(writer.node);
+        match self.is_compact() {
+            true => {
+                let (writer, of_deadline) =
+                    (self.writer(Replica::NOBODY), self.ends_writer(Replica::NOBODY));
+                bits(writer) ^ bits(of_deadline).rotate_left(17)
+            }
+            false => 0,
         }
     }
 

@@ -22,10 +22,10 @@ impl Keyspace {
     /// Whether users see any key of these slots.
     #[must_use]
     pub fn has_keys_in(&self, slots: &SlotSet) -> bool {
-        self.databases_in_use().into_iter().filter(|db| !is_hidden(*db)).any(|db| {
-            let digests = self.slot_digests(db).into_iter();
-            (0..).zip(digests).any(|(slot, digest)| digest != 0 && slots.contains(slot))
-        })
+        self.databases_in_use()
+            .into_iter()
+            .filter(|db| !is_hidden(*db))
+            .any(|db| self.slot_digests(db).iter().any(|(slot, _)| slots.contains(*slot)))
     }
 
     fn drop_from_shard(&self, db: u16, shard: u32, slots: &SlotSet) -> bool {

@@ -23,10 +23,11 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Number of shards in a database. Shards are small, so that a growing table, a SCAN or an expiry
-/// step blocks few keys. The model checker needs fewer, to try all interleavings. Debug builds have
-/// fewer because tests create many databases.
+/// step blocks few keys. The model checker needs fewer, to try all interleavings. Simulators and
+/// debug builds have fewer because they create and sweep many databases.
 pub const SHARDS: usize = match () {
     () if cfg!(feature = "model") => 4,
+    () if cfg!(not(feature = "server")) => 8,
     () if cfg!(debug_assertions) => 128,
     () => 1024,
 };

@@ -21,11 +21,7 @@ impl SlotSet {
 
     /// The slots of the set, rising.
     pub fn iter(&self) -> impl Iterator<Item = u16> {
-        (0u16..).zip(self.words()).flat_map(|(at, word)| {
-            let without_lowest = |left: &u64| Some(left & (left - 1)).filter(|left| *left != 0);
-            let lefts = iter::successors(Some(word).filter(|word| *word != 0), without_lowest);
-            lefts.map(move |left| 64 * at + left.trailing_zeros() as u16)
-        })
+        slots_in(self.words())
     }
 
     /// One bit for each slot, 64 to a word.
@@ -43,6 +39,15 @@ impl SlotSet {
     pub fn others(&self) -> SlotSet {
         SlotSet(self.0.iter().map(|word| !word).collect())
     }
+}
+
+/// The slots whose bits are set, rising.
+fn slots_in(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u16> {
+    (0u16..).zip(words).filter(|(_, word)| *word != 0).flat_map(|(at, word)| {
+        let without_lowest = |left: &u64| Some(left & (left - 1)).filter(|left| *left != 0);
+        let lefts = iter::successors(Some(word), without_lowest);
+        lefts.map(move |left| 64 * at + left.trailing_zeros() as u16)
+    })
 }
 
 /// An empty set.
@@ -69,13 +74,11 @@ impl FromIterator<RangeInclusive<u16>> for SlotSet {
     fn from_iter<I: IntoIterator<Item = RangeInclusive<u16>>>(runs: I) -> SlotSet {
         let mut set = SlotSet::default();
         for run in runs {
-            for (at, word) in (0u16..).zip(&mut *set.0) {
-                let (first, last) = (64 * at, 64 * at + 63);
-                if *run.start() <= last && *run.end() >= first {
-                    let from_start = u64::MAX << (*run.start()).saturating_sub(first);
-                    let to_end = u64::MAX >> last.saturating_sub(*run.end());
-                    *word |= from_start & to_end;
-                }
+            let words = set.0.iter_mut().skip(usize::from(run.start() / 64));
+            for (at, word) in (run.start() / 64..=run.end() / 64).zip(words) {
+                let from_start = u64::MAX << run.start().saturating_sub(64 * at);
+                let to_end = u64::MAX >> (64 * at + 63).saturating_sub(*run.end());
+                *word |= from_start & to_end;
             }
         }
         set
@@ -86,12 +89,19 @@ impl FromIterator<RangeInclusive<u16>> for SlotSet {
 #[derive(Debug, Default)]
 pub struct SlotDigests {
     slots: OnceLock<Box<[AtomicU64]>>,
+    /// One bit for each slot that has ever had a key, so that the others need not be read.
+    used: OnceLock<Box<[AtomicU64]>>,
     all: AtomicU64,
 }
 
 impl SlotDigests {
     fn change(&self, slot: u16, before: u64, after: u64) {
-        let slots = self.slots.get_or_init(|| (0..KEY_SLOTS).map(|_| AtomicU64::new(0)).collect());
+        let zeros = |count| (0..count).map(|_| AtomicU64::new(0)).collect();
+        let slots = self.slots.get_or_init(|| zeros(KEY_SLOTS));
+        let word = &self.used.get_or_init(|| zeros(KEY_SLOTS / 64))[usize::from(slot) / 64];
+        if word.load(Ordering::Relaxed) >> (slot % 64) & 1 == 0 {
+            word.fetch_or(1 << (slot % 64), Ordering::Relaxed);
+        }
         slots[usize::from(slot)].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
         self.all.fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
     }
@@ -102,9 +112,13 @@ impl SlotDigests {
         slots.chain([&self.all]).for_each(|digest| digest.store(0, Ordering::Relaxed));
     }
 
-    fn get(&self) -> impl Iterator<Item = u64> {
+    fn get(&self) -> impl Iterator<Item = (u16, u64)> {
         let slots = self.slots.get().map_or(&[][..], |slots| slots);
-        slots.iter().map(|digest| digest.load(Ordering::Relaxed))
+        let used = self.used.get().into_iter().flatten().map(|word| word.load(Ordering::Relaxed));
+        slots_in(used).filter_map(|slot| {
+            let digest = slots.get(usize::from(slot))?.load(Ordering::Relaxed);
+            (digest != 0).then_some((slot, digest))
+        })
     }
 }
 
@@ -143,13 +157,12 @@ impl Keyspace {
         }
     }
 
-    /// The digest of the live state of each key slot. Expired keys count until they are reclaimed,
-    /// and changes count once they are drained.
+    /// The key slots that have live state, rising, each with its digest. Expired keys count until
+    /// they are reclaimed, and changes count once they are drained.
     #[must_use]
-    pub fn slot_digests(&self, db: u16) -> Vec<u64> {
-        let mut digests: Vec<u64> = self.digests_of(db).collect();
-        digests.resize(KEY_SLOTS, 0);
-        digests
+    pub fn slot_digests(&self, db: u16) -> Vec<(u16, u64)> {
+        let database = self.database(usize::from(db));
+        database.map(|database| database.digests.get().collect()).unwrap_or_default()
     }
 
     /// One digest over all slots of a database; 0 if nothing is live. Fingerprints cover the key's
@@ -165,11 +178,6 @@ impl Keyspace {
     #[must_use]
     pub fn databases_in_use(&self) -> Vec<u16> {
         self.all_databases().map(|(db, _)| db).collect()
-    }
-
-    fn digests_of(&self, db: u16) -> impl Iterator<Item = u64> {
-        let database = self.database(usize::from(db));
-        database.into_iter().flat_map(|database| database.digests.get())
     }
 
     /// Visits the live keys of some slots with their fingerprints, from the shard `cursor` on.

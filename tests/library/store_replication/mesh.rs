@@ -93,9 +93,9 @@ impl Mesh {
         for db in 0..DATABASES {
             let (mine, theirs) = (one.slot_digests(db), other.slot_digests(db));
             assert_eq!(one.root(db) == other.root(db), mine == theirs);
-            let differ = (0..KEY_SLOTS as u16)
-                .filter(|slot| mine[usize::from(*slot)] != theirs[usize::from(*slot)]);
-            let slots = SlotSet::from_iter(differ);
+            let differ =
+                mine.iter().chain(&theirs).filter(|it| mine.contains(it) != theirs.contains(it));
+            let slots = SlotSet::from_iter(differ.map(|(slot, _)| *slot));
             let (mine, theirs) =
                 (walk(one, db, &slots, self.now_ms), walk(other, db, &slots, self.now_ms));
             for name in mine.keys().chain(theirs.keys()) {
@@ -151,6 +151,7 @@ impl Mesh {
                 let sum = &mut sums[usize::from(key_slot(&name))];
                 *sum = sum.wrapping_add(fingerprint);
             }
+            let sums: Vec<(u16, u64)> = (0..).zip(sums).filter(|(_, sum)| *sum != 0).collect();
             prop_assert_eq!(node.slot_digests(db), sums);
         }
         Ok(())

@@ -62,10 +62,6 @@ impl<V: Value> Members for Chunked<V> {
         0
     }
 
-    fn mentions(&self, replica: Replica) -> bool {
-        self.members().any(|(_, member)| member.mentions(replica))
-    }
-
     fn max_stamp(&self) -> Stamp {
         let seen = self.tracking.iter().flat_map(|tracking| tracking.seen.iter());
         let latest = self.runs.iter().map(|run| run.latest);

@@ -81,7 +81,8 @@ impl<V: Value> Packed<V> {
         }
         let mut packed = Packed::new(full.created, full.tracking.is_some());
         if let Some(tracking) = &full.tracking {
-            if !tracking.has_no_changes() {
+            // Consumer groups wait for the gaps in a stream, which a packed form does not record.
+            if !tracking.gaps.is_empty() || !tracking.has_no_changes() {
                 return None;
             }
             packed.set_tracking(tracking)?;
@@ -243,12 +244,6 @@ impl<V: Value> Packed<V> {
         }
         self.members()
             .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
-    }
-
-    /// Whether any member has a contribution of the replica.
-    #[must_use]
-    pub fn mentions(&self, replica: Replica) -> bool {
-        self.members().any(|(_, member)| member.mentions(replica))
     }
 
     #[must_use]

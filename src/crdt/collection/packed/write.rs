@@ -252,7 +252,7 @@ impl<V: Value> Packed<V> {
     fn chain(&self) -> Chain {
         let drained = self.drained();
         let seen = self.seen(self.drained_by());
-        // Writes that were reissued after a rejoin may have raised `drained` above `seen`.
+        // `drained` is above `seen` if a crash has taken earlier dots, but not the latest one.
         Chain { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
     }
 

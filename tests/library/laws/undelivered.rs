@@ -1,5 +1,5 @@
-//! A node that the others have forgotten writes again, in a new epoch, what they cannot have
-//! received, and nothing twice.
+//! A removed node brings back what the members have not received, and nothing that they have
+//! deleted.
 
 use crate::laws::cluster::{START_MS, Subject};
 use crate::laws::hashes::HashOp;
@@ -8,13 +8,13 @@ use crate::laws::sorted_sets::SortedOp;
 use headcount::base::clock::Clock;
 use headcount::base::{Replica, Stamp, Tag};
 use headcount::crdt::{
-    Field, GcEpoch, Key, LocalContribution, MemberDeadline, Score, Tombstones, Write,
+    Delivery, Field, GcEpoch, Incarnation, Key, LocalContribution, MemberDeadline, Missing, Score,
+    Tombstones, Write,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
 const LOST: Replica = Replica { node: 1, epoch: 7 };
-const NEW: Replica = Replica { node: 1, epoch: 3 };
 const OTHER: Replica = Replica { node: 2, epoch: 1 };
 
 #[derive(Clone, Debug)]
@@ -90,60 +90,85 @@ fn view(key: &Key, now_ms: u64) -> String {
     format!("{seen:?} {members:?} {scores:?} {fields:?}")
 }
 
-proptest! {
-    #[test]
-    fn what_is_said_again_is_what_was_not_heard(before in steps(), after in steps()) {
-        let mut pair = Pair::default();
-        pair.run(&before);
-        let heard = pair.lost.clone();
-        pair.other.merge(&heard, Tombstones::KEEP);
-        let since = pair.clock.stamp(0);
-        let mut own = pair.lost.own(LOST);
-        let _ = pair.lost.take_delta(LOST);
-        pair.run(&after);
-        pair.lost.clone().take_delta(LOST).note_baselines(&mut own);
+/// What `lost` brings to members that have `theirs`, and had received its writes up to `since`.
+fn undelivered(lost: &Key, had: Option<&LocalContribution>, since: Stamp, theirs: &Key) -> Key {
+    let delivered = Delivery { writer: LOST, upto: since, counts: had, missing: Missing::Deleted };
+    let aside = Delivery { missing: Missing::Unknown, ..delivered };
+    lost.undelivered(&aside, &Key::default(), START_MS).undelivered(&delivered, theirs, START_MS)
+}
 
-        let mut all = pair.other.clone();
-        all.merge(&pair.lost, Tombstones::KEEP);
-        let again = pair.lost.reissue(LOST, Some(&own), since, NEW, &Key::default());
-        let mut told = pair.other.clone();
-        told.merge(&again, Tombstones::KEEP);
-        told.merge(&heard, Tombstones::KEEP);
-        told.merge(&again, Tombstones::KEEP);
-        for later_ms in [0, 50, 150, 300, 600] {
-            let now_ms = START_MS + pair.now_ms + later_ms;
-            prop_assert_eq!(view(&told, now_ms), view(&all, now_ms), "of {:?}", again);
-        }
-    }
+fn merged(one: &Key, other: &Key) -> Key {
+    let mut merged = one.clone();
+    merged.merge(other, Tombstones::KEEP);
+    merged
 }
 
 proptest! {
-    /// The other node received later batches but missed one in between. For a key that it still
-    /// knows, the missing writes are written again, and nothing twice.
+    /// The other node may have received more than it is known to have, and may receive the rest
+    /// twice. Only a deadline may differ: it stays with a write that survives a removal.
     #[test]
-    fn what_was_heard_since_is_not_said_again(
+    fn the_undelivered_part_merges_like_the_whole_state(
         before in steps(),
         between in steps(),
+        has_more in any::<bool>(),
         after in steps(),
     ) {
         let mut pair = Pair::default();
         pair.run(&before);
         pair.other.merge(&pair.lost.clone(), Tombstones::KEEP);
-        let (since, own) = (pair.clock.stamp(0), pair.lost.own(LOST));
+        let (since, mut own) = (pair.clock.stamp(0), pair.lost.own(LOST));
+        let _ = pair.lost.take_delta(LOST);
         pair.run(&between);
-        pair.other.merge(&pair.lost.clone(), Tombstones::KEEP);
+        if has_more {
+            pair.other.merge(&pair.lost.clone(), Tombstones::KEEP);
+        }
         pair.run(&after);
+        pair.lost.clone().take_delta(LOST).note_baselines(&mut own);
 
-        let mut all = pair.other.clone();
-        all.merge(&pair.lost, Tombstones::KEEP);
-        let again = pair.lost.reissue(LOST, Some(&own), since, NEW, &pair.other);
-        let mut told = pair.other.clone();
-        told.merge(&again, Tombstones::KEEP);
+        let all = merged(&pair.other, &pair.lost);
+        let part = undelivered(&pair.lost, Some(&own), since, &pair.other);
+        let once = merged(&pair.other, &part);
+        let twice = merged(&once, &undelivered(&pair.lost, Some(&own), since, &once));
+        let deadlines = |key: &Key| -> Vec<_> {
+            key.incarnations().iter().map(|it| it.deadline().at_ms()).collect()
+        };
+        let is_brought = |it: &Incarnation| it.deadline().tag().replica.epoch == u32::MAX;
+        prop_assert!(deadlines(&once) == deadlines(&all) || part.incarnations().iter().any(is_brought));
         for later_ms in [0, 50, 150, 300, 600] {
             let now_ms = START_MS + pair.now_ms + later_ms;
-            prop_assert_eq!(view(&told, now_ms), view(&all, now_ms), "of {:?}", again);
+            prop_assert_eq!(view(&twice, now_ms), view(&once, now_ms));
+            if deadlines(&once) == deadlines(&all) {
+                prop_assert_eq!(view(&once, now_ms), view(&all, now_ms), "of {:?}", part);
+            }
         }
     }
+
+    /// The other node deletes the key, and collects its tombstones before the removed one is back.
+    #[test]
+    fn collecting_a_deletion_changes_nothing(
+        before in prop::collection::vec(counts(), 0..10),
+        after in prop::collection::vec(counts(), 0..10),
+    ) {
+        let mut pair = Pair::default();
+        pair.run(&before);
+        pair.other.merge(&pair.lost.clone(), Tombstones::KEEP);
+        let (since, mut own) = (pair.clock.stamp(0), pair.lost.own(LOST));
+        let _ = pair.lost.take_delta(LOST);
+        pair.run(&after);
+        pair.lost.clone().take_delta(LOST).note_baselines(&mut own);
+        pair.run(&[Step::OnOther(KeyOp::Delete)]);
+        let part = undelivered(&pair.lost, Some(&own), since, &Key::default());
+        prop_assert_eq!(view(&part, START_MS), view(&merged(&pair.other, &pair.lost), START_MS));
+    }
+}
+
+/// Increments of fields or of scores by the removed node.
+fn counts() -> impl Strategy<Value = Step> {
+    let step = prop_oneof![
+        (0..3u8, -9..9i64).prop_map(|(at, by)| KeyOp::Field(HashOp::Add(at, by))),
+        (0..3u8, 1..9u8).prop_map(|(at, by)| KeyOp::Sorted(SortedOp::Count(at, by.into()))),
+    ];
+    step.prop_map(Step::OnLost)
 }
 
 fn write(ms: u64, replica: Replica) -> Write {
@@ -153,33 +178,35 @@ fn write(ms: u64, replica: Replica) -> Write {
 }
 
 #[test]
-fn only_what_was_counted_since_is_counted_again() {
+fn a_deleted_counter_comes_back_with_the_undelivered_counts() {
     let mut key = Key::default();
     key.add(&write(0, LOST), 1);
     key.add(&write(1, OTHER), 4);
-    let before = key.own(LOST);
-    assert_eq!((before.added, before.subtracted), (1, 0));
-    let since = Stamp::at_ms(START_MS + 5);
-    assert_eq!(key.reissue(LOST, Some(&before), since, NEW, &Key::default()), Key::default());
+    let (theirs, had, since) = (key.clone(), key.own(LOST), Stamp::at_ms(START_MS + 5));
+    assert_eq!(undelivered(&key, Some(&had), since, &theirs), Key::default());
     key.add(&write(10, LOST), 16);
     key.add(&write(11, LOST), -64);
-    let again = key.reissue(LOST, Some(&before), since, NEW, &Key::default());
-    assert_eq!(again.incarnations()[0].counter().slots().len(), 1);
-    let own = again.own(NEW);
-    assert_eq!((own.added, own.subtracted), (16, 64));
-    // Without a baseline, a slot that already existed counts as received.
-    assert_eq!(key.reissue(LOST, None, since, NEW, &Key::default()), Key::default());
-    // Everything in a slot that was created since is written again.
+    let text = |had, theirs: &Key, key: &Key| {
+        let all = merged(theirs, &undelivered(key, had, since, theirs));
+        all.text(START_MS).map(|text| format!("{text:?}"))
+    };
+    let number = |by| {
+        let mut key = Key::default();
+        key.add(&write(0, OTHER), by);
+        key.text(START_MS).map(|text| format!("{text:?}"))
+    };
+    assert_eq!([Some(&had), None].map(|had| text(had, &theirs, &key)), [number(-43), number(-43)]);
+    assert_eq!(text(Some(&had), &Key::default(), &key), number(-48));
+    // Without a baseline, nobody can tell which counts of the slot were deleted.
+    assert_eq!(text(None, &Key::default(), &key), None);
+    // Everything in a slot that was opened since is undelivered.
     key.delete(&write(12, LOST));
     key.add(&write(13, LOST), 256);
-    for before in [None, Some(&before), Some(&LocalContribution::default())] {
-        let own = key.reissue(LOST, before, since, NEW, &Key::default()).own(NEW);
-        assert_eq!((own.added, own.subtracted), (256, 0));
-    }
+    assert_eq!([Some(&had), None].map(|had| text(had, &theirs, &key)), [number(256), number(256)]);
 }
 
 #[test]
-fn removals_are_said_again_as_well() {
+fn removals_come_back_as_well() {
     let mut lost = Key::default();
     for name in [b"x", b"y"] {
         lost.insert(&write(0, OTHER), name, MemberDeadline::Keep);
@@ -187,19 +214,16 @@ fn removals_are_said_again_as_well() {
     let mut other = lost.clone();
     lost.remove(&write(10, LOST), b"x");
     lost.insert(&write(11, LOST), b"z", MemberDeadline::Keep);
-    other.merge(
-        &lost.reissue(LOST, None, Stamp::at_ms(START_MS + 5), NEW, &Key::default()),
-        Tombstones::KEEP,
-    );
+    other.merge(&undelivered(&lost, None, Stamp::at_ms(START_MS + 5), &other), Tombstones::KEEP);
     let now_ms = START_MS + 20;
     assert_eq!(view(&other, now_ms), view(&lost, now_ms));
     assert_eq!(other.sets(now_ms).map(|set| set.len()).sum::<usize>(), 2);
 }
 
 /// If another node still counts on a member, a deletion is recorded as the forgotten part of its
-/// counts. This part is written again as well.
+/// counts. This part comes back as well.
 #[test]
-fn what_is_forgotten_in_part_is_said_again() {
+fn what_is_forgotten_in_part_comes_back() {
     let counts =
         [|by| KeyOp::Field(HashOp::Add(3, by)), |by| KeyOp::Sorted(SortedOp::Count(3, by as f64))];
     for count in counts {
@@ -207,17 +231,17 @@ fn what_is_forgotten_in_part_is_said_again() {
         pair.run(&[Step::OnOther(count(-1)), Step::Hear]);
         let since = pair.clock.stamp(0);
         pair.run(&[Step::OnLost(KeyOp::Delete), Step::OnOther(count(5)), Step::Hear]);
-        let again = pair.lost.reissue(LOST, None, since, NEW, &pair.other);
+        let again = undelivered(&pair.lost, None, since, &pair.other);
         let mut told = pair.other.clone();
         told.merge(&again, Tombstones::KEEP);
         assert_eq!(view(&told, START_MS), view(&pair.lost, START_MS));
     }
 }
 
-/// The earlier of two batches fell into a gap. Its cells are written again, although the other node
+/// The earlier of two batches fell into a gap. Its cells come back, although the other node
 /// has a later stamp.
 #[test]
-fn cells_of_a_batch_in_a_gap_are_said_again() {
+fn cells_of_a_batch_in_a_gap_come_back() {
     let puts: [fn(&mut Key, &Write, u16); 2] = [
         |key, write, at| key.put_bits(write, [(at.into(), true)]),
         |key, write, at| key.raise_registers(write, [(at, 1)]),
@@ -230,48 +254,21 @@ fn cells_of_a_batch_in_a_gap_are_said_again() {
         let mut other = Key::default();
         other.merge(&lost.take_delta(LOST), Tombstones::KEEP);
         let since = Stamp::at_ms(START_MS + 4);
-        other.merge(&lost.reissue(LOST, None, since, NEW, &other), Tombstones::KEEP);
+        other.merge(&undelivered(&lost, None, since, &other), Tombstones::KEEP);
         let now_ms = START_MS + 20;
         assert_eq!(view(&other, now_ms), view(&lost, now_ms));
     }
 }
 
-/// A bit that the other node has received and overwritten is not written again, even if it has lost
+/// A bit that the other node has received and overwritten does not come back, even if it has lost
 /// its timestamp there since.
 #[test]
-fn a_cell_that_was_replaced_is_not_said_again() {
+fn a_cell_that_was_replaced_does_not_come_back() {
     let mut lost = Key::default();
     lost.put_bits(&write(5, LOST), [(1, true)]);
     let mut other = lost.clone();
     other.put_bits(&write(7, OTHER), [(1, false)]);
     other.collect(START_MS + 9, GcEpoch(0), true, &[]);
     let since = Stamp::at_ms(START_MS + 4);
-    assert_eq!(lost.reissue(LOST, None, since, NEW, &other), Key::default());
-}
-
-/// Rewritten members have stamps from before the new epoch. A node that gets only the second delta
-/// of that epoch must still notice that the first is missing, or its DEL would remove members that
-/// it never saw.
-#[test]
-fn what_is_said_again_is_missed_where_only_the_next_part_came() {
-    let mut lost = Key::default();
-    for (ms, name) in (5..).zip([b"a", b"b", b"c"]) {
-        lost.insert(&write(ms, LOST), name, MemberDeadline::Keep);
-    }
-    let since = Stamp::at_ms(START_MS + 4);
-    let mut new = lost.reissue(LOST, None, since, NEW, &Key::default());
-    new.mark_all_unsent(Tombstones::KEEP);
-    let first = new.take_delta(NEW);
-    new.insert(&write(50, NEW), b"x", MemberDeadline::Keep);
-    let second = new.take_delta(NEW);
-
-    let mut behind = Key::default();
-    assert!(!behind.merge(&second, Tombstones::KEEP), "the first part is missed");
-    behind.delete(&write(60, OTHER));
-    let mut other = Key::default();
-    for part in [&first, &second, &behind.take_delta(OTHER)] {
-        other.merge(part, Tombstones::KEEP);
-    }
-    let now_ms = START_MS + 70;
-    assert_eq!(other.sets(now_ms).map(|set| set.len()).sum::<usize>(), 3);
+    assert_eq!(undelivered(&lost, None, since, &other), Key::default());
 }

@@ -1,0 +1,109 @@
+//! Gaps in a stream: dots that have arrived although earlier ones of their replica are missing.
+//! Consumer groups wait for the missing entries, which they would otherwise skip.
+
+use super::dots::Dot;
+use super::tracking::Chain;
+use super::{Collection, Value};
+use crate::base::{Replica, Stamp, Tag};
+use crate::crdt::GcEpoch;
+
+/// The latest dot of a replica beyond those that are all known.
+#[derive(Clone, Copy, Debug)]
+struct Gap {
+    latest: Tag,
+    noticed: GcEpoch,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Gaps(Vec<Gap>);
+
+impl Gaps {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn heap_bytes(&self) -> usize {
+        self.0.capacity() * size_of::<Gap>()
+    }
+
+    fn note(&mut self, latest: Tag, noticed: GcEpoch) {
+        match self.0.iter_mut().find(|gap| gap.latest.replica == latest.replica) {
+            Some(gap) => gap.latest = gap.latest.max(latest),
+            None => self.0.push(Gap { latest, noticed }),
+        }
+    }
+}
+
+impl<V: Value> Collection<V> {
+    /// Notes which gaps the state that was just `merged` has opened and closed.
+    pub(super) fn note_gaps(&mut self, merged: &Collection<V>, now: GcEpoch) {
+        let Some(tracking) = &mut self.tracking else { return };
+        // The deltas of a node have the entries of its guests, but no range of dots for them.
+        let sender = merged.tracking.as_ref().and_then(|it| it.chain).map(|chain| chain.replica);
+        let is_guest = |writer| sender.is_some_and(|node| node != writer && node.reports(writer));
+        for (_, member) in merged.live() {
+            // A rejoining node of an earlier release repeats a write under a new replica, with the
+            // dead original beside it. That leaves no gap.
+            let is_repeated = |dot: &Dot| {
+                member.dots().iter().any(|it| {
+                    it.stamp == dot.stamp && !it.is_live() && it.replica.node == dot.replica.node
+                })
+            };
+            for dot in member.dots().iter().filter(|dot| dot.is_live() && !is_repeated(dot)) {
+                if dot.stamp > tracking.seen(dot.replica) && !is_guest(dot.replica) {
+                    tracking.gaps.note(Tag::new(dot.stamp, dot.replica), now);
+                }
+            }
+        }
+        let mut gaps = std::mem::take(&mut tracking.gaps);
+        gaps.0.retain(|gap| gap.latest.stamp > tracking.seen(gap.latest.replica));
+        tracking.gaps = gaps;
+    }
+
+    /// For each replica with a gap that was noticed in the GC epoch `since` or later, the stamp up
+    /// to which all of its dots are known.
+    pub(in crate::crdt) fn gaps_since(&self, since: GcEpoch) -> impl Iterator<Item = Tag> {
+        self.tracking.iter().flat_map(move |tracking| {
+            let recent = tracking.gaps.0.iter().filter(move |gap| gap.noticed >= since);
+            recent.map(|gap| Tag::new(tracking.seen(gap.latest.replica), gap.latest.replica))
+        })
+    }
+
+    /// Has the undelivered part of a removed `writer` say that it leaves no gap after what the
+    /// members have, which is `theirs`.
+    pub(super) fn follow_on(&mut self, theirs: Option<&Collection<V>>, writer: Replica) {
+        let known = theirs.and_then(|theirs| theirs.tracking.as_ref());
+        let since = known.map_or(Stamp::NEVER, |known| known.seen(writer));
+        let latest = self.live().filter_map(|(_, member)| {
+            member.dots().iter().find(|dot| dot.replica == writer).map(|dot| dot.stamp)
+        });
+        if let Some(upto) = latest.max().filter(|upto| *upto > since) {
+            let chain = Chain { replica: writer, since, upto };
+            self.tracking.get_or_insert_default().chain = Some(chain);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::crdt::collection::dots::DotState;
+    use crate::crdt::collection::member::Member;
+
+    /// Number of gaps after merging one member with these dots, of replicas that are not known yet.
+    fn gaps_after(dots: &[Dot]) -> usize {
+        let mut merged = Collection::<()>::default();
+        merged.put(b"entry", Member::new(dots.iter().copied().collect(), ()));
+        let mut collection = Collection::<()>::default();
+        collection.tracking.get_or_insert_default();
+        collection.note_gaps(&merged, GcEpoch(1));
+        collection.gaps_since(GcEpoch(1)).count()
+    }
+
+    #[test]
+    fn a_write_that_an_earlier_release_repeats_leaves_no_gap() {
+        let dot = |epoch| Dot::new(Replica { node: 1, epoch }, Stamp(5), DotState::Live(None));
+        assert_eq!(gaps_after(&[dot(2)]), 1);
+        assert_eq!(gaps_after(&[dot(1).killed(), dot(2)]), 0);
+    }
+}

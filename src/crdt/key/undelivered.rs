@@ -1,0 +1,82 @@
+//! The part of a key that a removed node brings back when it rejoins.
+
+use super::Key;
+use crate::base::{Replica, Tag};
+use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing};
+
+impl Key {
+    /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
+    /// the members have now. The result is blank if there is nothing to bring back.
+    #[must_use]
+    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Key, now_ms: u64) -> Key {
+        let part = |mine: &Incarnation| {
+            let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
+            undelivered(mine, delivered, theirs.unwrap_or(&Incarnation::new(mine.id)), now_ms)
+        };
+        Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
+    }
+}
+
+fn undelivered(
+    mine: &Incarnation,
+    delivered: &Delivery<'_>,
+    theirs: &Incarnation,
+    now_ms: u64,
+) -> Option<Incarnation> {
+    let blank = Incarnation::new(mine.id);
+    let mut part = Incarnation {
+        counter: mine.counter.undelivered(delivered, &theirs.counter),
+        collections: mine.collections.undelivered(delivered, &theirs.collections),
+        ..blank.clone()
+    };
+    if part == blank && !delivered.lacks(mine.deadline.tag()) {
+        return None;
+    }
+    part.deadline = match mine.deadline.at_ms() {
+        Some(at_ms) if delivered.missing == Missing::Deleted => {
+            if at_ms <= now_ms && has_ended(mine, delivered, theirs, at_ms) {
+                return None;
+            }
+            deadline_of(&part, mine.deadline, delivered, theirs)
+        }
+        _ => mine.deadline,
+    };
+    // To a member that has sealed an incarnation, a state with another deadline is a new one.
+    part.deadline.merge(&theirs.deadline);
+    Some(part)
+}
+
+/// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
+/// a key that they have dropped under the same id again, and the old deadline must not end it.
+fn has_ended(
+    mine: &Incarnation,
+    delivered: &Delivery<'_>,
+    theirs: &Incarnation,
+    at_ms: u64,
+) -> bool {
+    match theirs.live_types().min() {
+        Some((created, _)) => created.ms() > at_ms,
+        // An absent member may have earlier writes that this deadline has to end.
+        None => !delivered.lacks(mine.deadline.tag()),
+    }
+}
+
+/// The deadline that goes with the undelivered `part` of an incarnation whose deadline is `mine`.
+fn deadline_of(
+    part: &Incarnation,
+    mine: DeadlineRegister,
+    delivered: &Delivery<'_>,
+    theirs: &Incarnation,
+) -> DeadlineRegister {
+    let is_undelivered = delivered.lacks(mine.tag());
+    let survives_removal =
+        part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
+    if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
+        // Members forget the deadline of a removed key, and some may still remember that. This tag
+        // wins over the forgotten one, and over no later write.
+        let Tag { stamp, replica } = mine.tag().max(theirs.deadline.tag());
+        let tag = Tag::new(stamp, Replica { epoch: u32::MAX, ..replica });
+        return DeadlineRegister::written(tag, mine.at_ms());
+    }
+    if is_undelivered { mine } else { DeadlineRegister::default() }
+}

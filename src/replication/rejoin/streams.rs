@@ -1,0 +1,81 @@
+//! Finds the keys to which a node has written since the last batches that the members had.
+
+use super::unreplicated::UnreplicatedKey;
+use crate::base::{Replica, Stamp};
+use crate::crdt::LocalContribution;
+use crate::replication::identity::Identity;
+use crate::replication::outbound::{Baseline, Stream};
+use crate::replication::versions::Versions;
+use crate::replication::wire::KnownStream;
+use crate::replication::wire::batch::DbKey;
+use crate::store::{Keys, Undrained};
+use std::collections::BTreeMap;
+
+/// The streams that this node has written, which it gives up.
+#[derive(Clone, Copy)]
+pub struct OwnStreams<'a> {
+    pub identity: &'a Identity,
+    pub versions: &'a Versions,
+    /// The stream of the present run.
+    pub present: &'a Stream,
+    /// What other nodes have of the streams.
+    pub known: &'a [KnownStream],
+}
+
+impl OwnStreams<'_> {
+    /// The batch up to which the members had all of one of the streams.
+    pub(super) fn held(&self, stream: Replica) -> u64 {
+        let known = self.known.iter().find(|known| known.epoch == stream.epoch);
+        known.map_or(0, |known| known.held)
+    }
+
+    /// What the members may lack of the stream of the present run, and of the writes that were not
+    /// drained yet. The scope must hold all shards.
+    pub(super) fn take_present(&self, keys: &mut Keys<'_>) -> Vec<UnreplicatedKey> {
+        let (me, stream) = (self.identity.replica(), self.present);
+        let (held, shared) = (self.held(me), stream.shared());
+        // The baselines do not reach back to `held` if the stream began before this run, or if the
+        // nodes that have confirmed later batches are of other groups or no members.
+        let reach_back = held >= stream.before() && shared.is_within(held);
+        let missing_from = if reach_back { stream.incomplete_from(held) } else { Some(0) };
+        let noted = stream.baselines_after(held).into_iter();
+        let noted = noted.filter(|(_, (seq, _))| missing_from.is_none_or(|from| *seq < from));
+        let mut baselines: BTreeMap<DbKey, Baseline> =
+            noted.map(|(key, (_, before))| (key, before)).collect();
+        if missing_from.is_some() {
+            for (key, before) in all_keys(keys, shared.upto(held)) {
+                baselines.entry(key).or_insert(before);
+            }
+        }
+        for Undrained { db, name, baseline, since } in keys.take_undrained() {
+            let known = baselines.entry((db, name));
+            known
+                .and_modify(|known| known.own.note_members_of(&baseline))
+                .or_insert_with(|| Baseline { own: baseline.clone(), since });
+        }
+        let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (me, held));
+        baselines.into_iter().filter_map(of).collect()
+    }
+
+    /// What the members may lack of the streams of earlier runs, which have no baselines. The scope
+    /// must hold all shards.
+    pub(super) fn earlier(&self, keys: &Keys<'_>) -> Vec<UnreplicatedKey> {
+        let (me, epochs) = (self.identity.replica(), self.identity.epochs());
+        let mut unreplicated = Vec::new();
+        for stream in epochs.others_than(me.epoch).map(|epoch| Replica { epoch, ..me }) {
+            let held = self.held(stream);
+            if self.versions.last_of(stream) > held {
+                let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (stream, held));
+                let since = epochs.shared(stream.epoch).upto(held);
+                unreplicated.extend(all_keys(keys, since).filter_map(of));
+            }
+        }
+        unreplicated
+    }
+}
+
+/// All keys, each with a baseline that says only that writes up to `since` were delivered.
+fn all_keys(keys: &Keys<'_>, since: Stamp) -> impl Iterator<Item = (DbKey, Baseline)> {
+    let before = move || Baseline { own: LocalContribution::default(), since };
+    keys.all_names().into_iter().map(move |key| (key, before()))
+}
