@@ -4,7 +4,7 @@
 
 use crate::simulator::places::place_of;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
-use crate::simulator::profiles::{AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
+use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::{explore, replay, run};
 
 #[test]
@@ -19,13 +19,18 @@ fn who_was_forgotten_after_a_restart_comes_back() {
 
 #[test]
 fn who_has_lost_count_of_what_it_told_comes_back() {
-    explore("comeback", &AWAY_FOR_LONG);
+    explore("lost_count", &AWAY_FOR_LONG);
 }
 
-/// A partitioned node counts and is forgotten. It rejoins and writes again what the others may
+#[test]
+fn who_comes_back_may_lose_its_data() {
+    explore("may_lose_its_data", &AWAY_AND_EMPTIED);
+}
+
+/// A partitioned node counts and is forgotten. It rejoins and brings what the others may
 /// lack. The count must be right whenever the node is killed after that.
 #[test]
-fn what_is_written_again_counts_once_whenever_the_node_ends() {
+fn what_is_brought_back_counts_once_whenever_the_node_ends() {
     let node = 2;
     let before = [
         (500, Action::Fault(Fault::Split { side: 2 })),
@@ -59,7 +64,7 @@ fn what_is_written_again_counts_once_whenever_the_node_ends() {
 }
 
 /// A node that starts behind the partition meets the forgotten node before the members do. So it
-/// has what the forgotten node writes again, and has to rejoin as well, with all that it has
+/// has what the forgotten node brings back, and has to rejoin as well, with all that it has
 /// written alone.
 #[test]
 fn what_a_newcomer_has_of_a_forgotten_node_counts_once() {
@@ -142,4 +147,37 @@ fn what_was_deleted_may_come_back_with_its_writer() {
         (10_168, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY, 910_000_201, &steps);
+}
+
+/// A node gives its data to a newcomer behind the partition, loses it, and gets it back as a new
+/// incarnation. That one has met no forgotten node itself.
+#[test]
+fn what_was_deleted_does_not_come_back_through_a_newcomer() {
+    let steps = [
+        (1_070, Action::Command(2, Command::Count { place: 1, down: false })),
+        (2_464, Action::Fault(Fault::Split { side: 17 })),
+        (3_016, Action::Fault(Fault::Start { node: 4 })),
+        (3_820, Action::Fault(Fault::Wipe { node: 0 })),
+        (4_700, Action::Fault(Fault::Start { node: 0 })),
+        (4_968, Action::Command(1, Command::Delete { place: 1 })),
+        (9_350, Action::Fault(Fault::Heal)),
+    ];
+    replay(&AWAY_AND_EMPTIED, 2_540, &steps);
+}
+
+/// Two nodes are forgotten at once. The first is refused by the second, which alone has its write
+/// and does not know yet that it is forgotten, too.
+#[test]
+fn a_write_that_only_another_forgotten_node_has_received_is_kept() {
+    let steps = [
+        (1_456, Action::Fault(Fault::Persist { node: 3 })),
+        (3_498, Action::Fault(Fault::Split { side: 17 })),
+        (3_616, Action::Fault(Fault::Start { node: 4 })),
+        (7_824, Action::Fault(Fault::Heal)),
+        (7_861, Action::Fault(Fault::Split { side: 1 })),
+        (8_960, Action::Fault(Fault::Split { side: 11 })),
+        (9_121, Action::Command(1, Command::Count { place: 24, down: false })),
+        (9_219, Action::Fault(Fault::Heal)),
+    ];
+    replay(&AWAY_AND_RESTARTED, 10_735, &steps);
 }

@@ -25,6 +25,7 @@ mod convergence;
 mod counts;
 mod deadlines;
 mod deletions;
+mod delivery;
 mod healing;
 mod heartbeats;
 mod many_groups;

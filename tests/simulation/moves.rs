@@ -76,6 +76,31 @@ fn a_forgotten_node_keeps_what_a_newcomer_lacks() {
     replay(&MOVES_OF_THREE_AND_AWAY, 1_666, &steps);
 }
 
+/// A node cancels a move that the others have taken further, and sends a batch without the key.
+#[test]
+fn a_move_that_is_cancelled_too_late_loses_nothing() {
+    let typed = Command::Typed { place: 35, dice: 6_746_260_802_351_280_010, ttl_max_ms: 1_500 };
+    let steps = [
+        (1_189, Action::Fault(Fault::Assign { on: 2, units: 8_363, to: 2 })),
+        (1_480, Action::Fault(Fault::Split { side: 1 })),
+        (1_936, Action::Command(0, typed)),
+        (1_944, Action::Fault(Fault::Assign { on: 0, units: 3_561, to: 0 })),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 10_988, &steps);
+}
+
+/// The other group gets the deadline without the key's value.
+#[test]
+fn a_deadline_that_a_forgotten_node_brings_stays() {
+    let steps = [
+        (3_309, count(3, 0)),
+        (3_653, Action::Fault(Fault::Split { side: 4 })),
+        (4_238, Action::Command(2, Command::Expire { place: 0, in_ms: Some(1_000_000_000) })),
+        (9_948, Action::Fault(Fault::Heal)),
+    ];
+    replay(&MOVES_AND_AWAY, 12, &steps);
+}
+
 #[cfg(debug_assertions)]
 #[test]
 fn a_move_that_some_have_not_joined_is_found() {

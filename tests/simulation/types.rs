@@ -3,6 +3,7 @@
 //! and all nodes show the same.
 
 use crate::simulator::plan::{Action, Command, Fault};
+use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
     EXPIRING_MEMBERS, LIMITS, STREAMS, TYPES, TYPES_AWAY, TYPES_MISSED,
 };
@@ -21,6 +22,13 @@ fn what_is_missed_is_made_up_for() {
 #[test]
 fn who_was_forgotten_brings_any_type_back() {
     explore("brings_any_type", &TYPES_AWAY);
+}
+
+#[test]
+fn removed_nodes_bring_members_entries_and_limits_back() {
+    for profile in [EXPIRING_MEMBERS, STREAMS, LIMITS] {
+        explore("removed_nodes_bring", &Profile { trouble: TYPES_AWAY.trouble, ..profile });
+    }
 }
 
 #[test]

@@ -475,6 +475,7 @@ fn places_of(command: &Command) -> Vec<Place> {
         Command::Swap => places_in(0).chain(places_in(1)).collect(),
         Command::FlushAll => (0..PLACES).collect(),
         Command::Typed { place, .. } | Command::TouchPair { place } => vec![place],
+        Command::Delivery { .. } => Vec::new(),
     }
 }
 

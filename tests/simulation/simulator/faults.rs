@@ -2,7 +2,7 @@
 
 use super::disk::{Disk, Log};
 use super::network::Side;
-use super::node::address_of;
+use super::node::{Process, address_of};
 use super::plan::{Fault, NodeIndex};
 use super::snapshot::{Snapshot, Stage};
 use super::world::{Event, MemoryFate, NODES_MAX, Run, World};
@@ -75,6 +75,7 @@ impl World<'_> {
             return;
         }
         self.lose_unnoticed_copy(index);
+        self.deliveries.restart_reader(index);
         let node = &mut self.nodes[index];
         let is_new = node.disk.is_none();
         node.start(self.plan.seed, &self.plan.setting, number, self.now_ms);
@@ -91,6 +92,8 @@ impl World<'_> {
             progress,
             first_event,
             kept_drain: None,
+            was_restarted: false,
+            has_missed_members: false,
         });
         self.note(|| format!("node {index} starts as process {number}"));
         self.at(self.now_ms, Event::Wake(index));
@@ -102,6 +105,10 @@ impl World<'_> {
             return Ok(());
         }
         self.look_for_witnesses(index)?;
+        let has_log = |process: &Process| process.log.is_some() && process.keeps_log;
+        if !keeps || !self.nodes[index].process.as_ref().is_some_and(has_log) {
+            self.note_emptied(index);
+        }
         let node = &mut self.nodes[index];
         let Some(process) = node.process.take() else { return Ok(()) };
         node.paused_until_ms = 0;
@@ -183,6 +190,7 @@ impl World<'_> {
             return Ok(());
         }
         self.look_for_witnesses(index)?;
+        self.note_emptied(index);
         self.end(index, true)?;
         self.memories[self.nodes[index].memory - 1].is_lost = true;
         self.survival.lost(index, self.now_ms);
@@ -190,7 +198,8 @@ impl World<'_> {
         let run = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
         node.went_back_at = (run(&node.disk) == run(&node.copy)).then_some(self.runs.len());
         node.disk = node.copy.as_ref().map(Disk::copy);
-        self.memories.push(MemoryFate::default());
+        let copied_from = run(&node.copy).map(|process| self.runs[process].memory);
+        self.memories.push(MemoryFate { is_lost: false, copied_from });
         node.memory = self.memories.len();
         Ok(())
     }
@@ -345,6 +354,33 @@ impl World<'_> {
         for index in running {
             if let Some(process) = &mut self.nodes[index].process {
                 process.engine.meet(address_of(on));
+            }
+        }
+    }
+
+    /// Does what the log of a node with an outdated disk asks for if it has met nodes that do not
+    /// know each other: introduces them.
+    pub fn introduce_strangers(&mut self) {
+        let processes = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
+        let mut processes: Vec<_> = processes.collect();
+        let addresses: Vec<_> =
+            processes.iter().map(|it| it.engine.settings().address.clone()).collect();
+        if processes.iter_mut().any(|process| process.engine.greeting().is_outdated) {
+            for process in processes {
+                addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
+            }
+        }
+    }
+
+    /// Has all nodes forget those that were started with a disk from before their last empty start.
+    pub fn forget_replaced_disks(&mut self) {
+        for index in 0..NODES_MAX {
+            let memories = self.runs.iter().filter(|run| run.node == index).map(|run| run.memory);
+            let is_empty_start = |memory: &usize| self.memories[memory - 1].copied_from.is_none();
+            let last_empty = memories.clone().filter(is_empty_start).max();
+            let copied_from = memories.max().and_then(|last| self.memories[last - 1].copied_from);
+            if copied_from.is_some() && copied_from < last_empty {
+                (0..NODES_MAX).for_each(|on| self.forget(on, index));
             }
         }
     }

@@ -25,6 +25,8 @@ pub struct Mix {
     /// The only use of the keys of these commands, if they are not mixed. Members, streams and
     /// limits are in no mixture.
     pub only: Option<Use>,
+    /// Whether all commands are those of `delivery`.
+    pub is_delivery: bool,
 }
 
 impl Mix {
@@ -40,6 +42,7 @@ impl Mix {
         pair: 0,
         typed: 0,
         only: None,
+        is_delivery: false,
     };
 
     pub const ALL: Mix = Mix {
@@ -53,7 +56,7 @@ impl Mix {
         whole: 1,
         pair: 5,
         typed: 15,
-        only: None,
+        ..Mix::NONE
     };
 }
 
@@ -91,6 +94,9 @@ impl Commands {
 
     pub fn draw(&self, random: &mut Random) -> Command {
         let mix = &self.mix;
+        if mix.is_delivery {
+            return Command::Delivery { dice: random.next() };
+        }
         let weights = [
             mix.count, mix.set, mix.insert, mix.remove, mix.expire, mix.delete, mix.copy,
             mix.whole, mix.pair, mix.typed,

@@ -49,7 +49,10 @@ fn place_of(command: &Command) -> Option<Place> {
         | Command::Store { place, .. }
         | Command::TouchPair { place }
         | Command::Typed { place, .. } => Some(place),
-        Command::SetPair { .. } | Command::CountPair | Command::DeletePair => Some(PAIR_PLACES[0]),
+        Command::SetPair { .. }
+        | Command::CountPair
+        | Command::DeletePair
+        | Command::Delivery { .. } => Some(PAIR_PLACES[0]),
         Command::Copy { .. }
         | Command::Rename { .. }
         | Command::Flush { .. }

@@ -4,7 +4,7 @@ use super::network::{End, GIVE_UP_MS, Sent, Side};
 use super::node::index_of;
 use super::plan::NodeIndex;
 use super::world::{Event, World};
-use headcount::replication::{Frame, LinkId};
+use headcount::replication::{Frame, LinkId, Refusal};
 
 /// Time after which an unanswered connection attempt fails.
 const DIAL_MS: u64 = 2_000;
@@ -75,7 +75,6 @@ impl World<'_> {
             return self.wait(link, connection.dialled_ms, Event::Answer(link));
         }
         let (address, answer) = (connection.address.clone(), connection.answer.clone());
-        let dialled = (link, connection.greeting.connection);
         let (now, number) = (self.now(from), connection.dialler_process);
         let Some(process) = &mut self.nodes[from].process else { return };
         if process.number != number {
@@ -85,7 +84,7 @@ impl World<'_> {
             Some(Ok((peer, resume))) => {
                 let other = self.network.connections.get(&link).and_then(|it| it.acceptor_process);
                 let other = other.map(|other| (other, peer.incarnation));
-                let opened = process.engine.opened(dialled, &address, peer, resume, now);
+                let opened = process.engine.opened(link, &address, peer, resume, now);
                 if let Some(other) = other.filter(|_| opened.is_ok()) {
                     self.survival.met(number, other, process.engine.progress().ticket());
                 }
@@ -93,6 +92,8 @@ impl World<'_> {
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
+                self.runs[number].has_missed_members |=
+                    matches!(refusal, Some(Refusal::Awaiting(_)));
                 process.engine.refused(&process.keyspace, &address, refusal, now);
                 self.forget_link(link);
                 return self.follow_up(from);
@@ -185,8 +186,13 @@ impl World<'_> {
         if std::mem::replace(&mut process.replica, replica) != replica && is_renewed {
             // The node was forgotten and rejoins, keeping only what it had contributed itself.
             self.come_back(number);
+            self.deliveries.restart_reader(index);
             self.note(|| format!("node {index} comes back as memory {incarnation}"));
+        } else if is_renewed {
+            self.come_back_with_data(index);
+            self.note(|| format!("node {index} comes back with its data"));
         }
+        self.follow_stream(index);
         for (link, reason) in closings {
             let side = match self.network.connections.get(&link) {
                 Some(connection) if connection.dialler == index => Side::Dialler,

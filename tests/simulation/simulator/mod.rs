@@ -5,7 +5,9 @@
 #![allow(dead_code)]
 
 pub mod clients;
+mod delivery;
 mod disk;
+mod excuses;
 mod faults;
 pub mod generate;
 mod groups;

@@ -11,7 +11,7 @@ use headcount::base::Replica;
 use headcount::base::planted::{self, Bug};
 use headcount::log::Identity;
 use headcount::replication::{Engine, Now, Settings};
-use headcount::store::{ChangeHistory, Keyspace};
+use headcount::store::{ChangeHistory, Keyspace, Retries};
 
 /// Unix time at which runs begin, in milliseconds.
 pub const START_MS: u64 = 1_700_000_000_000;
@@ -45,12 +45,15 @@ pub struct Node {
 pub struct Process {
     pub engine: Engine,
     pub keyspace: Keyspace,
+    pub retries: Retries,
     /// Number of the process among all that have run in the simulation.
     pub number: usize,
     /// The node incarnation that the engine had at the last look.
     pub incarnation: u64,
     /// The replica as which it wrote then.
     pub replica: Replica,
+    /// The incarnation as which it has first compared itself with a node that answers clients.
+    pub compared_as: Option<u64>,
     pub wake_ms: u64,
     pub expired_ms: u64,
     pub last_stamp: u64,
@@ -150,9 +153,11 @@ impl Node {
         let mut process = Process {
             engine,
             keyspace,
+            retries: Retries::default(),
             number,
             incarnation,
             replica,
+            compared_as: None,
             wake_ms: now_ms,
             expired_ms: now_ms,
             last_stamp: self.disk.as_ref().map_or(0, |disk| disk.last_stamp),

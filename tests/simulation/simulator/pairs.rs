@@ -5,7 +5,7 @@ use super::oracle::Intent;
 use super::places::{PAIR_PLACES, Place, key_of};
 use super::plan::NodeIndex;
 use super::world::World;
-use headcount::replication::Engine;
+use headcount::replication::{Engine, Service};
 use headcount::store::AccessError;
 
 /// Applies `intent` to both keys of the pair, or to neither if it is refused for one of them.
@@ -35,18 +35,26 @@ impl World<'_> {
     /// Where batches may fall out of the window this is not guaranteed: nodes then compare their
     /// keys one by one. So does a node that has answered clients alone, and then meets others. A
     /// node that does not answer clients yet shows nothing.
-    pub fn check_pair(&self, index: NodeIndex) -> Result<(), String> {
-        if !self.delivers_in_order() {
+    pub fn check_pair(&mut self, index: NodeIndex) -> Result<(), String> {
+        if !self.delivers_in_order() || self.is_pair_split {
             return Ok(());
         }
-        let now_ms = self.now(index).wall_ms;
-        let process = self.nodes[index].process.as_ref();
+        let now = self.now(index);
+        let process = self.nodes[index].process.as_mut();
         let is_complete =
             |engine: &Engine| engine.readiness().is_ready() && !engine.awaits_comparison();
         let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
-        let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, now_ms));
+        if process.compared_as != Some(process.incarnation) {
+            let peers = process.engine.status_without_keys(now).peers;
+            if !peers.iter().any(|peer| peer.out_up() && matches!(peer.service, Service::Since(_)))
+            {
+                return Ok(());
+            }
+            process.compared_as = Some(process.incarnation);
+        }
+        let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, now.wall_ms));
         let (a, b) = (a?, b?);
         match a == b {
             true => Ok(()),

@@ -145,6 +145,10 @@ pub enum Command {
     CountPair,
     /// DEL of the two keys that commands only write together.
     DeletePair,
+    /// ONCE, or a command on the stream that has readers. `dice` determines which.
+    Delivery {
+        dice: u64,
+    },
     /// INCRBY 0 of one of the two keys that commands only write together.
     TouchPair {
         place: Place,

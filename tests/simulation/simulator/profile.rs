@@ -169,7 +169,6 @@ impl Profile {
             groups: self.groups,
             joined: 0,
             crashes: 0,
-            emptied: Vec::new(),
             has_forgotten: false,
         };
         for _ in 0..drawn.random.between(self.troubles.0, self.troubles.1) {
@@ -224,8 +223,6 @@ struct Drawn {
     groups: usize,
     joined: usize,
     crashes: u32,
-    /// The nodes that may lose data, in a cluster with several groups.
-    emptied: Vec<NodeIndex>,
     /// Whether an operator has made a node forget another one.
     has_forgotten: bool,
 }
@@ -242,7 +239,6 @@ impl Drawn {
         let (node, other) = self.two_nodes();
         let from_ms = 100 + self.random.below(self.span_ms);
         let to_ms = from_ms + self.random.between(50, 2_000);
-        let keeps_logs = self.setting.durable && !self.setting.snapshots_only;
         match self.random.weighted(&troubles.weights()) {
             0 => self.cut(node, other, from_ms, to_ms),
             1 => self.split(from_ms, to_ms),
@@ -258,8 +254,6 @@ impl Drawn {
                 self.fault(from_ms, Fault::Reorder { permille });
                 self.fault(to_ms, Fault::Reorder { permille: 0 });
             }
-            6 | 15 if !self.may_empty(node) => {}
-            7 if !keeps_logs && !self.may_empty(node) => {}
             6 => self.crash(node, from_ms, to_ms),
             7 => {
                 self.fault(from_ms, Fault::Kill { node });
@@ -288,16 +282,6 @@ impl Drawn {
                 self.fault(from_ms, Fault::Assign { on: node, units, to });
             }
         }
-    }
-
-    /// Whether a node may lose data. Only one node of each group may, because no other group has a
-    /// copy of what has moved there.
-    fn may_empty(&mut self, node: NodeIndex) -> bool {
-        let groups = &self.setting.groups;
-        let is_alike = |other: &NodeIndex| *other != node && groups[*other] == groups[node];
-        let may = self.groups == 1 || !self.emptied.iter().any(is_alike);
-        self.emptied.extend(may.then_some(node));
-        may
     }
 
     fn fault(&mut self, at_ms: u64, fault: Fault) {

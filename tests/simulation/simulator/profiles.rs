@@ -116,7 +116,7 @@ pub const TYPES_MISSED: Profile = Profile {
 /// The commands of [`TYPES`] on nodes that are away for long or that an operator has forgotten.
 pub const TYPES_AWAY: Profile = Profile {
     mix: Mix { typed: 60, ..Mix::NONE },
-    trouble: Troubles { away: 20, forget: 6, halt: 6, ..Troubles::NETWORK },
+    trouble: Troubles { away: 20, forget: 6, halt: 6, crash: 3, ..Troubles::NETWORK },
     troubles: (1, 4),
     ..Profile::ALL
 };
@@ -147,23 +147,22 @@ pub const AWAY: Profile = Profile {
 
 /// Nodes that are away for long and are restarted meanwhile.
 pub const AWAY_AND_RESTARTED: Profile = Profile {
-    mix: Mix { count: 60, insert: 20, ..Mix::NONE },
+    mix: Mix { count: 60, ..Mix::ALL },
     trouble: Troubles { away: 20, halt: 30, ..Troubles::NETWORK },
     troubles: (2, 6),
-    ttl_max_ms: 0,
     span_ms: (4_000, 10_000),
     durable_permille: 1_000,
     ..Profile::ALL
 };
 
 /// Nodes that are away for so long that they no longer know in detail which writes they had sent.
-/// Deleted data may then return, so nothing is deleted.
-pub const AWAY_FOR_LONG: Profile = Profile {
-    mix: Mix { count: 60, insert: 20, ..Mix::NONE },
-    trouble: Troubles { away: 20, ..Troubles::NETWORK },
-    troubles: (1, 4),
-    ttl_max_ms: 0,
-    notes_max: 2,
+pub const AWAY_FOR_LONG: Profile = Profile { notes_max: 2, ..AWAY };
+
+/// Nodes that are removed, come back and lose their data, in any order.
+pub const AWAY_AND_EMPTIED: Profile = Profile {
+    trouble: Troubles { crash: 15, back: 4, halt: 6, ..AWAY.trouble },
+    troubles: (2, 6),
+    span_ms: (6_000, 14_000),
     ..Profile::ALL
 };
 
@@ -200,9 +199,8 @@ pub const MOVES: Profile = Profile {
 };
 
 /// Three groups, so that a key may be given to two of them at the same time. Two have a single
-/// node, so no node is killed: it might have the only copy of a key.
-pub const MOVES_OF_THREE: Profile =
-    Profile { groups: 3, trouble: Troubles { halt: 0, ..MOVES.trouble }, ..MOVES };
+/// node.
+pub const MOVES_OF_THREE: Profile = Profile { groups: 3, ..MOVES };
 
 /// Moves while nodes lose their data, return to older copies of it, join, and have wrong clocks.
 pub const MOVES_AND_LOSSES: Profile =
@@ -210,13 +208,21 @@ pub const MOVES_AND_LOSSES: Profile =
 
 /// Moves while nodes are forgotten, and come back.
 pub const MOVES_AND_AWAY: Profile =
-    Profile { trouble: Troubles { away: 10, forget: 4, ..MOVES.trouble }, ..MOVES };
+    Profile { trouble: Troubles { away: 10, forget: 4, crash: 2, ..MOVES.trouble }, ..MOVES };
 
-/// The same with three groups, so that whole groups are forgotten. Deleted data may then return, so
-/// nothing is deleted.
-pub const MOVES_OF_THREE_AND_AWAY: Profile = Profile {
-    mix: AWAY_FOR_LONG.mix,
-    ttl_max_ms: 0,
-    trouble: Troubles { halt: 0, ..MOVES_AND_AWAY.trouble },
-    ..MOVES_OF_THREE
+/// The same with three groups, so that whole groups are forgotten.
+pub const MOVES_OF_THREE_AND_AWAY: Profile = Profile { groups: 3, ..MOVES_AND_AWAY };
+
+/// Commands that clients repeat, and a stream with readers, under the faults of [`TYPES`].
+pub const DELIVERY: Profile = Profile {
+    mix: Mix { is_delivery: true, ..Mix::NONE },
+    commands: (40, 120),
+    troubles: (1, 6),
+    ..TYPES
 };
+
+/// The same on nodes that are removed and come back.
+pub const DELIVERY_AND_AWAY: Profile = Profile { trouble: TYPES_AWAY.trouble, ..DELIVERY };
+
+/// The same while the keys move.
+pub const DELIVERY_AND_MOVES: Profile = Profile { mix: DELIVERY.mix, ..MOVES };

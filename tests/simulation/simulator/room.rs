@@ -1,7 +1,8 @@
 //! The outcomes that are legitimately unknown at the end of a run: commands that may be missing, or
 //! may count for a later incarnation of their key. Everything else has exactly one right value.
 
-use super::oracle::{Effect, Event, EventId, Fate, Origin};
+use super::excuses::Excuses;
+use super::oracle::{DeadlineWrite, Effect, Event, EventId, Fate, IncarnationId, Origin};
 use super::places::Place;
 use super::plan::Setting;
 use super::world::World;
@@ -18,8 +19,10 @@ const DROPPED_MAX: usize = 10;
 #[derive(Clone, Debug)]
 pub enum Doubt {
     /// Candidates for the last drain that the process sent to others, latest first. Later drains
-    /// are missing or, if the node rejoined after it was forgotten, were written again.
+    /// are missing or, if the node rejoined after it was forgotten, came with it.
     HandedOn(Vec<u64>),
+    /// The same for a node that has rejoined, if its later drains may be missing as well.
+    Late(Vec<u64>),
     /// The drains that may be missing although later ones were sent: they fell out of the window,
     /// which matters for sets, of which a batch has only the changes; or the node that has the
     /// later ones was met after them.
@@ -36,12 +39,13 @@ pub enum Doubt {
 #[derive(Clone, Debug, Default)]
 pub struct Room {
     doubts: Vec<(usize, Doubt)>,
+    excuses: Excuses,
 }
 
 impl Doubt {
     fn choices(&self) -> usize {
         match self {
-            Doubt::HandedOn(cuts) => cuts.len(),
+            Doubt::HandedOn(cuts) | Doubt::Late(cuts) => cuts.len(),
             Doubt::Dropped(drains) => 1 << drains.len(),
             Doubt::Began => 2,
             Doubt::Alone => 3,
@@ -51,7 +55,8 @@ impl Doubt {
 
 impl Room {
     pub fn choices(&self) -> usize {
-        self.doubts.iter().map(|(_, doubt)| doubt.choices()).product()
+        let doubts = self.doubts.iter().map(|(_, doubt)| doubt.choices());
+        doubts.fold(self.excuses.choices(), usize::saturating_mul)
     }
 
     /// The process run concerned, if the only unknown is how much that process had sent.
@@ -75,6 +80,13 @@ impl Room {
                     let least = cuts.last().copied().max(certain).unwrap_or_default();
                     let open = events.iter().filter(|(id, _)| !world.is_sure(*id));
                     let open: BTreeSet<u64> = open.map(|(_, event)| event.origin.drain).collect();
+                    let is_unsure = |(id, _): &(EventId, &Event)| {
+                        world.history.has_returned(*id) && !world.is_certain(*id)
+                    };
+                    if events.iter().any(is_unsure) {
+                        let cuts = open.iter().rev().copied().chain([0]);
+                        doubts.push((*run, Doubt::Late(cuts.collect())));
+                    }
                     let is_set = events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
                     if is_set && !world.delivers_in_order() && open.len() <= DROPPED_MAX {
                         doubts.push((*run, Doubt::Dropped(open.into_iter().collect())));
@@ -89,6 +101,7 @@ impl Room {
                         drains.iter().copied().filter(|drain| here.contains(drain)).collect();
                     doubts.extend((!here.is_empty()).then_some((*run, Doubt::Dropped(here))));
                 }
+                Doubt::Late(_) => {}
                 Doubt::Began => {
                     let is_open = { events }.any(|(_, event)| event.is_loose);
                     doubts.extend(is_open.then_some((*run, Doubt::Began)));
@@ -99,13 +112,26 @@ impl Room {
                 }
             }
         }
-        Room { doubts }
+        Room { doubts, excuses: world.excuses(place) }
+    }
+
+    /// What takes the place of the latest deadline of an incarnation in one of the combinations.
+    pub fn replaced(
+        &self,
+        incarnation: IncarnationId,
+        latest: DeadlineWrite,
+        choice: usize,
+    ) -> Option<DeadlineWrite> {
+        self.excuses.replaced(incarnation, latest, choice % self.excuses.choices())
     }
 
     /// The fate of an event in one of the combinations.
     pub fn fate(&self, id: EventId, choice: usize, world: &World<'_>) -> Fate {
         let event = world.history.event(id);
-        let (mut left, mut fate) = (choice, Fate::Counts);
+        if self.excuses.is_missing(id, choice % self.excuses.choices()) {
+            return Fate::Missing;
+        }
+        let (mut left, mut fate) = (choice / self.excuses.choices(), Fate::Counts);
         for (run, doubt) in &self.doubts {
             let at = left % doubt.choices();
             left /= doubt.choices();
@@ -132,6 +158,7 @@ impl Doubt {
                     false => Fate::Counts,
                 }
             }
+            Doubt::Late(cuts) if event.origin.drain > cuts[at] => Fate::Anew,
             Doubt::Began if at == 1 && event.is_loose => Fate::Anew,
             Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
             Doubt::Alone if at == 2 && event.is_alone => Fate::Anew,
@@ -142,20 +169,7 @@ impl Doubt {
 
 /// The fate of an event that its process had not sent to others.
 fn not_handed_on(id: EventId, world: &World<'_>) -> Fate {
-    // A member that has expired meanwhile is not written again, not even by an earlier command that
-    // gave it no deadline.
-    let event = world.history.event(id);
-    let is_same = |other: &Event| match (&event.effect, &other.effect) {
-        (Effect::Insert(_, member, _), Effect::Insert(_, same, _)) => {
-            member == same && event.origin.process == other.origin.process
-        }
-        _ => false,
-    };
-    let last = world.history.of(event.place).rfind(|(_, other)| is_same(other));
-    let has_ended = last.is_some_and(|(_, last)| {
-        matches!(last.effect, Effect::Insert(.., Some(at_ms)) if at_ms <= world.wall_ms())
-    });
-    match world.history.has_returned(id) && world.is_certain(id) && !has_ended {
+    match world.history.has_returned(id) && world.is_certain(id) {
         true => Fate::Anew,
         false => Fate::Missing,
     }
@@ -210,7 +224,8 @@ impl World<'_> {
             drains.into_iter().filter_map(|(run, (least, open))| handed_on(run, least, open));
         let began = began.into_iter().map(|run| (run, Doubt::Began));
         let alone = alone.into_iter().map(|run| (run, Doubt::Alone));
-        Room { doubts: cuts.chain(unmet).chain(began).chain(alone).collect() }
+        let doubts = cuts.chain(unmet).chain(began).chain(alone).collect();
+        Room { doubts, excuses: Excuses::default() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Runs the plans of many seeds and reports the first that fails.
 
-use super::plan::{Action, Plan, Step};
+use super::plan::{Action, Plan, Setting, Step};
 use super::profile::Profile;
 use super::shrink::shrink;
 use super::verdict::Outcome;
@@ -38,8 +38,13 @@ fn run_logging(plan: &Plan, is_logging: bool) -> (Result<Outcome, String>, Vec<S
 
 /// Runs these steps with the setting of a seed. Seeds that have failed are kept as such tests.
 pub fn replay(profile: &Profile, seed: u64, steps: &[(u64, Action)]) {
+    replay_in(profile.plan(seed).setting, seed, steps);
+}
+
+/// The same with any setting.
+pub fn replay_in(setting: Setting, seed: u64, steps: &[(u64, Action)]) {
     let steps = steps.iter().cloned().map(|(at_ms, action)| Step { at_ms, action }).collect();
-    if let Err(error) = run(&Plan { steps, ..profile.plan(seed) }) {
+    if let Err(error) = run(&Plan { seed, setting, steps }) {
         panic!("{error}");
     }
 }

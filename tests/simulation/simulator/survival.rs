@@ -32,6 +32,16 @@ pub struct Survival {
     meetings: BTreeMap<(usize, Holder), u64>,
     /// The time at which each event was acknowledged.
     acknowledged_ms: Vec<u64>,
+    /// The nodes that have lost any data that they had confirmed.
+    emptied: BTreeSet<NodeIndex>,
+    /// Whether all nodes of a group have.
+    pub has_emptied_a_group: bool,
+    /// At how many looks each node has agreed with all others on the view.
+    looks_among_all: BTreeMap<NodeIndex, u32>,
+    /// The events on keys of which a group may have lost its last copy.
+    exposed: BTreeSet<EventId>,
+    /// For how many looks in a row a process has not known another one; `None` once it has.
+    strangers: BTreeMap<(usize, usize), Option<u32>>,
 }
 
 /// Drains of one process that must have survived, from the first to the last.
@@ -48,6 +58,39 @@ impl Survival {
 
     pub fn lost(&mut self, node: NodeIndex, now_ms: u64) {
         self.losses.push((now_ms, node));
+    }
+
+    /// Notes that a node has lost data. `exposed` is set if all others of its group did before.
+    pub fn note_emptied(&mut self, node: NodeIndex, exposed: Option<Vec<EventId>>) {
+        self.emptied.insert(node);
+        self.has_emptied_a_group |= exposed.is_some();
+        self.exposed.extend(exposed.into_iter().flatten());
+    }
+
+    /// Notes whether a process knows another one. Returns true if it has not for two looks, up to
+    /// this one or the previous one, and never did before.
+    pub fn note_look(&mut self, process: usize, other: usize, is_known: bool) -> bool {
+        let looks = self.strangers.entry((process, other)).or_insert(Some(0));
+        let before = *looks;
+        *looks = before.filter(|_| !is_known).map(|looks| looks + 1);
+        before.max(*looks) >= Some(2)
+    }
+
+    pub fn note_met_all(&mut self, node: NodeIndex) {
+        *self.looks_among_all.entry(node).or_default() += 1;
+    }
+
+    /// Whether a node has been among all others for long enough to have the keys of its group.
+    pub fn has_fetched(&self, node: NodeIndex) -> bool {
+        self.looks_among_all.get(&node).is_some_and(|looks| *looks >= 2)
+    }
+
+    pub fn was_emptied(&self, node: NodeIndex) -> bool {
+        self.emptied.contains(&node)
+    }
+
+    pub fn is_exposed(&self, id: EventId) -> bool {
+        self.exposed.contains(&id)
     }
 
     pub fn losses(&self) -> usize {
@@ -99,15 +142,22 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Notes that the node of a process run rejoins after it was forgotten. It writes again what it
+    /// Notes that the node of a process run rejoins after it was forgotten. It brings what it
     /// had not replicated, including the writes of earlier runs with the same data.
     pub fn come_back(&mut self, run: usize) {
         let Run { memory, node, .. } = self.runs[run];
         self.survival.lost(node, self.now_ms);
         self.survival.returns.push((self.now_ms, node));
+        self.note_emptied(node);
         self.runs[run].first_event = self.history.len();
+        let memories = std::iter::successors(Some(memory), |it| self.memories[it - 1].copied_from);
+        let memories: Vec<usize> = memories.collect();
+        let runs = self.runs.iter().filter(|other| memories.contains(&other.memory)).count();
+        let has_missed_members = self.runs[run].has_missed_members;
         for other in 0..self.runs.len() {
-            if self.runs[other].memory == memory {
+            if memories.contains(&self.runs[other].memory) {
+                self.runs[other].has_missed_members |= has_missed_members;
+                self.runs[other].was_restarted |= runs > 1;
                 self.history.note_return(other);
             }
         }
@@ -115,7 +165,8 @@ impl World<'_> {
 
     /// Whether an event must be present at the end of the run.
     pub fn is_certain(&self, id: EventId) -> bool {
-        self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id)
+        !self.survival.is_exposed(id)
+            && (self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id))
     }
 
     /// Whether the node that has acknowledged the event still has it.

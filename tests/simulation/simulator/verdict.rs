@@ -2,7 +2,7 @@
 //! values.
 
 use super::clients::{look, state};
-use super::oracle::{EventId, Fate, Spent, View, expect};
+use super::oracle::{Choice, EventId, Fate, Spent, View, expect};
 use super::places::{COPIES, Place, TYPED_PLACES, is_typed, show};
 use super::plan::NodeIndex;
 use super::room::Room;
@@ -13,6 +13,8 @@ use headcount::store::{Digest, Mode, Scope};
 
 /// Maximum time until all nodes agree and nothing is pending.
 const QUIET_WITHIN_MS: u64 = 120_000;
+/// Time after which an operator helps a node that cannot rejoin.
+const INTRODUCED_AFTER_MS: u64 = 30_000;
 const LOOK_EVERY_MS: u64 = 500;
 /// Interval at which nodes without a log take snapshots meanwhile.
 const SAVE_EVERY_MS: u64 = 3_000;
@@ -51,6 +53,10 @@ impl World<'_> {
             if self.now_ms >= until_ms {
                 return Err(format!("does not come to rest: {why}"));
             }
+            if self.now_ms + QUIET_WITHIN_MS == until_ms + INTRODUCED_AFTER_MS {
+                self.introduce_strangers();
+                self.forget_replaced_disks();
+            }
             // Nodes confirm only what is durable, and collect no tombstones while they take a
             // snapshot.
             let saves = self.now_ms >= saves_ms;
@@ -70,6 +76,7 @@ impl World<'_> {
         }
         self.note(|| "quiet".to_owned());
         self.check_values()?;
+        self.check_deliveries()?;
         let room = self.room();
         let is_open = |id: &EventId| room.fate(*id, room.choices() - 1, self) != Fate::Counts;
         let open = (0..self.history.len()).filter(is_open).count();
@@ -211,7 +218,7 @@ impl World<'_> {
             }
             self.check_value(place, &self.view(first, place)?, &room)?;
         }
-        // A node that rejoins repeats its unreplicated writes key by key, so this check does not
+        // A node that rejoins brings its undelivered writes key by key, so this check does not
         // apply to it.
         let is_cut_short = |run: usize| !self.history.is_returned(run);
         if room.one_cut().is_some_and(is_cut_short)
@@ -275,7 +282,11 @@ impl World<'_> {
     fn expected(&self, place: Place, room: &Room, choice: usize, spent: Spent) -> View {
         let fate = |id: EventId| room.fate(id, choice, self);
         let wall_ms = self.wall_ms();
-        expect(&self.history, place, wall_ms, spent, &fate).view(&self.history, wall_ms)
+        let may_come_back = |id: EventId| self.may_come_back(id);
+        let replaced = |incarnation, latest| room.replaced(incarnation, latest, choice);
+        let choice =
+            Choice { spent, fate: &fate, may_come_back: &may_come_back, replaced: &replaced };
+        expect(&self.history, place, wall_ms, choice).view(&self.history, wall_ms)
     }
 }
 

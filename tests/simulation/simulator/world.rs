@@ -2,6 +2,7 @@
 //! in the order of time.
 
 use super::clients::{Client, state};
+use super::delivery::Deliveries;
 use super::network::{Network, Side};
 use super::node::Node;
 use super::oracle::{Author, EventId, FirstIncarnation, History, IncarnationId, Origin, WriteId};
@@ -60,12 +61,18 @@ pub struct Run {
     pub first_event: EventId,
     /// Once the process has ended: the last of its drains that its node still has.
     pub kept_drain: Option<u64>,
+    /// Whether the node had been restarted with this data when it rejoined.
+    pub was_restarted: bool,
+    /// Whether a member was absent when the node was refused as forgotten.
+    pub has_missed_members: bool,
 }
 
 /// What became of a node's data set, which begins with an empty start.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFate {
     pub is_lost: bool,
+    /// The data set of which this one is a restored copy.
+    pub copied_from: Option<usize>,
 }
 
 pub struct World<'p> {
@@ -79,6 +86,7 @@ pub struct World<'p> {
     pub runs: Vec<Run>,
     pub memories: Vec<MemoryFate>,
     pub survival: Survival,
+    pub deliveries: Deliveries,
     /// Hash of all network traffic and its timing. Two runs of one plan have the same hash.
     pub trail: Xxh3Default,
     pub log: Option<Vec<String>>,
@@ -88,6 +96,9 @@ pub struct World<'p> {
     latest_ms: u64,
     /// A violated guarantee that was found where no error can be returned.
     pub broken: Option<String>,
+    /// Whether a node has written to one key of the pair after a restart, at which it forgot which
+    /// keys belong together.
+    pub is_pair_split: bool,
 }
 
 impl<'p> World<'p> {
@@ -104,11 +115,13 @@ impl<'p> World<'p> {
             runs: Vec::new(),
             memories: Vec::new(),
             survival: Survival::default(),
+            deliveries: Deliveries::default(),
             trail: Xxh3Default::new(),
             log: is_logging.then(Vec::new),
             known: BTreeMap::new(),
             latest_ms: 0,
             broken: None,
+            is_pair_split: false,
         };
         for node in 0..plan.setting.nodes {
             match plan.setting.start_ms[node] {
@@ -246,14 +259,19 @@ impl<'p> World<'p> {
             return;
         }
         // The server's timers reclaim expired keys in the same way.
-        if now_ms >= process.expired_ms + EXPIRE_EVERY_MS {
+        let is_due = now_ms >= process.expired_ms + EXPIRE_EVERY_MS;
+        if is_due {
             process.expired_ms = now_ms;
             process.keyspace.expire(now.wall_ms, EXPIRE_BUDGET);
         }
+        process.retries.step(&process.keyspace, now.wall_ms);
         process.engine.tick(&process.keyspace, now);
         let dials = process.engine.dials(now);
         for dial in dials {
             self.dial(index, &dial.address);
+        }
+        if is_due {
+            self.look_for_strangers(index);
         }
         self.check_stamps(index);
         self.follow_up(index);
@@ -298,15 +316,22 @@ impl<'p> World<'p> {
             // The server refuses commands until the node is ready.
             return Ok(());
         }
-        let is_alone = process.engine.status(&process.keyspace, now).peers.is_empty();
+        let is_alone = process.engine.status_without_keys(now).peers.is_empty();
+        let is_restarted =
+            runs[..process.number].iter().any(|run| run.memory == runs[process.number].memory);
+        self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });
         let settings = process.engine.settings();
         let replica = Replica { node: settings.node, epoch: settings.epoch };
         let drain = process.engine.progress().ticket();
         let origin = Origin { process: process.number, epoch: replica.epoch, drain };
+        if let Command::Delivery { dice } = *command {
+            return self.deliver(index, origin, dice);
+        }
         let first_incarnation = |history: &History, place: Place| {
             first_incarnation(history, place, origin, now_ms, runs, members)
         };
-        let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES;
+        let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES
+            && !self.survival.has_emptied_a_group;
         let mut client = Client {
             delivers_in_order,
             keyspace: &process.keyspace,

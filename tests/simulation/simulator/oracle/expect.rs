@@ -28,19 +28,35 @@ pub enum Spent {
     Gone,
 }
 
+/// One choice of what is legitimately unknown about the events of a key.
+#[derive(Clone, Copy)]
+pub struct Choice<'c> {
+    pub spent: Spent,
+    pub fate: &'c dyn Fn(EventId) -> Fate,
+    /// Whether an event that arrives late may have been deleted and collected before.
+    pub may_come_back: &'c dyn Fn(EventId) -> bool,
+    /// What takes the place of the latest deadline of an incarnation, if anything does.
+    pub replaced: &'c dyn Fn(IncarnationId, DeadlineWrite) -> Option<DeadlineWrite>,
+}
+
+impl Choice<'_> {
+    /// Every event counts, and nothing was collected.
+    pub const PLAIN: Choice<'static> = Choice {
+        spent: Spent::Kept,
+        fate: &|_| Fate::Counts,
+        may_come_back: &|_| false,
+        replaced: &|_, _| None,
+    };
+}
+
 struct Events<'h> {
     events: Vec<(EventId, Fate, &'h Event)>,
     now_ms: u64,
 }
 
 /// What a key contains at `now_ms` (Unix time), given the fate of its events.
-pub fn expect(
-    history: &History,
-    place: Place,
-    now_ms: u64,
-    spent: Spent,
-    fate: &dyn Fn(EventId) -> Fate,
-) -> KeyContents {
+pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) -> KeyContents {
+    let Choice { spent, fate, may_come_back, replaced } = choice;
     let events = history.of(place).map(|(id, event)| (id, fate(id), event));
     let events = events.filter(|(_, fate, _)| *fate != Fate::Missing).collect();
     let events = Events { events, now_ms };
@@ -51,7 +67,7 @@ pub fn expect(
             let seen = incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             // Members that had heard of only a part of what the node wrote may have collected a
             // deletion of it. So it comes back.
-            let is_collected = *fate == Fate::Anew && spent == Spent::Gone;
+            let is_collected = *fate == Fate::Anew && spent == Spent::Gone && may_come_back(*id);
             let counts = is_collected || !forgotten.contains(&(incarnation.write_id, *id));
             match &event.effect {
                 Effect::Add(_) if counts => drop(seen.adds.insert(*id)),
@@ -77,7 +93,8 @@ pub fn expect(
     }
     for (id, incarnation) in &mut incarnations {
         incarnation.id = *id;
-        incarnation.deadline = events.deadline(*id);
+        let latest = events.deadline(*id);
+        incarnation.deadline = replaced(*id, latest).unwrap_or(latest);
         events.drop_collected_members(history, incarnation);
         if spent == Spent::Gone {
             events.drop_spent(incarnation);
@@ -152,7 +169,7 @@ impl Events<'_> {
         incarnation.inserts = late.into_iter().chain(known).collect();
     }
 
-    /// Whether the event added a member that has expired, and a node writes again what it had
+    /// Whether the event added a member that has expired, and a node brings back what it had
     /// without having heard of it. The other nodes may have collected that member, and with it the
     /// set's creation stamp, by which the set hides a value of another type.
     fn has_expired_unheard(&self, event: &Event) -> bool {
@@ -165,9 +182,11 @@ impl Events<'_> {
 
     fn drop_spent(&self, incarnation: &mut IncarnationContents) {
         let insert = |id: &EventId| {
-            let (_, _, event) = self.events.iter().find(|(other, ..)| other == id)?;
+            let (_, fate, event) = self.events.iter().find(|(other, ..)| other == id)?;
             match event.effect {
-                Effect::Insert(write_id, member, _) => Some((write_id, member)),
+                Effect::Insert(write_id, member, _) if *fate != Fate::Anew => {
+                    Some((write_id, member))
+                }
                 _ => None,
             }
         };

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub type EventId = usize;
 
 /// Identifies a write by its stamp and its node. The epoch is left out because a node that rejoins
-/// after it was forgotten repeats its writes in a new epoch, and they are still the same writes.
+/// may bring a deadline under another epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WriteId {
     pub stamp: u64,
@@ -77,8 +77,10 @@ pub struct Event {
     /// Whether the event may belong to the next incarnation: the one that it was written to had
     /// expired, and the history does not say whether its node knew that.
     pub is_loose: bool,
-    /// Whether the node had not met any other node yet.
+    /// Whether the node had not met any other node yet, or was unknown to another one for long.
     pub is_alone: bool,
+    /// The deadline under which the command wrote, if there was one.
+    pub under: Option<DeadlineWrite>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,6 +119,7 @@ impl Event {
             cleared_deadlines: Vec::new(),
             is_loose: false,
             is_alone: false,
+            under: None,
         }
     }
 }
@@ -138,6 +141,8 @@ pub struct History {
     set_deadlines: BTreeMap<(Place, WriteId, WriteId), u32>,
     /// Process runs whose node has rejoined after it was forgotten.
     returned: BTreeSet<usize>,
+    /// The events that a node had when it rejoined with its data.
+    kept: BTreeSet<EventId>,
 }
 
 impl History {
@@ -220,9 +225,20 @@ impl History {
         self.returned.insert(process);
     }
 
-    /// Whether the event's node has rejoined after it was forgotten.
+    /// Notes that another node has collected garbage without knowing this process run.
+    pub fn note_apart(&mut self, process: usize) {
+        let events = self.events.iter_mut().filter(|event| event.origin.process == process);
+        events.for_each(|event| event.is_alone = true);
+    }
+
+    /// Notes that a removed node has rejoined with these events.
+    pub fn note_kept(&mut self, events: Vec<EventId>) {
+        self.kept.extend(events);
+    }
+
+    /// Whether the event has come back with a node that was forgotten.
     pub fn has_returned(&self, id: EventId) -> bool {
-        self.is_returned(self.events[id].origin.process)
+        self.is_returned(self.events[id].origin.process) || self.kept.contains(&id)
     }
 
     /// Whether the node of this process run has rejoined after it was forgotten.
@@ -233,6 +249,16 @@ impl History {
     /// Whether the event may be found in a later incarnation than the one that it was written to.
     pub fn is_loose(&self, id: EventId) -> bool {
         self.events[id].is_loose || self.has_returned(id)
+    }
+
+    /// Whether any node has written while it was unknown to another one.
+    pub fn has_strangers(&self) -> bool {
+        self.events.iter().any(|event| event.is_alone)
+    }
+
+    /// Records a command on keys that have no place, of which only its survival is asked.
+    pub fn record_apart(&mut self, origin: Origin) {
+        self.events.push(Event::new(origin, Place::MAX, Effect::Other));
     }
 
     pub fn record(&mut self, event: Event) -> EventId {

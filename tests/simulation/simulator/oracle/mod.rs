@@ -7,6 +7,8 @@ pub mod history;
 pub mod recorder;
 
 pub use contents::{KeyContents, View};
-pub use expect::{Fate, Spent, expect};
-pub use history::{Done, Effect, Event, EventId, History, IncarnationId, Origin, WriteId};
+pub use expect::{Choice, Fate, Spent, expect};
+pub use history::{
+    DeadlineWrite, Done, Effect, Event, EventId, History, IncarnationId, Origin, WriteId,
+};
 pub use recorder::{Author, FirstIncarnation, Intent, record};

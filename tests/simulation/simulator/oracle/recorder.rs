@@ -205,7 +205,12 @@ impl Recorder<'_> {
 
     fn event(&self, effect: Effect) -> Event {
         let event = Event::new(self.author.origin, self.place, effect);
-        Event { is_alone: self.author.is_alone, ..event }
+        // An incarnation that only such events have reached may be the next one, too.
+        let is_loose = self.contents.newest().is_some_and(|newest| {
+            let mut events = newest.events().peekable();
+            events.peek().is_some() && events.all(|id| self.history.is_loose(id))
+        });
+        Event { is_alone: self.author.is_alone, is_loose, ..event }
     }
 
     /// Finds the incarnation that a write goes to: the newest one or, if that has expired, the next
@@ -370,7 +375,11 @@ impl Recorder<'_> {
     }
 
     /// Adds the event to the history and applies it to the expected contents.
-    fn apply(&mut self, event: Event) {
+    fn apply(&mut self, mut event: Event) {
+        let before = event.incarnations.last().map(|id| self.incarnation(*id).deadline);
+        let before = before.filter(|_| event.cleared_deadlines.is_empty());
+        let set = event.set_deadlines.last().map(|(_, deadline)| *deadline);
+        event.under = set.or(before).filter(|deadline| deadline.at_ms.is_some());
         let id = self.history.record(event);
         let event = self.history.event(id).clone();
         for incarnation in &mut self.contents.incarnations {

@@ -9,7 +9,7 @@
 use super::once::tokens;
 use super::{Atom, Seen, Slot, look, slot_of, visible_value};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
-use crate::simulator::places::{Place, Use, key_of, show, use_of};
+use crate::simulator::places::{Place, Use, has_ends, key_of, show, use_of};
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
 use headcount::store::Mode;
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 enum Fate {
     /// The command may be missing.
     Open,
-    /// The command was repeated by a node that rejoined, perhaps after later deletions had been
+    /// The command came with a node that rejoined, perhaps after later deletions had been
     /// collected.
     Anew,
     Sure,
@@ -31,6 +31,8 @@ struct Story<'w> {
     place: Place,
     now_ms: u64,
     done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
+    /// The commands that may have come with a removed node, whether or not they have to be there.
+    late: BTreeSet<EventId>,
 }
 
 impl World<'_> {
@@ -51,7 +53,11 @@ impl World<'_> {
             Effect::Typed(done) => Some((id, self.fate_of(id, sure), event, &**done)),
             _ => None,
         });
-        let story = Story { place, now_ms, done: done.collect() };
+        let done: Vec<_> = done.collect();
+        let late = done
+            .iter()
+            .filter(|(id, fate, ..)| *fate != Fate::Sure && self.history.has_returned(*id));
+        let story = Story { place, now_ms, late: late.map(|(id, ..)| *id).collect(), done };
         let checked = seen.and_then(|seen| {
             story.check(&seen).map_err(|error| format!("{error}; it shows {seen:?}"))
         });
@@ -91,11 +97,54 @@ impl World<'_> {
         let origin = self.history.event(id).origin;
         let sure = sure.get(&origin.process);
         let is_behind = sure.is_some_and(|sure| sure.iter().any(|of| of.contains(&origin.drain)));
+        let place = self.history.event(id).place;
+        // Deadlines and timestamps may have been collected, and what is taken from a limit has no
+        // baseline.
+        let is_exact = !has_ends(place) && !matches!(use_of(place), Use::Flags | Use::Limits);
         match self.history.has_returned(id) {
+            true if self.was_deleted_with_its_member(id) || self.misses_plain_cells(id) => {
+                Fate::Open
+            }
+            true if self.is_certain(id) && is_exact && !self.may_come_back(id) => Fate::Sure,
             true if self.is_certain(id) => Fate::Anew,
             false if is_behind || self.is_certain(id) => Fate::Sure,
             _ => Fate::Open,
         }
+    }
+}
+
+impl World<'_> {
+    /// Whether the command is a DEL or SET of bits or registers by a removed node, while another
+    /// node has written to the key. Then it may remove nothing.
+    fn misses_plain_cells(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let mut others = self.history.of(event.place).map(|(_, other)| other.origin.process);
+        matches!(use_of(event.place), Use::Bits | Use::Registers)
+            && matches!(&event.effect, Effect::Typed(done) if done.change.deletes || done.change.ends.is_some())
+            && others.any(|process| process != event.origin.process)
+    }
+
+    /// Whether the command is an increment that a removed node drops with its field or score:
+    /// another node has deleted an earlier one of the same replica, and the node has no baselines.
+    fn was_deleted_with_its_member(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let changes = || {
+            self.history.of(event.place).filter_map(|(id, event)| match &event.effect {
+                Effect::Typed(done) => Some((id, event.origin.epoch, &done.change)),
+                _ => None,
+            })
+        };
+        let own =
+            changes().filter(|(other, epoch, _)| *other <= id && *epoch == event.origin.epoch);
+        let added: Vec<Atom> = own.flat_map(|(.., change)| change.adds.iter().copied()).collect();
+        let Effect::Typed(done) = &event.effect else { return false };
+        let is_earlier = |atom: &Atom| {
+            added.contains(atom)
+                && done.change.adds.iter().any(|own| own != atom && slot_of(*own) == slot_of(*atom))
+        };
+        matches!(use_of(event.place), Use::Scores | Use::Fields)
+            && self.has_no_baselines(id)
+            && changes().any(|(.., change)| change.removes.iter().any(is_earlier))
     }
 }
 
@@ -129,17 +178,17 @@ impl Story<'_> {
         }
         // A command that wrote the element itself had seen it. If several commands wrote it, the
         // history does not show which of them a removal had seen.
-        let is_out = |(id, fate, event, done): &&(EventId, Fate, &Event, &Done)| {
+        let is_out = |(id, _, event, done): &&(EventId, Fate, &Event, &Done)| {
             let saw = |(other, _, remove, _): &&(EventId, Fate, &Event, &Done)| {
                 adds.len() == 1 || remove.origin.process == event.origin.process && other > id
             };
             let is_removed = removes.iter().any(|remove| remove.1 == Fate::Sure && saw(remove));
-            *fate != Fate::Anew && (is_removed || self.has_ended(done))
+            !self.late.contains(id) && (is_removed || self.has_ended(done))
         };
-        // A node that was forgotten writes again what it had seen, because nobody can tell it any
-        // more what was removed meanwhile.
-        let is_anew = |(_, fate, _, done): &(EventId, Fate, &Event, &Done)| {
-            *fate == Fate::Anew && done.after.atoms.contains(&atom)
+        // A removed node brings its window of a limit as a whole, and so its plain bits.
+        let is_anew = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
+            let is_whole = matches!(use_of(self.place), Use::Limits | Use::Bits | Use::Registers);
+            self.late.contains(id) && is_whole && done.after.atoms.contains(&atom)
         };
         let may_stay = self.done.iter().any(is_anew) || self.is_plain_apart();
         match is_in && adds.iter().all(is_out) && !may_stay {
@@ -155,9 +204,12 @@ impl Story<'_> {
             .filter_map(|(_, fate, _, done)| Some((*fate, *done, *done.change.writes.get(&slot)?)));
         let writes: Vec<(Fate, &Done, u32)> = writes.collect();
         let clears = |value: u32| {
+            // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
+            // hides an earlier write that a removed node brings.
+            let is_late = value == 0 && !self.late.is_empty();
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
-                had && done.change.clears.contains(&slot)
+                had && done.change.clears.contains(&slot) || is_late && done.change.deletes
             })
         };
         let told = writes.iter().filter(|(fate, ..)| *fate > Fate::Open);
@@ -189,8 +241,8 @@ impl Story<'_> {
     /// Whether a value was certainly overwritten or removed by a command that had seen it.
     fn is_gone(&self, slot: Slot, value: u32) -> bool {
         let wrote = |done: &Done| done.change.writes.get(&slot) == Some(&value);
-        let is_anew = |(_, fate, _, done): &(EventId, Fate, &Event, &Done)| {
-            *fate == Fate::Anew && wrote(done)
+        let is_anew = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
+            self.late.contains(id) && wrote(done)
         };
         let goes = |(_, fate, _, done): &(EventId, Fate, &Event, &Done)| {
             let is_written = done.change.writes.contains_key(&slot);
@@ -206,16 +258,16 @@ impl Story<'_> {
     /// Whether bits may have lost their timestamps at nodes that had not met. Then it is unknown
     /// which write is later.
     fn is_settled_apart(&self) -> bool {
-        let is_apart = |(_, fate, event, _): &(EventId, Fate, &Event, &Done)| {
-            *fate == Fate::Anew || event.is_alone
+        let is_apart = |(id, _, event, _): &(EventId, Fate, &Event, &Done)| {
+            self.late.contains(id) || event.is_alone
         };
         use_of(self.place) == Use::Flags && self.done.iter().any(is_apart)
     }
 
-    /// Whether registers may have lost their timestamps at nodes that had not met. Then a DEL that
-    /// had seen those of one node removes none.
+    /// Whether bits or registers may have lost their timestamps at nodes that had not met. Then a
+    /// DEL that had seen those of one node removes none.
     fn is_plain_apart(&self) -> bool {
-        use_of(self.place) == Use::Registers
+        matches!(use_of(self.place), Use::Registers | Use::Bits)
             && self.done.iter().any(|(.., event, _)| event.is_alone)
     }
 

@@ -1,0 +1,106 @@
+//! Workloads in which something has to happen exactly once: counts that clients repeat with ONCE on
+//! any node, and a stream with repeated entries, a reader on each node and a consumer group.
+
+mod consumers;
+mod counts;
+mod entries;
+mod readers;
+
+use super::oracle::{EventId, Origin};
+use super::places::{PAIR_PLACES, key_of};
+use super::plan::NodeIndex;
+use super::world::World;
+use crate::random::Random;
+use headcount::store::{KeyRef, Keys, Keyspace, Mode, once_tokens};
+use std::collections::BTreeMap;
+
+/// What clients have done and got in these workloads.
+#[derive(Default)]
+pub struct Deliveries {
+    /// For each token of ONCE, the commands that have counted.
+    counts: BTreeMap<u32, Vec<EventId>>,
+    entries: Vec<entries::Added>,
+    /// For each entry that was trimmed, the commands that did so.
+    trimmed: BTreeMap<usize, Vec<EventId>>,
+    /// For each entry, the commands that have delivered it to a consumer.
+    consumed: BTreeMap<usize, Vec<EventId>>,
+    readers: BTreeMap<NodeIndex, readers::Reader>,
+}
+
+/// A command that a node is about to run.
+struct Turn<'a, 'k> {
+    keys: &'a mut Keys<'k>,
+    /// The id that the command has in the history if it writes.
+    id: EventId,
+    random: Random,
+}
+
+/// A key that moves between groups together with the first one of the pair.
+fn key(name: &'static str) -> KeyRef<'static> {
+    KeyRef::new(key_of(PAIR_PLACES[0]).db, name.as_bytes())
+}
+
+/// Locks all keys of these workloads.
+fn open(keyspace: &Keyspace, now_ms: u64) -> Keys<'_> {
+    let tokens = counts::TOKENS.iter().flat_map(|token| once_tokens::to_lock(token.as_bytes()));
+    let keys = counts::NAMES.map(key).into_iter().chain([entries::stream()]).chain(tokens);
+    keyspace.open(&keys.collect::<Vec<_>>()[..], Mode::Exclusive, now_ms)
+}
+
+fn text(error: impl std::fmt::Debug) -> String {
+    format!("{error:?}")
+}
+
+impl World<'_> {
+    /// Runs a random command of these workloads. An error describes a violated guarantee.
+    pub fn deliver(&mut self, node: NodeIndex, origin: Origin, dice: u64) -> Result<(), String> {
+        self.excuse_readers();
+        let (now_ms, deliveries) = (self.now(node).wall_ms, &mut self.deliveries);
+        let Some(process) = &self.nodes[node].process else { return Ok(()) };
+        let mut keys = open(&process.keyspace, now_ms);
+        let mut turn =
+            Turn { keys: &mut keys, id: self.history.len(), random: Random::new(dice, 11) };
+        let has_written = match turn.random.below(20) {
+            0..6 => deliveries.count(&mut turn)?,
+            6..13 => deliveries.add(&mut turn)?,
+            13 => deliveries.trim(&mut turn)?,
+            14..17 => deliveries.consume(&mut turn, &self.history, origin)?,
+            _ => {
+                let count = turn.random.between(1, 4) as usize;
+                deliveries.read(turn.keys, node, count)?;
+                false
+            }
+        };
+        let stream = entries::describe(turn.keys)?;
+        drop(keys);
+        self.note(|| format!("node {node} has the entries {stream}"));
+        if has_written {
+            self.history.record_apart(origin);
+            self.survival.acknowledged(self.history.len(), self.now_ms);
+        }
+        Ok(())
+    }
+
+    /// Checks the results of these workloads, once all nodes agree.
+    pub fn check_deliveries(&mut self) -> Result<(), String> {
+        self.excuse_readers();
+        let nodes: Vec<NodeIndex> = self.holders().map(|node| node.index).collect();
+        let is_used = !self.deliveries.counts.is_empty() || !self.deliveries.entries.is_empty();
+        for node in nodes.into_iter().filter(|_| is_used) {
+            let Some(process) = &self.nodes[node].process else { continue };
+            let keys = &open(&process.keyspace, self.now(node).wall_ms);
+            let checked = self.deliveries.check_reader(keys, node).and_then(|()| {
+                self.check_counts(keys)?;
+                self.check_entries(keys)?;
+                self.check_group(keys)
+            });
+            checked.map_err(|error| format!("node {node}: {error}"))?;
+        }
+        Ok(())
+    }
+
+    /// Whether a command of these workloads must have survived.
+    fn has_survived(&self, id: EventId) -> bool {
+        self.is_certain(id) && !self.survival.has_emptied_a_group
+    }
+}

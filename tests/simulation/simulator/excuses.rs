@@ -1,0 +1,237 @@
+//! The limits that the documentation names for groups that lose their data and for removed nodes,
+//! as conditions on single events.
+
+use super::clients::state;
+use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents};
+use super::places::{Place, is_typed};
+use super::plan::NodeIndex;
+use super::types::witnessed;
+use super::world::World;
+use headcount::replication::Status;
+use std::collections::BTreeSet;
+
+/// Maximum number of deadlines of a key, the latest ones, that may have been forgotten.
+const UNUSED_MAX: usize = 4;
+
+/// The events of one key that a limit allows to be missing.
+#[derive(Clone, Debug, Default)]
+pub struct Excuses {
+    /// The writes among them that the key does not contain in the end.
+    absent: BTreeSet<EventId>,
+    /// Those that only remove something, or change the deadline.
+    others: Vec<EventId>,
+    /// The deadlines that may have been forgotten while the key was empty. No write that the key
+    /// contains was made under one of them.
+    unused: Vec<DeadlineWrite>,
+    /// The deadlines that a removed node may have brought with a write that survived a removal.
+    brought: Vec<(IncarnationId, DeadlineWrite)>,
+}
+
+impl Excuses {
+    /// Number of ways in which the limits may apply. In way 0 none does.
+    pub fn choices(&self) -> usize {
+        self.ways_to_miss() * (1 + self.brought.len() + (1 << self.unused.len()) - 1)
+    }
+
+    /// What takes the place of the latest deadline of an incarnation in one of the ways.
+    pub fn replaced(
+        &self,
+        incarnation: IncarnationId,
+        latest: DeadlineWrite,
+        choice: usize,
+    ) -> Option<DeadlineWrite> {
+        let choice = (choice / self.ways_to_miss()).checked_sub(1)?;
+        if let Some((of, deadline)) = self.brought.get(choice) {
+            return (*of == incarnation).then_some(*deadline);
+        }
+        let at = self.unused.iter().position(|unused| *unused == latest)?;
+        let is_forgotten = (choice - self.brought.len() + 1) >> at & 1 != 0;
+        is_forgotten.then_some(DeadlineWrite { at_ms: None, ..latest })
+    }
+
+    fn ways_to_miss(&self) -> usize {
+        match self.absent.is_empty() && self.others.is_empty() {
+            true => 1,
+            false => 3 + self.others.len(),
+        }
+    }
+
+    /// Whether an event is missing in one of the ways. The writes show that themselves. Of the
+    /// other events all count, none, or one, because one deadline decides.
+    pub fn is_missing(&self, id: EventId, choice: usize) -> bool {
+        let choice = choice % self.ways_to_miss();
+        match self.others.iter().position(|other| *other == id) {
+            Some(at) => choice >= 2 && choice != 3 + at,
+            None => choice >= 1 && self.absent.contains(&id),
+        }
+    }
+}
+
+impl World<'_> {
+    pub fn excuses(&self, place: Place) -> Excuses {
+        let present = self.holders().next().map(|node| self.events_at(node.index, place));
+        let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
+        for (id, event) in self.history.of(place) {
+            let is_dropped = self.had_expired(id) || self.was_deleted(id) || self.was_replaced(id);
+            if !self.survival.is_exposed(id) && !is_dropped {
+                continue;
+            }
+            if event.effect == Effect::Other {
+                excuses.others.push(id);
+            } else if !present.contains(&id) {
+                excuses.absent.insert(id);
+            }
+        }
+        let may_empty = |(_, event): (EventId, &Event)| {
+            !event.forgets.is_empty() || matches!(event.effect, Effect::Insert(.., Some(_)))
+        };
+        let may_empty = self.history.of(place).any(may_empty);
+        for (id, event) in self.history.of(place) {
+            let deadlines = event.set_deadlines.iter().map(|(_, deadline)| *deadline);
+            let is_used = |it| present.iter().any(|id| self.history.event(*id).under == Some(it));
+            excuses
+                .unused
+                .extend(deadlines.filter(|it| may_empty && it.at_ms.is_some() && !is_used(*it)));
+            let brought = event.incarnations.last().copied().zip(event.under);
+            let may_bring = self.history.has_returned(id) && (may_empty || self.had_expired(id));
+            let is_new = |it: &_| may_bring && !excuses.brought.contains(it);
+            let brought = brought.filter(is_new);
+            let reopened = |(of, it): (IncarnationId, DeadlineWrite)| {
+                (IncarnationId { reopened: of.reopened + 1, ..of }, it)
+            };
+            excuses.brought.extend(brought.into_iter().chain(brought.map(reopened)));
+        }
+        excuses.unused.dedup();
+        excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
+        excuses
+    }
+
+    /// The writes that a running node has of a key.
+    pub fn events_at(&self, node: NodeIndex, place: Place) -> BTreeSet<EventId> {
+        let Some(process) = &self.nodes[node].process else { return BTreeSet::new() };
+        let wall_ms = self.now(node).wall_ms;
+        if is_typed(place) {
+            let seen = witnessed(&self.history, &process.keyspace, place, wall_ms);
+            return seen.into_iter().flatten().collect();
+        }
+        let key = state(&process.keyspace, place, wall_ms);
+        let contents = KeyContents::of(&self.history, place, &key).unwrap_or_default();
+        contents.events().into_iter().map(|(_, id)| id).collect()
+    }
+
+    /// Whether a removed node may drop the event because its key incarnation had expired there.
+    fn had_expired(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let deadlines = event.set_deadlines.iter().map(|(incarnation, _)| incarnation);
+        let forgets = event.forgets.iter().map(|(incarnation, _)| incarnation);
+        let written: Vec<_> = event.incarnations.iter().chain(deadlines).chain(forgets).collect();
+        let ends = |(_, other): (EventId, &Event)| {
+            other.set_deadlines.iter().any(|(incarnation, deadline)| {
+                written.contains(&incarnation)
+                    && deadline.at_ms.is_some_and(|at_ms| at_ms <= self.wall_ms())
+            })
+        };
+        self.history.has_returned(id) && self.history.of(event.place).any(ends)
+    }
+
+    /// Whether a removed node may have had another node's text or deadline in place of the event,
+    /// and that node has lost it. A removed node brings only its own writes.
+    fn was_replaced(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let replaces = |(other, by): (EventId, &Event)| {
+            let is_same_kind =
+                matches!((&event.effect, &by.effect), (Effect::Base(..), Effect::Base(..)))
+                    || !event.set_deadlines.is_empty() && !by.set_deadlines.is_empty();
+            by.origin.process != event.origin.process && is_same_kind && !self.is_certain(other)
+        };
+        self.history.has_returned(id) && self.history.of(event.place).any(replaces)
+    }
+
+    /// Whether the event is an increment that a removed node drops with its counter: another node
+    /// has deleted an earlier increment of the same replica, and the node has no baselines.
+    fn was_deleted(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let is_earlier = |other: EventId| {
+            let earlier = self.history.event(other);
+            other < id
+                && matches!(earlier.effect, Effect::Add(_))
+                && earlier.origin.epoch == event.origin.epoch
+        };
+        let deletes = |(_, other): (EventId, &Event)| {
+            other.forgets.iter().any(|(_, forgotten)| is_earlier(*forgotten))
+        };
+        matches!(event.effect, Effect::Add(_))
+            && self.has_no_baselines(id)
+            && self.history.of(event.place).any(deletes)
+    }
+
+    /// Whether the event's node has rejoined without knowing which of its counts had arrived.
+    pub fn has_no_baselines(&self, id: EventId) -> bool {
+        let setting = &self.plan.setting;
+        let may_overflow = setting.notes_max < self.history.len() && !self.delivers_in_order();
+        let is_divided = setting.groups.iter().any(|group| *group != 0);
+        let run = &self.runs[self.history.event(id).origin.process];
+        self.history.has_returned(id) && (may_overflow || is_divided || run.was_restarted)
+    }
+
+    /// Whether the event may come back with its removed node, although the members had received and
+    /// deleted it: the node cannot tell that they had.
+    pub fn may_come_back(&self, id: EventId) -> bool {
+        let run = &self.runs[self.history.event(id).origin.process];
+        !self.delivers_in_order() || run.was_restarted || run.has_missed_members
+    }
+
+    /// Notes the keys of which a group may lose its last copy, because this node loses its data
+    /// after the others did. To be called before it does, if its process runs.
+    pub fn note_emptied(&mut self, node: NodeIndex) {
+        let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
+        let group = self.group_of(node);
+        let others = (0..self.nodes.len()).filter(|at| *at != node && self.group_of(*at) == group);
+        let others: Vec<NodeIndex> = others.collect();
+        let is_whole = |other: &NodeIndex| {
+            self.survival.has_fetched(*other) && !self.survival.was_emptied(*other)
+        };
+        let state_at = |node: NodeIndex, place: Place| {
+            let process = self.nodes[node].process.as_ref()?;
+            let key = state(&process.keyspace, place, self.now(node).wall_ms);
+            Some((self.events_at(node, place), key.max_stamp()))
+        };
+        let is_exposed = |place: &Place| {
+            let own = state_at(node, *place);
+            own.is_none() || others.iter().all(|other| state_at(*other, *place) != own)
+        };
+        let mut exposed = Vec::new();
+        let is_last = is_divided && !others.iter().any(is_whole);
+        if is_last {
+            let places = self.history.places().filter(is_exposed);
+            exposed.extend(places.flat_map(|place| self.history.of(place).map(|(id, _)| id)));
+        }
+        self.survival.note_emptied(node, is_last.then_some(exposed));
+    }
+
+    /// Notes the running nodes that this one has not known for two looks in a row. It may collect
+    /// garbage without them.
+    pub fn look_for_strangers(&mut self, node: NodeIndex) {
+        let Some(process) = &self.nodes[node].process else { return };
+        let Status { peers, view_agreed, sync_rounds, .. } =
+            process.engine.status_without_keys(self.now(node));
+        if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
+            self.survival.note_met_all(node);
+        }
+        for other in self.nodes.iter().filter(|other| other.index != node) {
+            let Some(theirs) = &other.process else { continue };
+            let is_known = peers.iter().any(|peer| peer.node == other.id());
+            if self.survival.note_look(process.number, theirs.number, is_known) {
+                self.history.note_apart(theirs.number);
+            }
+        }
+    }
+
+    /// Notes that a removed node has rejoined with its data, because its group had no other node.
+    pub fn come_back_with_data(&mut self, node: NodeIndex) {
+        let places: Vec<Place> = self.history.places().collect();
+        let kept: Vec<EventId> =
+            places.into_iter().flat_map(|place| self.events_at(node, place)).collect();
+        self.history.note_kept(kept);
+    }
+}
