@@ -59,5 +59,6 @@ mod store_steps;
 mod store_texts;
 mod stream_readers;
 mod stress;
+mod traces;
 mod traps;
 mod two_engines;
