@@ -9,9 +9,9 @@ use crate::store::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_
 
 /// Number of changed members of a large collection that are drained before others can lock its
 /// shard. Each request on that shard may wait for one such step.
-const MEMBERS_AT_ONCE: usize = 32;
+const MEMBERS_AT_ONCE: usize = 64;
 /// After this many steps the number rises by one. So a drain overtakes clients that go on writing.
-const STEPS_ALIKE: usize = 32;
+const STEPS_ALIKE: usize = 8;
 
 /// A key that changed since the last drain.
 #[derive(Clone, Debug)]

@@ -31,9 +31,10 @@ mod timed {
     }
 
     /// Unlocks, and hands the lock to the threads that wait for it. Otherwise this thread would
-    /// have it again before they wake.
+    /// have it again before they wake. It also yields, because they may be waiting for its core.
     pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         RwLockWriteGuard::unlock_fair(held);
+        std::thread::yield_now();
     }
 }
 
