@@ -89,6 +89,17 @@ fn a_move_that_is_cancelled_too_late_loses_nothing() {
     replay(&MOVES_OF_THREE_AND_AWAY, 10_988, &steps);
 }
 
+/// A node learns that its data is out of date while its greetings are on their way.
+#[test]
+fn a_node_asks_to_be_forgotten_also_those_that_have_just_admitted_it() {
+    let steps = [
+        (192, Action::Fault(Fault::Pause { node: 3, for_ms: 2_357 })),
+        (1_492, Action::Fault(Fault::Forget { on: 0, node: 1 })),
+        (2_468, count(0, 13)),
+    ];
+    replay(&MOVES_AND_AWAY, 1_002_280, &steps);
+}
+
 /// The other group gets the deadline without the key's value.
 #[test]
 fn a_deadline_that_a_forgotten_node_brings_stays() {

@@ -80,3 +80,21 @@ fn an_old_copy_that_nobody_notices_is_not_used() {
     ];
     replay(&RESTARTS, 700_000_264, &steps);
 }
+
+/// A member that restarts with a view from before a node was forgotten must not drop its data.
+#[test]
+fn members_that_restart_with_an_old_view_stay_members() {
+    let steps = [
+        (154, Action::Fault(Fault::CopyDisk { node: 1 })),
+        (601, Action::Command(3, Command::Count { place: 17, down: false })),
+        (636, Action::Fault(Fault::RestoreDisk { node: 1 })),
+        (823, Action::Fault(Fault::Start { node: 1 })),
+        (942, Action::Fault(Fault::Kill { node: 3 })),
+        (2_481, Action::Fault(Fault::Start { node: 3 })),
+        (3_529, Action::Fault(Fault::Kill { node: 3 })),
+        (3_669, Action::Fault(Fault::Kill { node: 0 })),
+        (3_908, Action::Fault(Fault::Kill { node: 1 })),
+        (5_460, Action::Fault(Fault::Kill { node: 2 })),
+    ];
+    replay(&RESTARTS, 1_001_398, &steps);
+}

@@ -127,3 +127,30 @@ fn a_stream_is_copied_to_a_name_that_was_deleted() {
     ];
     replay(&STREAMS, 3, &steps);
 }
+
+/// A node gets a small stream with the tombstones of a round, and never the batches of its writer.
+#[test]
+fn a_stream_that_comes_with_tombstones_has_no_gap() {
+    let typed = |place, dice| Command::Typed { place, dice, ttl_max_ms: 1_500 };
+    let steps = [
+        (1_502, Action::Command(3, typed(39, 14_408_251_341_735_759_902))),
+        (1_586, Action::Command(3, typed(40, 2_586_908_160_271_974_553))),
+        (1_797, Action::Command(0, typed(40, 2_026_587_486_529_782_487))),
+        (1_843, Action::Command(0, typed(40, 9_529_156_051_423_222_820))),
+        (1_950, Action::Command(3, typed(40, 1_295_053_371_798_615_513))),
+    ];
+    replay(&STREAMS, 1_000_593, &steps);
+}
+
+/// The partition begins when only one side has agreed on a view with the third member.
+#[test]
+fn two_sides_do_not_forget_each_other_after_a_node_has_joined() {
+    let faults = [
+        (924, Fault::Kill { node: 1 }),
+        (2_797, Fault::Start { node: 1 }),
+        (3_155, Fault::Split { side: 9 }),
+        (3_860, Fault::Start { node: 3 }),
+        (9_689, Fault::Heal),
+    ];
+    replay(&TYPES_AWAY, 1_000_679, &faults.map(|(at_ms, fault)| (at_ms, Action::Fault(fault))));
+}

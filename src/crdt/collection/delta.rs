@@ -169,6 +169,12 @@ impl<V: Value> Collection<V> {
     #[must_use]
     pub fn tombstones_to_send(&self) -> Collection<V> {
         match self.len() <= MEMBERS_MAX {
+            // Without their context, the entries of a stream would seem to follow a gap.
+            true if V::KIND == Kind::Stream => {
+                let mut context = Tracking::default();
+                context.seen = self.tracking.as_ref().map(|it| it.seen.clone()).unwrap_or_default();
+                self.with_context(context, self.known())
+            }
             true => self.without_context(),
             false => self.tombstones_and(Member::tombstones_to_send),
         }

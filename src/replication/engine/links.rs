@@ -55,6 +55,11 @@ impl Engine {
             }
             return Err(refusal);
         }
+        // The peer has not seen that this node asks to be forgotten. The next greeting tells it.
+        if self.identity.is_outdated() {
+            self.not_reached(address, now);
+            return Err(Refusal::NotReady);
+        }
         if !self.peers.answered(address, peer.node, link) {
             return Err(Refusal::Superseded);
         }

@@ -285,6 +285,12 @@ impl Identity {
         !std::mem::replace(&mut self.is_outdated, true)
     }
 
+    /// Whether this incarnation asks the members to forget it.
+    #[must_use]
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated
+    }
+
     /// Continues as a new incarnation, which is later than `latest`, with the same data and stream.
     pub fn renew_incarnation(&mut self, latest: u64) {
         match self.is_outdated {

@@ -25,6 +25,8 @@ pub struct View {
     /// The earliest incarnation of each node that a peer had met before a later one replaced it.
     /// This node has the peer's data, and so may have what that incarnation had.
     inherited: BTreeMap<u32, u64>,
+    /// The incarnations that an earlier run had met. Every greeting of this run names them.
+    met_earlier: Vec<(u32, u64)>,
     slot_map: SlotMap,
     keepers: Keepers,
 }
@@ -104,14 +106,15 @@ impl View {
         members.chain(former).filter(|(node, _)| *node != self.me).chain(inherited)
     }
 
-    /// Whether a peer's view, `entries`, has forgotten an incarnation that this node has met, while
-    /// this node has never agreed on the view with anybody.
+    /// Whether a peer's view, `entries`, has forgotten an incarnation that this node has met in
+    /// this run, while this node has never agreed on the view with anybody.
     pub fn has_met_forgotten(&self, entries: &[Entry]) -> bool {
         let is_forgotten = |(node, incarnation): (u32, u64)| {
             self.get(node).is_none_or(|known| known.forgotten < incarnation)
                 && entries.iter().any(|it| it.node == node && it.forgotten >= incarnation)
         };
-        self.quorum.is_empty() && self.met().any(is_forgotten)
+        self.quorum.is_empty()
+            && self.met().filter(|it| !self.met_earlier.contains(it)).any(is_forgotten)
     }
 
     /// Counts as met what a peer has `met` and its view, `entries`, no longer shows. An incarnation
@@ -134,9 +137,9 @@ impl View {
         &self.quorum
     }
 
-    /// Takes over the quorum of an earlier run.
+    /// Takes over the quorum of an earlier run, after the entries of its view.
     pub fn restore_quorum(&mut self, quorum: Vec<u32>) {
-        self.quorum = quorum;
+        (self.quorum, self.met_earlier) = (quorum, self.met().collect());
     }
 
     /// Whether this side of a network partition may decide which members are forgotten: the side of
@@ -154,7 +157,12 @@ impl View {
             let has_lowest = members.first().is_some_and(&is_here);
             here * 2 > members.len() || here * 2 == members.len() && has_lowest
         };
-        decides(&self.quorum) && decides(&members)
+        // The other side may have agreed on a later view, so every absent member counts.
+        let absent = members.iter().filter(|node| !is_here(node));
+        let mut voters: Vec<u32> = absent.chain(&self.quorum).copied().collect();
+        voters.sort_unstable();
+        voters.dedup();
+        decides(&voters) && decides(&members)
     }
 
     /// The members that are not `here`, if this side of a network partition may forget them. Each
