@@ -225,11 +225,16 @@ impl Counter {
         let overlays = self.overlays.as_ref().map(|overlays| overlays.only_tombstones());
         let overlays = overlays.filter(|part| !part.is_blank()).map(Box::new);
         let mut part = Counter { base: self.base.tombstone(), overlays, ..Counter::default() };
-        for (replica, slot) in self.slots.iter().filter(|(_, slot)| slot.has_forgotten()) {
-            part.put_slot(replica, slot.tombstone());
+        // A slot that an increment by 0 has opened forgets nothing, but replaces an earlier one.
+        for (replica, slot) in self.slots.iter() {
+            if slot.has_forgotten() || slot.is_forgotten() {
+                part.put_slot(replica, slot.tombstone());
+            }
         }
-        for (replica, slot) in self.floats.iter().filter(|(_, slot)| slot.has_forgotten()) {
-            part.put_float(replica, slot.tombstone());
+        for (replica, slot) in self.floats.iter() {
+            if slot.has_forgotten() || slot.is_forgotten() {
+                part.put_float(replica, slot.tombstone());
+            }
         }
         if part != Counter::default() {
             part.created = self.created;
