@@ -23,6 +23,7 @@ pub(super) enum Mark {
     Float = 5,
     Bits = 9,
     Registers = 10,
+    NoDeadline = 255,
 }
 
 impl CanonicalForm {
@@ -47,13 +48,20 @@ impl CanonicalForm {
         }
     }
 
-    pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister) {
+    /// Begins an incarnation whose value was `created` or last set at this stamp.
+    ///
+    /// A later write that has removed the deadline (PERSIST) is included, because it has to win
+    /// over deadlines that are still under way. An earlier one has come with the value.
+    pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister, created: Stamp) {
         self.mark(Mark::Incarnation);
         self.tag(id);
         if let Some(at_ms) = ends.at_ms() {
             self.mark(Mark::Deadline);
             self.tag(ends.tag());
             put_varint(&mut self.bytes, at_ms);
+        } else if ends.tag().stamp > created {
+            self.mark(Mark::NoDeadline);
+            self.tag(ends.tag());
         }
     }
 

@@ -16,7 +16,9 @@ impl Key {
     pub fn fingerprint(&self, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
         for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
-            form.incarnation(incarnation.id, &incarnation.deadline);
+            let set = incarnation.counter.base().get().map(|(tag, _)| tag.stamp);
+            let created = incarnation.live_types().map(|(created, _)| created).chain(set).max();
+            form.incarnation(incarnation.id, &incarnation.deadline, created.unwrap_or_default());
             if incarnation.counter.has_value() {
                 form.counter(&incarnation.counter);
             }
@@ -39,7 +41,7 @@ impl Key {
         slots: impl Iterator<Item = (Replica, &'s Slot)>,
     ) -> u64 {
         let mut form = CanonicalForm::new();
-        form.incarnation(Tag::NEVER, ends);
+        form.incarnation(Tag::NEVER, ends, created);
         form.counter_created(created);
         slots.for_each(|(replica, slot)| form.slot(replica, slot));
         form.fingerprint(name)
