@@ -123,3 +123,14 @@ fn a_move_that_some_have_not_joined_is_found() {
 fn collecting_while_keys_move_is_found() {
     assert_found(Bug::CollectsDuringMoves, &MOVES, 32);
 }
+
+/// Two sides that never met have both met a node that was forgotten, and refuse each other for it.
+#[test]
+fn of_two_sides_that_refuse_each_other_one_rejoins() {
+    let steps = [
+        (182, Action::Fault(Fault::CopyDisk { node: 0 })),
+        (724, Action::Fault(Fault::RestoreDisk { node: 0 })),
+        (993, Action::Fault(Fault::Start { node: 0 })),
+    ];
+    replay(&MOVES_AND_LOSSES, 1_000_185, &steps);
+}

@@ -123,8 +123,8 @@ impl Engine {
             }
             Return::WithData => {
                 tracing::warn!(
-                    "The cluster had forgotten this node, and no member is known to have the keys of \
-                     its group. The node rejoins and keeps its keys. Those that were deleted \
+                    "The cluster had forgotten this node, and no member is known to have its keys. \
+                     The node rejoins and keeps its keys. Those that were deleted \
                      meanwhile may come back"
                 );
                 self.drop_copies(keyspace, now);

@@ -45,6 +45,12 @@ impl View {
         View { me: me.node, nodes: BTreeMap::from([(me.node, me)]), slot_map, ..View::default() }
     }
 
+    /// This node's id.
+    #[must_use]
+    pub fn me(&self) -> u32 {
+        self.me
+    }
+
     /// Which group has which keys.
     #[must_use]
     pub fn slot_map(&self) -> &SlotMap {

@@ -3,7 +3,8 @@
 use super::Rejoining;
 use crate::replication::caller::Now;
 use crate::replication::members::View;
-use crate::replication::wire::{Away, Forgotten};
+use crate::replication::wire::{Away, Entry, Forgotten};
+use std::cmp::Reverse;
 
 /// How long a removed node waits for the members to meet the nodes that only it knows.
 const STRANGERS_WITHIN_MS: u64 = 10_000;
@@ -13,7 +14,8 @@ const STRANGERS_WITHIN_MS: u64 = 10_000;
 pub enum Return {
     /// It fetches the members' data, and merges its undelivered writes.
     Anew,
-    /// It keeps its data, because no member is known to have it: its group may have no other node.
+    /// It keeps its data, because no member is known to have it: its group may have no other node,
+    /// or the data comes from nodes that the members have never met.
     WithData,
 }
 
@@ -28,59 +30,57 @@ impl Rejoining {
         away: &[Away],
         now: Now,
     ) -> Option<Return> {
-        let is_settled = refusal.settled || self.gives_up_strangers(view, address, refusal, now);
+        let how = match refusal.settled {
+            true => Some(Return::Anew),
+            false => self.despite_strangers(view, address, refusal, now),
+        };
         let (keepers, is_divided) = (keepers(view, refusal), view.slot_map().is_divided());
         let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
         // Keepers that are away may yet be forgotten, and then nobody else has this node's keys.
         let are_all_away = is_divided && !keepers.is_empty() && keepers.iter().all(is_away);
-        if !is_settled || are_all_away {
+        if how.is_none() || are_all_away {
             self.wait_for(away);
             return None;
         }
-        let by = refusal.members.iter().find(|entry| entry.node == refusal.by);
-        let is_mutual = by.is_some_and(|by| {
-            let known = view.get(by.node);
-            known.is_some_and(|known| known.incarnation == by.incarnation && !known.is_member())
-        });
-        if is_mutual {
-            tracing::error!(
-                "This node and the one at {address} have forgotten each other, and stay apart. Choose \
-                 one to give up, and run FLUSHALL and CLUSTER RESET there"
-            );
+        if !gives_way(view, address, refusal) {
             return None;
         }
         (self.awaited, self.refused_since_ms) = (Vec::new(), None);
-        Some(if is_divided && keepers.is_empty() { Return::WithData } else { Return::Anew })
+        if is_divided && keepers.is_empty() { Some(Return::WithData) } else { how }
     }
 
-    /// Whether this node rejoins although it has met nodes that the refusing one does not know. No
+    /// How this node rejoins although it has met nodes that the refusing one does not know. No
     /// refusal is settled then, but these nodes may be gone for good.
     ///
-    /// The refusing node has to know all members that had last agreed with this one. Otherwise this
-    /// node would refuse its own cluster next, and all members would drop their data.
-    fn gives_up_strangers(
+    /// It drops its data only if the refusing node knows all members that had last agreed with this
+    /// one. Otherwise the data may be that of another cluster, which nobody else has.
+    fn despite_strangers(
         &mut self,
         view: &View,
         address: &str,
         refusal: &Forgotten,
         now: Now,
-    ) -> bool {
+    ) -> Option<Return> {
         let knows = |(node, incarnation): (u32, u64)| {
             refusal.members.iter().any(|it| it.node == node && it.incarnation >= incarnation)
         };
         let since_ms = *self.refused_since_ms.get_or_insert(now.mono_ms);
         if now.mono_ms < since_ms + STRANGERS_WITHIN_MS || view.met().all(knows) {
-            return false;
+            return None;
         }
-        if view.quorum().len() > 1 {
-            return view.quorum().iter().all(|node| knows((*node, 0)));
+        if view.quorum().len() > 1 && view.quorum().iter().all(|node| knows((*node, 0))) {
+            return Some(Return::Anew);
+        }
+        if view.others().all(|entry| knows((entry.node, entry.incarnation))) {
+            return Some(Return::WithData);
         }
         tracing::error!(
             "This node cannot rejoin, because it has met nodes that the one at {address} does not \
-             know. Introduce them to each other by CLUSTER MEET"
+             know. Introduce them to each other by CLUSTER MEET, or CLUSTER FORGET here those that \
+             are gone"
         );
         self.refused_since_ms = None;
-        false
+        None
     }
 
     /// Records that this node, which is forgotten, cannot rejoin before these members are back.
@@ -99,6 +99,34 @@ impl Rejoining {
         );
         self.awaited = nodes;
     }
+}
+
+/// Whether this node is the one to rejoin, which is in question if it has also forgotten the
+/// refusing node.
+///
+/// Two sides that were one cluster stay apart, because an operator has divided them. Two sides that
+/// never were have refused each other for a forgotten node that both had met. Then the smaller side
+/// rejoins or, of equal ones, that without the lowest node id.
+fn gives_way(view: &View, address: &str, refusal: &Forgotten) -> bool {
+    let theirs = |node: u32| refusal.members.iter().find(|entry| entry.node == node);
+    let (Some(by), Some(known)) = (theirs(refusal.by), view.get(refusal.by)) else { return true };
+    if known.incarnation != by.incarnation || known.is_member() {
+        return true;
+    }
+    if known.was_connected() && theirs(view.me()).is_none_or(Entry::was_connected) {
+        tracing::error!(
+            "This node and the one at {address} have forgotten each other, and stay apart. Choose one \
+             to give up, and run FLUSHALL and CLUSTER RESET there"
+        );
+        return false;
+    }
+    rank(view.members()) < rank(refusal.members.iter().filter(|entry| entry.is_member()))
+}
+
+/// Orders the sides of a cluster by their members. The greater side keeps its data.
+fn rank<'a>(members: impl Iterator<Item = &'a Entry>) -> (usize, Reverse<Option<u32>>) {
+    let nodes: Vec<u32> = members.map(|entry| entry.node).collect();
+    (nodes.len(), Reverse(nodes.into_iter().min()))
 }
 
 /// The members that are known to have this node's keys, in a cluster with several groups.

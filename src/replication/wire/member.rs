@@ -71,6 +71,12 @@ impl Entry {
         self.standing == Standing::Member
     }
 
+    /// Whether a member has had a connection with this incarnation, rather than only refused it.
+    #[must_use]
+    pub fn was_connected(&self) -> bool {
+        self.run != Run::default()
+    }
+
     /// The entry with its present incarnation forgotten.
     #[must_use]
     pub fn forgotten(self) -> Entry {
