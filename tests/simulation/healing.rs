@@ -4,7 +4,8 @@ use crate::random::Random;
 use crate::seeds::seeds;
 use crate::simulator::plan::{Action, Fault, Plan, Setting, Step};
 use crate::simulator::profile::Profile;
-use crate::simulator::runner::fix_hash_seed;
+use crate::simulator::runner::explore_by;
+use crate::simulator::verdict::Outcome;
 use crate::simulator::world::{NODES_MAX, World};
 
 /// Maximum time from the end of a partition until all nodes have the same data.
@@ -51,16 +52,20 @@ fn plan(seed: u64) -> Plan {
     Plan { seed, setting, steps }
 }
 
+fn heals_in_time(world: &mut World<'_>) -> Result<Outcome, String> {
+    let heals = |step: &Step| matches!(step.action, Action::Fault(Fault::Heal));
+    world.run_until(END_MS + HEALED_MS)?;
+    let digests = [0, 1, 2].map(|node| world.digest(node));
+    // A plan that is being shrunk may have lost the end of its partition.
+    if world.plan.steps.iter().any(heals) && digests.iter().any(|digest| *digest != digests[0]) {
+        return Err(format!("digests differ: {}", world.differences(&[0, 1, 2])));
+    }
+    world.finish()
+}
+
 #[test]
 fn all_have_the_same_soon_after_a_partition() {
-    fix_hash_seed();
-    // With the last seed a key expires and is revived while a node catches up.
-    for seed in seeds(20).chain([800_000_187]) {
-        let plan = plan(seed);
-        let mut world = World::new(&plan, false);
-        world.run_until(END_MS + HEALED_MS).expect("no promise is broken");
-        let digests = [0, 1, 2].map(|node| world.digest(node));
-        assert!(digests.iter().all(|digest| *digest == digests[0]), "seed {seed}: {digests:x?}");
-        world.finish().expect("all agree, and nothing waits");
-    }
+    // With the first of the added seeds a key expires and is revived while a node catches up. With
+    // the second a node hears of a deadline after it has compared itself with one that removed it.
+    explore_by("healing", seeds(20).chain([800_000_187, 1_002_667]).map(plan), heals_in_time);
 }

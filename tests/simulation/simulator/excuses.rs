@@ -7,7 +7,7 @@ use super::places::{Place, is_typed};
 use super::plan::NodeIndex;
 use super::types::witnessed;
 use super::world::World;
-use headcount::replication::Status;
+use headcount::replication::{PeerStatus, Refusal, Status};
 use std::collections::BTreeSet;
 
 /// Maximum number of deadlines of a key, the latest ones, that may have been forgotten.
@@ -16,9 +16,11 @@ const UNUSED_MAX: usize = 4;
 /// The events of one key that a limit allows to be missing.
 #[derive(Clone, Debug, Default)]
 pub struct Excuses {
-    /// The writes among them that the key does not contain in the end.
+    /// The writes that the key contains in the end.
+    present: BTreeSet<EventId>,
+    /// The writes that may be missing, and are.
     absent: BTreeSet<EventId>,
-    /// Those that only remove something, or change the deadline.
+    /// The events that may be missing and only remove something, or change the deadline.
     others: Vec<EventId>,
     /// The deadlines that may have been forgotten while the key was empty. No write that the key
     /// contains was made under one of them.
@@ -40,13 +42,17 @@ impl Excuses {
         latest: DeadlineWrite,
         choice: usize,
     ) -> Option<DeadlineWrite> {
-        let choice = (choice / self.ways_to_miss()).checked_sub(1)?;
+        let choice = (choice % self.choices() / self.ways_to_miss()).checked_sub(1)?;
         if let Some((of, deadline)) = self.brought.get(choice) {
             return (*of == incarnation).then_some(*deadline);
         }
         let at = self.unused.iter().position(|unused| *unused == latest)?;
         let is_forgotten = (choice - self.brought.len() + 1) >> at & 1 != 0;
         is_forgotten.then_some(DeadlineWrite { at_ms: None, ..latest })
+    }
+
+    pub fn is_present(&self, id: EventId) -> bool {
+        self.present.contains(&id)
     }
 
     fn ways_to_miss(&self) -> usize {
@@ -64,6 +70,16 @@ impl Excuses {
             Some(at) => choice >= 2 && choice != 3 + at,
             None => choice >= 1 && self.absent.contains(&id),
         }
+    }
+}
+
+/// Whether a refusal leaves a removed node unsure which of its writes the members had received: a
+/// member is absent, or they have a later batch and lack an earlier one.
+pub fn says_too_little(refusal: &Refusal) -> bool {
+    match refusal {
+        Refusal::Awaiting(_) => true,
+        Refusal::Forgotten(refusal) => refusal.streams.iter().any(|it| it.held < it.upto),
+        _ => false,
     }
 }
 
@@ -103,7 +119,7 @@ impl World<'_> {
         }
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
-        excuses
+        Excuses { present, ..excuses }
     }
 
     /// The writes that a running node has of a key.
@@ -135,7 +151,8 @@ impl World<'_> {
     }
 
     /// Whether a removed node may have had another node's text or deadline in place of the event,
-    /// and that node has lost it. A removed node brings only its own writes.
+    /// and that node has lost it. A removed node brings only its own writes, but all tombstones of
+    /// the keys that it has written to.
     fn was_replaced(&self, id: EventId) -> bool {
         let event = self.history.event(id);
         let replaces = |(other, by): (EventId, &Event)| {
@@ -144,7 +161,12 @@ impl World<'_> {
                     || !event.set_deadlines.is_empty() && !by.set_deadlines.is_empty();
             by.origin.process != event.origin.process && is_same_kind && !self.is_certain(other)
         };
-        self.history.has_returned(id) && self.history.of(event.place).any(replaces)
+        let removes = |(other, by): (EventId, &Event)| {
+            by.forgets.iter().any(|(_, forgotten)| *forgotten == id) && !self.is_certain(other)
+        };
+        let events = || self.history.of(event.place);
+        self.history.has_returned(id) && events().any(replaces)
+            || events().any(removes) && events().any(|(it, _)| self.history.has_returned(it))
     }
 
     /// Whether the event is an increment that a removed node drops with its counter: another node
@@ -167,18 +189,40 @@ impl World<'_> {
 
     /// Whether the event's node has rejoined without knowing which of its counts had arrived.
     pub fn has_no_baselines(&self, id: EventId) -> bool {
-        let setting = &self.plan.setting;
-        let may_overflow = setting.notes_max < self.history.len() && !self.delivers_in_order();
+        let (setting, process) = (&self.plan.setting, self.history.event(id).origin.process);
+        let all = (0..self.history.len()).map(|id| self.history.event(id));
+        let written = all.filter(|event| event.origin.process == process).count();
+        let may_overflow = setting.notes_max < written && !self.delivers_in_order();
         let is_divided = setting.groups.iter().any(|group| *group != 0);
-        let run = &self.runs[self.history.event(id).origin.process];
-        self.history.has_returned(id) && (may_overflow || is_divided || run.was_restarted)
+        let was_restarted = self.runs[process].was_restarted;
+        self.history.has_returned(id) && (may_overflow || is_divided || was_restarted)
     }
 
     /// Whether the event may come back with its removed node, although the members had received and
     /// deleted it: the node cannot tell that they had.
     pub fn may_come_back(&self, id: EventId) -> bool {
         let run = &self.runs[self.history.event(id).origin.process];
-        !self.delivers_in_order() || run.was_restarted || run.has_missed_members
+        self.has_no_baselines(id)
+            || self.history.was_kept(id)
+            || self.history.has_returned(id) && run.knows_too_little
+    }
+
+    /// Whether the event had expired on the members, and a removed node has extended its key. A
+    /// member that has dropped it meanwhile cannot remove it.
+    pub fn may_be_revived(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let deadlines = |is_returned: bool| {
+            let events = self.history.of(event.place);
+            let events =
+                events.filter(move |(it, _)| !is_returned || self.history.has_returned(*it));
+            let deadlines = events.flat_map(|(_, other)| &other.set_deadlines);
+            deadlines.filter(|(of, _)| event.incarnations.contains(of)).map(|(_, it)| *it)
+        };
+        let has_passed = |it: &DeadlineWrite| it.at_ms.is_some_and(|at_ms| at_ms <= self.wall_ms());
+        let Some(passed) = deadlines(false).filter(has_passed).map(|it| it.write_id).min() else {
+            return false;
+        };
+        deadlines(true).any(|later| later.write_id > passed && !has_passed(&later))
     }
 
     /// Notes the keys of which a group may lose its last copy, because this node loses its data
@@ -217,6 +261,11 @@ impl World<'_> {
             process.engine.status_without_keys(self.now(node));
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
+            let has_fetched = |peer: &PeerStatus| peer.is_reached() && !peer.syncing;
+            if process.engine.readiness().is_ready() && peers.iter().all(has_fetched) {
+                let runs = self.runs.iter_mut().filter(|run| run.node == node);
+                runs.for_each(|run| run.fetched_ms = run.fetched_ms.min(self.now_ms));
+            }
         }
         for other in self.nodes.iter().filter(|other| other.index != node) {
             let Some(theirs) = &other.process else { continue };
@@ -227,7 +276,7 @@ impl World<'_> {
         }
     }
 
-    /// Notes that a removed node has rejoined with its data, because its group had no other node.
+    /// Notes that a removed node has rejoined with its data, because no member had that.
     pub fn come_back_with_data(&mut self, node: NodeIndex) {
         let places: Vec<Place> = self.history.places().collect();
         let kept: Vec<EventId> =

@@ -93,7 +93,9 @@ impl World<'_> {
             first_event,
             kept_drain: None,
             was_restarted: false,
-            has_missed_members: false,
+            knows_too_little: false,
+            is_refused: false,
+            fetched_ms: 0,
         });
         self.note(|| format!("node {index} starts as process {number}"));
         self.at(self.now_ms, Event::Wake(index));
@@ -358,14 +360,14 @@ impl World<'_> {
         }
     }
 
-    /// Does what the log of a node with an outdated disk asks for if it has met nodes that do not
-    /// know each other: introduces them.
+    /// Does what the log of a forgotten node asks for if it has met nodes that do not know each
+    /// other: introduces them.
     pub fn introduce_strangers(&mut self) {
         let processes = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
-        let mut processes: Vec<_> = processes.collect();
+        let processes: Vec<_> = processes.collect();
         let addresses: Vec<_> =
             processes.iter().map(|it| it.engine.settings().address.clone()).collect();
-        if processes.iter_mut().any(|process| process.engine.greeting().is_outdated) {
+        if processes.iter().any(|process| self.runs[process.number].is_refused) {
             for process in processes {
                 addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
             }

@@ -1,9 +1,12 @@
 //! The life cycle of connections: dialling, the handshake, frames and closing.
 
+use super::excuses::says_too_little;
 use super::network::{End, GIVE_UP_MS, Sent, Side};
 use super::node::index_of;
 use super::plan::NodeIndex;
 use super::world::{Event, World};
+use headcount::replication::batch::split_batch;
+use headcount::replication::message::KIND_BATCH;
 use headcount::replication::{Frame, LinkId, Refusal};
 
 /// Time after which an unanswered connection attempt fails.
@@ -85,15 +88,17 @@ impl World<'_> {
                 let other = self.network.connections.get(&link).and_then(|it| it.acceptor_process);
                 let other = other.map(|other| (other, peer.incarnation));
                 let opened = process.engine.opened(link, &address, peer, resume, now);
-                if let Some(other) = other.filter(|_| opened.is_ok()) {
-                    self.survival.met(number, other, process.engine.progress().ticket());
+                let drain = process.engine.progress().ticket();
+                if other.is_some_and(|it| opened.is_ok() && self.survival.met(number, it, drain)) {
+                    self.note_late_meeting(from, to);
                 }
                 opened
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
-                self.runs[number].has_missed_members |=
-                    matches!(refusal, Some(Refusal::Awaiting(_)));
+                self.runs[number].is_refused |=
+                    matches!(refusal, Some(Refusal::Forgotten(_) | Refusal::Awaiting(_)));
+                self.runs[number].knows_too_little |= refusal.as_ref().is_some_and(says_too_little);
                 process.engine.refused(&process.keyspace, &address, refusal, now);
                 self.forget_link(link);
                 return self.follow_up(from);
@@ -157,6 +162,11 @@ impl World<'_> {
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
         let received = engine.receive(keyspace, link, frame.kind, &frame.payload, now);
         let (kind, len) = (frame.kind, frame.payload.len());
+        if let (KIND_BATCH, Ok(())) = (kind, &received)
+            && let Ok((head, _)) = split_batch(&frame.payload)
+        {
+            self.survival.note_batch(process.number, &head);
+        }
         if len > FRAME_BYTES_MAX {
             // No run writes that much data, so something accumulates.
             self.broken.get_or_insert_with(|| format!("node {to} is sent a frame of {len} bytes"));

@@ -26,5 +26,5 @@ mod shrink;
 mod snapshot;
 mod survival;
 pub mod types;
-mod verdict;
+pub mod verdict;
 pub mod world;

@@ -1,6 +1,6 @@
 //! Two keys that hold the same number at all times, because commands only write them together.
 
-use super::clients::{Client, Intents, look};
+use super::clients::{Client, Intents, look, state};
 use super::oracle::Intent;
 use super::places::{PAIR_PLACES, Place, key_of};
 use super::plan::NodeIndex;
@@ -31,11 +31,36 @@ impl Client<'_> {
 }
 
 impl World<'_> {
+    /// Notes that a node gets its first connection from one that has written to the pair. It lacks
+    /// these batches if it is new to the writer, or answers clients already.
+    pub fn note_late_meeting(&mut self, from: NodeIndex, to: NodeIndex) {
+        let [Some(writer), Some(reader)] = [from, to].map(|at| self.nodes[at].process.as_ref())
+        else {
+            return;
+        };
+        let mut events = self.history.of(PAIR_PLACES[0]);
+        let met = self.survival.met_by(writer.number).filter(|run| self.runs[*run].node == to);
+        self.is_pair_split |= (met.count() == 1 || reader.engine.readiness().is_ready())
+            && events.any(|(_, event)| event.origin.process == writer.number);
+    }
+
+    /// Whether all nodes run and have the same state of the pair.
+    fn do_all_agree_on_pair(&self) -> bool {
+        let nodes = self.nodes.iter().filter(|node| node.memory != 0 && !node.is_gone);
+        let states = nodes.map(|node| {
+            let (process, wall_ms) = (node.process.as_ref()?, self.now(node.index).wall_ms);
+            Some(PAIR_PLACES.map(|place| state(&process.keyspace, place, wall_ms)))
+        });
+        let states: Option<Vec<_>> = states.collect();
+        states.is_some_and(|states| states.windows(2).all(|pair| pair[0] == pair[1]))
+    }
+
     /// Checks that both keys of the pair are equal, because commands only write them together.
     /// Where batches may fall out of the window this is not guaranteed: nodes then compare their
     /// keys one by one. So does a node that has answered clients alone, and then meets others. A
     /// node that does not answer clients yet shows nothing.
     pub fn check_pair(&mut self, index: NodeIndex) -> Result<(), String> {
+        self.is_pair_split = self.is_pair_split && !self.do_all_agree_on_pair();
         if !self.delivers_in_order() || self.is_pair_split {
             return Ok(());
         }

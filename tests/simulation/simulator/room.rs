@@ -2,7 +2,7 @@
 //! may count for a later incarnation of their key. Everything else has exactly one right value.
 
 use super::excuses::Excuses;
-use super::oracle::{DeadlineWrite, Effect, Event, EventId, Fate, IncarnationId, Origin};
+use super::oracle::{Effect, Event, EventId, Fate, Origin};
 use super::places::Place;
 use super::plan::Setting;
 use super::world::World;
@@ -39,7 +39,7 @@ pub enum Doubt {
 #[derive(Clone, Debug, Default)]
 pub struct Room {
     doubts: Vec<(usize, Doubt)>,
-    excuses: Excuses,
+    pub excuses: Excuses,
 }
 
 impl Doubt {
@@ -73,28 +73,7 @@ impl Room {
         for (run, doubt) in &self.doubts {
             let events = world.history.of(place).filter(|(_, event)| event.origin.process == *run);
             match doubt {
-                Doubt::HandedOn(cuts) => {
-                    let events: Vec<_> = events.collect();
-                    let certain = events.iter().filter(|(id, _)| world.is_sure(*id));
-                    let certain = certain.map(|(_, event)| event.origin.drain).max();
-                    let least = cuts.last().copied().max(certain).unwrap_or_default();
-                    let open = events.iter().filter(|(id, _)| !world.is_sure(*id));
-                    let open: BTreeSet<u64> = open.map(|(_, event)| event.origin.drain).collect();
-                    let is_unsure = |(id, _): &(EventId, &Event)| {
-                        world.history.has_returned(*id) && !world.is_certain(*id)
-                    };
-                    if events.iter().any(is_unsure) {
-                        let cuts = open.iter().rev().copied().chain([0]);
-                        doubts.push((*run, Doubt::Late(cuts.collect())));
-                    }
-                    let is_set = events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
-                    if is_set && !world.delivers_in_order() && open.len() <= DROPPED_MAX {
-                        doubts.push((*run, Doubt::Dropped(open.into_iter().collect())));
-                        continue;
-                    }
-                    let drains = events.iter().map(|(_, event)| event.origin.drain);
-                    doubts.extend(handed_on(*run, least, drains.collect()));
-                }
+                Doubt::HandedOn(cuts) => doubts.extend(world.cuts_in(place, *run, cuts)),
                 Doubt::Dropped(drains) => {
                     let here: BTreeSet<u64> = events.map(|(_, event)| event.origin.drain).collect();
                     let here: Vec<u64> =
@@ -113,16 +92,6 @@ impl Room {
             }
         }
         Room { doubts, excuses: world.excuses(place) }
-    }
-
-    /// What takes the place of the latest deadline of an incarnation in one of the combinations.
-    pub fn replaced(
-        &self,
-        incarnation: IncarnationId,
-        latest: DeadlineWrite,
-        choice: usize,
-    ) -> Option<DeadlineWrite> {
-        self.excuses.replaced(incarnation, latest, choice % self.excuses.choices())
     }
 
     /// The fate of an event in one of the combinations.
@@ -187,6 +156,36 @@ impl World<'_> {
     pub fn delivers_in_order(&self) -> bool {
         let Setting { window_bytes, groups, .. } = &self.plan.setting;
         *window_bytes >= LARGE_WINDOW_BYTES && groups.iter().all(|group| *group == 0)
+    }
+
+    /// What it means for one key that a process run has sent its drains up to one of `cuts`.
+    fn cuts_in(&self, place: Place, run: usize, cuts: &[u64]) -> Vec<(usize, Doubt)> {
+        let events = self.history.of(place).filter(|(_, event)| event.origin.process == run);
+        let (events, mut doubts): (Vec<_>, _) = (events.collect(), Vec::new());
+        let certain = events.iter().filter(|(id, _)| self.is_sure(*id));
+        let certain = certain.map(|(_, event)| event.origin.drain).max();
+        let least = cuts.last().copied().max(certain).unwrap_or_default();
+        let open = events.iter().filter(|(id, _)| !self.is_sure(*id));
+        let open: BTreeSet<u64> = open.map(|(_, event)| event.origin.drain).collect();
+        let is_unsure =
+            |(id, _): &(EventId, &Event)| self.history.has_returned(*id) && !self.is_certain(*id);
+        if events.iter().any(is_unsure) {
+            let cuts = open.iter().rev().copied().chain([0]);
+            doubts.push((run, Doubt::Late(cuts.collect())));
+        }
+        let is_set = events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
+        if is_set && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
+            doubts.push((run, Doubt::Dropped(open.into_iter().collect())));
+            return doubts;
+        }
+        // A node that was met late has the later changes of a set without the earlier.
+        let is_unproven = |drain: &u64| is_set && cuts[..cuts.len() - 1].contains(drain);
+        let unmet = open.range(..least).copied().filter(is_unproven).take(DROPPED_MAX);
+        let unmet: Vec<u64> = unmet.collect();
+        doubts.extend((!unmet.is_empty()).then_some((run, Doubt::Dropped(unmet))));
+        let drains = events.iter().map(|(_, event)| event.origin.drain);
+        doubts.extend(handed_on(run, least, drains.collect()));
+        doubts
     }
 
     /// Collects the unknown outcomes of all events.

@@ -14,9 +14,14 @@ const SEEDS: u64 = 12;
 /// The seed with which simulations hash names.
 pub const HASH_SEED: u64 = 0x5EED;
 
+/// Runs a world to its end. An error describes a violated guarantee.
+pub type Check = fn(&mut World<'_>) -> Result<Outcome, String>;
+
+const FINISH: Check = |world| world.finish();
+
 /// Runs a plan. An error describes a violated guarantee or a panic.
 pub fn run(plan: &Plan) -> Result<Outcome, String> {
-    run_logging(plan, false).0
+    run_logging(plan, FINISH, false).0
 }
 
 /// Fixes the hash seed. To be called before anything is hashed.
@@ -24,10 +29,14 @@ pub fn fix_hash_seed() {
     assert!(hash::fix_seed(HASH_SEED), "another test has hashed names by another seed");
 }
 
-fn run_logging(plan: &Plan, is_logging: bool) -> (Result<Outcome, String>, Vec<String>) {
+fn run_logging(
+    plan: &Plan,
+    check: Check,
+    is_logging: bool,
+) -> (Result<Outcome, String>, Vec<String>) {
     fix_hash_seed();
     let mut world = World::new(plan, is_logging);
-    let result = catch_unwind(AssertUnwindSafe(|| world.finish()));
+    let result = catch_unwind(AssertUnwindSafe(|| check(&mut world)));
     let result = result.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| Some((*panic.downcast_ref::<&str>()?).to_owned()));
@@ -52,18 +61,22 @@ pub fn replay_in(setting: Setting, seed: u64, steps: &[(u64, Action)]) {
 /// Runs the plans of many seeds (`crate::seeds`). If `HEADCOUNT_SIMULATION_LIST` is set in the
 /// environment, it lists all seeds that fail instead of shrinking the first.
 pub fn explore(test: &str, profile: &Profile) {
-    let plans = seeds(SEEDS).map(|seed| profile.plan(seed));
+    explore_by(test, seeds(SEEDS).map(|seed| profile.plan(seed)), FINISH);
+}
+
+/// The same with any plans and any check.
+pub fn explore_by(test: &str, plans: impl Iterator<Item = Plan>, check: Check) {
     match std::env::var_os("HEADCOUNT_SIMULATION_LIST") {
-        Some(_) => list(plans),
-        None => plans.for_each(|plan| check(test, &plan)),
+        Some(_) => list(plans, check),
+        None => plans.for_each(|plan| pass_or_shrink(test, &plan, check)),
     }
 }
 
 /// Prints one line for each seed that fails.
-fn list(plans: impl Iterator<Item = Plan>) {
+fn list(plans: impl Iterator<Item = Plan>, check: Check) {
     let mut failed = 0;
     for plan in plans {
-        if let Err(error) = run(&plan) {
+        if let Err(error) = run_logging(&plan, check, false).0 {
             failed += 1;
             println!("seed {}: {}", plan.seed, error.lines().next().unwrap_or_default());
         }
@@ -71,10 +84,11 @@ fn list(plans: impl Iterator<Item = Plan>) {
     assert_eq!(failed, 0, "seeds that failed");
 }
 
-fn check(test: &str, plan: &Plan) {
+fn pass_or_shrink(test: &str, plan: &Plan, check: Check) {
+    let run = |plan: &Plan| run_logging(plan, check, false).0;
     let Err(error) = run(plan) else { return };
     let (small, error) = shrink(plan.clone(), error, |plan| run(plan).err());
-    let log = run_logging(&small, true).1.join("\n");
+    let log = run_logging(&small, check, true).1.join("\n");
     panic!(
         "seed {}: {error}\n\nIt takes no more than this:\n{}\nWhat happens then:\n{log}\n\n\
          Again: HEADCOUNT_SEED={} cargo simulate {test}",

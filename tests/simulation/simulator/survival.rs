@@ -11,6 +11,7 @@ use super::places::is_typed;
 use super::plan::NodeIndex;
 use super::types::witnessed;
 use super::world::{Run, World};
+use headcount::replication::batch::BatchHead;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -30,8 +31,10 @@ pub struct Survival {
     /// The drain of each process at which it first had a connection to each other one. Of what it
     /// wrote before, the other one has no batches.
     meetings: BTreeMap<(usize, Holder), u64>,
-    /// The time at which each event was acknowledged.
-    acknowledged_ms: Vec<u64>,
+    /// The last batch that each process has received of each epoch.
+    batches: BTreeMap<(usize, u32), u64>,
+    /// The time at which each event was acknowledged, and the last batch of its stream before it.
+    acknowledged: Vec<(u64, u64)>,
     /// The nodes that have lost any data that they had confirmed.
     emptied: BTreeSet<NodeIndex>,
     /// Whether all nodes of a group have.
@@ -48,12 +51,20 @@ pub struct Survival {
 pub type SureDrains = BTreeMap<usize, Vec<RangeInclusive<u64>>>;
 
 impl Survival {
-    pub fn acknowledged(&mut self, events: usize, now_ms: u64) {
-        self.acknowledged_ms.resize(events, now_ms);
+    /// Notes a connection from a process to another one. Returns true if it is their first.
+    pub fn met(&mut self, process: usize, other: Holder, drain: u64) -> bool {
+        let is_first = !self.meetings.contains_key(&(process, other));
+        self.meetings.entry((process, other)).or_insert(drain);
+        is_first
     }
 
-    pub fn met(&mut self, process: usize, other: Holder, drain: u64) {
-        self.meetings.entry((process, other)).or_insert(drain);
+    /// The processes to which a process has had a connection.
+    pub fn met_by(&self, process: usize) -> impl Iterator<Item = usize> {
+        self.meetings.keys().filter(move |(by, _)| *by == process).map(|(_, other)| other.0)
+    }
+
+    pub fn note_batch(&mut self, receiver: usize, head: &BatchHead) {
+        self.batches.insert((receiver, head.epoch), head.seq);
     }
 
     pub fn lost(&mut self, node: NodeIndex, now_ms: u64) {
@@ -99,6 +110,13 @@ impl Survival {
 }
 
 impl World<'_> {
+    /// Notes that a node has acknowledged the latest events.
+    pub fn note_acknowledged(&mut self, node: NodeIndex) {
+        let Some(process) = &self.nodes[node].process else { return };
+        let last_batch = process.engine.status_without_keys(self.now(node)).stream_batches;
+        self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
+    }
+
     /// Notes which other nodes have the events that a node has acknowledged. To be called before
     /// the node loses its data.
     pub fn look_for_witnesses(&mut self, node: NodeIndex) -> Result<(), String> {
@@ -149,14 +167,15 @@ impl World<'_> {
         self.survival.lost(node, self.now_ms);
         self.survival.returns.push((self.now_ms, node));
         self.note_emptied(node);
-        self.runs[run].first_event = self.history.len();
+        (self.runs[run].first_event, self.runs[run].is_refused) = (self.history.len(), false);
         let memories = std::iter::successors(Some(memory), |it| self.memories[it - 1].copied_from);
         let memories: Vec<usize> = memories.collect();
         let runs = self.runs.iter().filter(|other| memories.contains(&other.memory)).count();
-        let has_missed_members = self.runs[run].has_missed_members;
+        let knows_too_little = self.runs[run].knows_too_little;
         for other in 0..self.runs.len() {
             if memories.contains(&self.runs[other].memory) {
-                self.runs[other].has_missed_members |= has_missed_members;
+                self.runs[other].knows_too_little |= knows_too_little;
+                self.runs[other].fetched_ms = u64::MAX;
                 self.runs[other].was_restarted |= runs > 1;
                 self.history.note_return(other);
             }
@@ -176,7 +195,7 @@ impl World<'_> {
         match run.kept_drain {
             // A node that rejoined had given up only what the other nodes had, so the event exists
             // if none of them has lost data since.
-            None => !self.history.has_returned(id) || self.losses_since(id) == 0,
+            None => !self.history.has_returned(id) || self.losses_since(id).next().is_none(),
             Some(drain) => !self.memories[run.memory - 1].is_lost && origin.drain <= drain,
         }
     }
@@ -188,10 +207,14 @@ impl World<'_> {
         let certain = (0..self.history.len()).filter(|id| self.is_certain(*id));
         for id in certain.filter(|_| self.delivers_in_order()) {
             let origin = self.history.event(id).origin;
-            // A holder that never met the process got the event with its key from another node,
-            // which proves nothing of the other keys in that drain.
-            let meeting =
-                |holder: &Holder| self.survival.meetings.get(&(origin.process, *holder)).copied();
+            // A holder that has not received the batch got the event with its key from another
+            // node, which proves nothing of other keys.
+            let (_, batch_before) = self.survival.acknowledged[id];
+            let meeting = |holder: &Holder| {
+                let last_batch = self.survival.batches.get(&(holder.0, origin.epoch))?;
+                let meeting = self.survival.meetings.get(&(origin.process, *holder));
+                meeting.copied().filter(|_| *last_batch > batch_before)
+            };
             let first = match self.is_kept(id) || self.is_confirmed(id) {
                 true => Some(0),
                 false => self.witnesses(id).filter_map(meeting).min(),
@@ -218,18 +241,22 @@ impl World<'_> {
         let origin = self.history.event(id).origin;
         let run = &self.runs[origin.process];
         // A node that has rejoined may lose its data before it has written all of it again.
-        let is_cut_short = self.history.has_returned(id) && self.memories[run.memory - 1].is_lost;
-        !is_cut_short && run.progress.kept_by(origin.drain) > self.losses_since(id)
+        // The others may lose what it has dropped before it has fetched that.
+        let is_cut_short = self.history.has_returned(id)
+            && (self.memories[run.memory - 1].is_lost
+                || self.losses_since(id).any(|at_ms| at_ms < run.fetched_ms));
+        !is_cut_short && run.progress.kept_by(origin.drain) > self.losses_since(id).count()
     }
 
-    /// Number of times that other nodes have lost data since an event.
-    fn losses_since(&self, id: EventId) -> usize {
+    /// The times at which other nodes have lost data since an event.
+    fn losses_since(&self, id: EventId) -> impl Iterator<Item = u64> {
         let node = self.runs[self.history.event(id).origin.process].node;
-        let since_ms = self.survival.acknowledged_ms.get(id).copied().unwrap_or_default();
-        let is_return_abroad = |loss: &&(u64, NodeIndex)| {
+        let since_ms = self.survival.acknowledged[id].0;
+        let is_return_abroad = move |loss: &&(u64, NodeIndex)| {
             self.survival.returns.contains(loss) && self.group_of(loss.1) != self.group_of(node)
         };
-        let lost = self.survival.losses.iter().filter(|loss| !is_return_abroad(loss));
-        lost.filter(|(at_ms, other)| *at_ms >= since_ms && *other != node).count()
+        let lost = self.survival.losses.iter().filter(move |loss| !is_return_abroad(loss));
+        let lost = lost.filter(move |(at_ms, other)| *at_ms >= since_ms && *other != node);
+        lost.map(|(at_ms, _)| *at_ms)
     }
 }

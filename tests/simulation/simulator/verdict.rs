@@ -181,7 +181,7 @@ impl World<'_> {
         Ok(())
     }
 
-    fn differences(&self, running: &[NodeIndex]) -> String {
+    pub fn differences(&self, running: &[NodeIndex]) -> String {
         let mut differences = String::new();
         for place in self.history.places() {
             if is_typed(place) {
@@ -282,10 +282,13 @@ impl World<'_> {
     fn expected(&self, place: Place, room: &Room, choice: usize, spent: Spent) -> View {
         let fate = |id: EventId| room.fate(id, choice, self);
         let wall_ms = self.wall_ms();
-        let may_come_back = |id: EventId| self.may_come_back(id);
-        let replaced = |incarnation, latest| room.replaced(incarnation, latest, choice);
-        let choice =
-            Choice { spent, fate: &fate, may_come_back: &may_come_back, replaced: &replaced };
+        let choice = Choice {
+            spent,
+            fate: &fate,
+            is_present: &|id| room.excuses.is_present(id),
+            may_come_back: &|id| self.may_come_back(id) || self.may_be_revived(id),
+            replaced: &|incarnation, latest| room.excuses.replaced(incarnation, latest, choice),
+        };
         expect(&self.history, place, wall_ms, choice).view(&self.history, wall_ms)
     }
 }

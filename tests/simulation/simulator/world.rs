@@ -63,8 +63,12 @@ pub struct Run {
     pub kept_drain: Option<u64>,
     /// Whether the node had been restarted with this data when it rejoined.
     pub was_restarted: bool,
-    /// Whether a member was absent when the node was refused as forgotten.
-    pub has_missed_members: bool,
+    /// Whether the node was refused as forgotten and not told exactly what the members had.
+    pub knows_too_little: bool,
+    /// Whether the node was refused as forgotten, and has not rejoined yet.
+    pub is_refused: bool,
+    /// When the node had fetched the data of all members again, if it has rejoined since this run.
+    pub fetched_ms: u64,
 }
 
 /// What became of a node's data set, which begins with an empty start.
@@ -96,8 +100,8 @@ pub struct World<'p> {
     latest_ms: u64,
     /// A violated guarantee that was found where no error can be returned.
     pub broken: Option<String>,
-    /// Whether a node has written to one key of the pair after a restart, at which it forgot which
-    /// keys belong together.
+    /// Whether a documented exception lets the keys of the pair differ until all nodes agree on
+    /// them.
     pub is_pair_split: bool,
 }
 
@@ -348,7 +352,7 @@ impl<'p> World<'p> {
         };
         let first = client.history.len();
         let done = client.run(command);
-        self.survival.acknowledged(self.history.len(), self.now_ms);
+        self.note_acknowledged(index);
         for id in first..self.history.len() {
             let text = self.history.show(id);
             self.note(|| format!("node {index} acknowledges {text}"));

@@ -3,6 +3,7 @@
 
 use super::{Deliveries, Turn, key, text};
 use crate::simulator::generate::NEVER_REACHED_MS;
+use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
 use headcount::base::Name;
 use headcount::crdt::Deadline;
@@ -51,10 +52,18 @@ impl Deliveries {
         runs.push(turn.id);
         Ok(true)
     }
+
+    /// Runs DEL on one of the keys. Returns false if the node does not have it.
+    pub(super) fn delete_counts(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        let at = turn.random.index(NAMES.len());
+        let is_deleted = turn.keys.delete(key(NAMES[at]));
+        self.deleted.extend(is_deleted.then_some((at, turn.id)));
+        is_deleted
+    }
 }
 
 impl World<'_> {
-    /// Checks that each token counts once. Where nodes compare their keys one by one, a node that
+    /// Checks that each token counts once, unless it was deleted. Where nodes compare their keys one by one, a node that
     /// loses its data may have sent only the count, or only its record.
     pub(super) fn check_counts(&self, keys: &Keys<'_>) -> Result<(), String> {
         let mut left = sum(keys)?;
@@ -68,12 +77,19 @@ impl World<'_> {
                 _ if self.sends_whole_commands() => (runs.len() - open).min(1)..=1,
                 _ => 0..=(open + 1).min(runs.len()),
             };
+            let right = if self.may_be_deleted(token, runs) { 0..=*right.end() } else { right };
             let times = digit * amount_of(token).signum();
             if !usize::try_from(times).is_ok_and(|times| right.contains(&times)) {
                 return Err(format!("token {token} counts {times} times after commands {runs:?}"));
             }
         }
         Ok(())
+    }
+
+    /// Whether a DEL may have removed the count that remains of these `runs` of a token.
+    fn may_be_deleted(&self, token: u32, runs: &[EventId]) -> bool {
+        let deleted = self.deliveries.deleted.get(&(token as usize % NAMES.len()));
+        deleted.is_some_and(|del| runs.iter().any(|id| id < del || self.has_no_baselines(*id)))
     }
 
     fn sends_whole_commands(&self) -> bool {

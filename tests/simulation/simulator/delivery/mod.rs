@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 pub struct Deliveries {
     /// For each token of ONCE, the commands that have counted.
     counts: BTreeMap<u32, Vec<EventId>>,
+    /// For each key with such counts, the last command that has deleted it.
+    deleted: BTreeMap<usize, EventId>,
     entries: Vec<entries::Added>,
     /// For each entry that was trimmed, the commands that did so.
     trimmed: BTreeMap<usize, Vec<EventId>>,
@@ -61,6 +63,7 @@ impl World<'_> {
         let mut turn =
             Turn { keys: &mut keys, id: self.history.len(), random: Random::new(dice, 11) };
         let has_written = match turn.random.below(20) {
+            0 if turn.random.chance(300) => deliveries.delete_counts(&mut turn),
             0..6 => deliveries.count(&mut turn)?,
             6..13 => deliveries.add(&mut turn)?,
             13 => deliveries.trim(&mut turn)?,
@@ -76,7 +79,7 @@ impl World<'_> {
         self.note(|| format!("node {node} has the entries {stream}"));
         if has_written {
             self.history.record_apart(origin);
-            self.survival.acknowledged(self.history.len(), self.now_ms);
+            self.note_acknowledged(node);
         }
         Ok(())
     }

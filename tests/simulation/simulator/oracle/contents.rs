@@ -255,13 +255,15 @@ fn which_incarnation(
     };
     let sure: BTreeSet<u32> =
         seen.events().filter(|id| !history.is_loose(*id)).filter_map(of).collect();
-    let ended = history.reopened_by_deadline(place, write_id, seen.deadline.write_id);
+    let ended = history.reopened_by_deadline(place, write_id, seen.deadline);
     match sure.len() {
         0 => {
             let late = seen.events().filter_map(of).max();
+            let ended = ended.map(|(reopened, _)| reopened);
             Ok(ended.or(late).unwrap_or_else(|| history.latest_reopened(place, write_id)))
         }
-        1 if ended.is_none_or(|reopened| sure.contains(&reopened)) => {
+        // A forgotten deadline has ended nothing, and may remain when the key is begun again.
+        1 if ended.is_none_or(|(it, is_forgotten)| is_forgotten || sure.contains(&it)) => {
             Ok(sure.into_iter().next().unwrap_or_default())
         }
         _ => Err(format!("events of different incarnations are in one: {seen:?}")),

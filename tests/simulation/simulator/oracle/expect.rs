@@ -33,7 +33,9 @@ pub enum Spent {
 pub struct Choice<'c> {
     pub spent: Spent,
     pub fate: &'c dyn Fn(EventId) -> Fate,
-    /// Whether an event that arrives late may have been deleted and collected before.
+    /// Whether the key contains a write in the end. That decides where a limit allows both.
+    pub is_present: &'c dyn Fn(EventId) -> bool,
+    /// Whether a limit allows a write to outlast its removal.
     pub may_come_back: &'c dyn Fn(EventId) -> bool,
     /// What takes the place of the latest deadline of an incarnation, if anything does.
     pub replaced: &'c dyn Fn(IncarnationId, DeadlineWrite) -> Option<DeadlineWrite>,
@@ -44,6 +46,7 @@ impl Choice<'_> {
     pub const PLAIN: Choice<'static> = Choice {
         spent: Spent::Kept,
         fate: &|_| Fate::Counts,
+        is_present: &|_| false,
         may_come_back: &|_| false,
         replaced: &|_, _| None,
     };
@@ -56,7 +59,7 @@ struct Events<'h> {
 
 /// What a key contains at `now_ms` (Unix time), given the fate of its events.
 pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) -> KeyContents {
-    let Choice { spent, fate, may_come_back, replaced } = choice;
+    let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
     let events = history.of(place).map(|(id, event)| (id, fate(id), event));
     let events = events.filter(|(_, fate, _)| *fate != Fate::Missing).collect();
     let events = Events { events, now_ms };
@@ -65,10 +68,8 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
     for (id, fate, event) in &events.events {
         for incarnation in &event.incarnations {
             let seen = incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
-            // Members that had heard of only a part of what the node wrote may have collected a
-            // deletion of it. So it comes back.
-            let is_collected = *fate == Fate::Anew && spent == Spent::Gone && may_come_back(*id);
-            let counts = is_collected || !forgotten.contains(&(incarnation.write_id, *id));
+            let counts = !forgotten.contains(&(incarnation.write_id, *id))
+                || is_present(*id) && may_come_back(*id);
             match &event.effect {
                 Effect::Add(_) if counts => drop(seen.adds.insert(*id)),
                 Effect::Insert(..) if counts => drop(seen.inserts.insert(*id)),
@@ -95,10 +96,13 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
         incarnation.id = *id;
         let latest = events.deadline(*id);
         incarnation.deadline = replaced(*id, latest).unwrap_or(latest);
-        events.drop_collected_members(history, incarnation);
+        events.drop_collected_members(history, incarnation, is_present);
         if spent == Spent::Gone {
             events.drop_spent(incarnation);
         }
+    }
+    if spent == Spent::Gone {
+        incarnations.retain(|_, it| it.events().next().is_some() || it.deadline.at_ms.is_some());
     }
     KeyContents { incarnations: incarnations.into_values().collect() }
 }
@@ -148,7 +152,12 @@ impl Events<'_> {
 
     /// Removes expired members that were collected: they do not hide an addition that arrives
     /// later.
-    fn drop_collected_members(&self, history: &History, incarnation: &mut IncarnationContents) {
+    fn drop_collected_members(
+        &self,
+        history: &History,
+        incarnation: &mut IncarnationContents,
+        is_present: &dyn Fn(EventId) -> bool,
+    ) {
         let is_anew = |id: &EventId| {
             self.events.iter().any(|(other, fate, _)| other == id && *fate == Fate::Anew)
         };
@@ -158,7 +167,8 @@ impl Events<'_> {
         };
         let (late, mut known) =
             { &incarnation.inserts }.iter().copied().partition::<BTreeSet<_>, _>(is_anew);
-        let told: BTreeSet<_> = late.iter().filter_map(member_of).collect();
+        let told: BTreeSet<_> =
+            late.iter().filter(|id| is_present(**id)).filter_map(member_of).collect();
         let living =
             IncarnationContents { inserts: known.clone(), ..IncarnationContents::default() };
         let living = living.members(history, self.now_ms);

@@ -137,8 +137,8 @@ pub struct History {
     bases: BTreeMap<(Place, WriteId), EventId>,
     inserts: BTreeMap<(Place, u8, WriteId), EventId>,
     /// Maps a key, the `write_id` of an incarnation and that of a deadline that was set on it to
-    /// the `reopened` count of that incarnation.
-    set_deadlines: BTreeMap<(Place, WriteId, WriteId), u32>,
+    /// the `reopened` count of that incarnation, and to the deadline's time.
+    set_deadlines: BTreeMap<(Place, WriteId, WriteId), (u32, Option<u64>)>,
     /// Process runs whose node has rejoined after it was forgotten.
     returned: BTreeSet<usize>,
     /// The events that a node had when it rejoined with its data.
@@ -195,14 +195,16 @@ impl History {
         self.inserts.get(&(place, member, write_id)).copied()
     }
 
-    /// The `reopened` count of the incarnation on which the write `deadline` set a deadline.
+    /// The `reopened` count of the incarnation on which a deadline was set, and whether that
+    /// deadline has been forgotten since.
     pub fn reopened_by_deadline(
         &self,
         place: Place,
         incarnation: WriteId,
-        deadline: WriteId,
-    ) -> Option<u32> {
-        self.set_deadlines.get(&(place, incarnation, deadline)).copied()
+        deadline: DeadlineWrite,
+    ) -> Option<(u32, bool)> {
+        let (reopened, at_ms) = self.set_deadlines.get(&(place, incarnation, deadline.write_id))?;
+        Some((*reopened, *at_ms != deadline.at_ms))
     }
 
     /// The highest `reopened` count with which any event mentions the incarnation.
@@ -236,9 +238,14 @@ impl History {
         self.kept.extend(events);
     }
 
+    /// Whether a removed node has rejoined with all its data, and had this event.
+    pub fn was_kept(&self, id: EventId) -> bool {
+        self.kept.contains(&id)
+    }
+
     /// Whether the event has come back with a node that was forgotten.
     pub fn has_returned(&self, id: EventId) -> bool {
-        self.is_returned(self.events[id].origin.process) || self.kept.contains(&id)
+        self.is_returned(self.events[id].origin.process) || self.was_kept(id)
     }
 
     /// Whether the node of this process run has rejoined after it was forgotten.
@@ -273,8 +280,8 @@ impl History {
             Effect::Other | Effect::Typed(_) => {}
         }
         for (incarnation, deadline) in &event.set_deadlines {
-            self.set_deadlines
-                .insert((place, incarnation.write_id, deadline.write_id), incarnation.reopened);
+            let write = (place, incarnation.write_id, deadline.write_id);
+            self.set_deadlines.insert(write, (incarnation.reopened, deadline.at_ms));
         }
         self.events.push(event);
         id

@@ -208,7 +208,10 @@ impl Recorder<'_> {
         // An incarnation that only such events have reached may be the next one, too.
         let is_loose = self.contents.newest().is_some_and(|newest| {
             let mut events = newest.events().peekable();
-            events.peek().is_some() && events.all(|id| self.history.is_loose(id))
+            match events.peek() {
+                Some(_) => events.all(|id| self.history.is_loose(id)),
+                None => self.history.of(self.place).any(|(_, earlier)| earlier.is_loose),
+            }
         });
         Event { is_alone: self.author.is_alone, is_loose, ..event }
     }

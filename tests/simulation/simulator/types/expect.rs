@@ -114,14 +114,19 @@ impl World<'_> {
 }
 
 impl World<'_> {
-    /// Whether the command is a DEL or SET of bits or registers by a removed node, while another
-    /// node has written to the key. Then it may remove nothing.
+    /// Whether the command removes bits or registers on a removed node, by a DEL or SET or before
+    /// one, while another node has written to the key. Then it may remove nothing.
     fn misses_plain_cells(&self, id: EventId) -> bool {
         let event = self.history.event(id);
-        let mut others = self.history.of(event.place).map(|(_, other)| other.origin.process);
+        let Effect::Typed(done) = &event.effect else { return false };
+        let is_own = |other: &Event| other.origin.process == event.origin.process;
+        let is_later_set = |(other, by): (EventId, &Event)| {
+            other > id && is_own(by) && matches!(&by.effect, Effect::Typed(it) if replaces(it))
+        };
+        let events = || self.history.of(event.place);
         matches!(use_of(event.place), Use::Bits | Use::Registers)
-            && matches!(&event.effect, Effect::Typed(done) if done.change.deletes || done.change.ends.is_some())
-            && others.any(|process| process != event.origin.process)
+            && (replaces(done) || !done.change.removes.is_empty() && events().any(is_later_set))
+            && !events().all(|(_, other)| is_own(other))
     }
 
     /// Whether the command is an increment that a removed node drops with its field or score:
@@ -148,6 +153,11 @@ impl World<'_> {
     }
 }
 
+/// Whether a command on bits or registers is a DEL or a SET.
+fn replaces(done: &Done) -> bool {
+    done.change.deletes || done.change.ends.is_some()
+}
+
 impl Story<'_> {
     fn check(&self, seen: &Seen) -> Result<(), String> {
         let added = self.done.iter().flat_map(|(.., done)| done.change.adds.iter().copied());
@@ -171,7 +181,10 @@ impl Story<'_> {
             self.done.iter().filter(|(.., d)| d.change.adds.contains(&atom)).collect();
         let removes = self.done.iter().filter(|(.., done)| done.change.removes.contains(&atom));
         let removes: Vec<_> = removes.collect();
-        let is_told = adds.iter().any(|(_, fate, ..)| *fate > Fate::Open);
+        let is_told = |(id, fate, event, _): &&(EventId, Fate, &Event, &Done)| {
+            *fate > Fate::Open && !self.is_implied_removal(*id, event)
+        };
+        let is_told = adds.iter().any(is_told);
         let is_in = seen.atoms.contains(&atom);
         if is_told && removes.is_empty() && !self.may_have_ended(slot_of(atom)) && !is_in {
             return Err(format!("{atom} was added and never taken away, and is not there"));
@@ -205,8 +218,8 @@ impl Story<'_> {
         let writes: Vec<(Fate, &Done, u32)> = writes.collect();
         let clears = |value: u32| {
             // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
-            // hides an earlier write that a removed node brings.
-            let is_late = value == 0 && !self.late.is_empty();
+            // hides an earlier write of a node that was no member.
+            let is_late = value == 0 && (!self.late.is_empty() || self.has_strangers());
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
                 had && done.change.clears.contains(&slot) || is_late && done.change.deletes
@@ -267,8 +280,25 @@ impl Story<'_> {
     /// Whether bits or registers may have lost their timestamps at nodes that had not met. Then a
     /// DEL that had seen those of one node removes none.
     fn is_plain_apart(&self) -> bool {
+        matches!(use_of(self.place), Use::Registers | Use::Bits) && self.has_strangers()
+    }
+
+    /// Whether a command ran on a node that another one did not know yet.
+    fn has_strangers(&self) -> bool {
+        self.done.iter().any(|(.., event, _)| event.is_alone)
+    }
+
+    /// Whether a DEL or SET of bits or registers has seen a later write of the process that wrote
+    /// this one. It removes what that process had written before, too.
+    fn is_implied_removal(&self, id: EventId, event: &Event) -> bool {
+        let later = self
+            .done
+            .iter()
+            .filter(|(other, _, by, _)| *other > id && by.origin.process == event.origin.process);
+        let later: BTreeSet<Atom> = later.flat_map(|(.., it)| &it.change.adds).copied().collect();
+        let has_seen = |done: &Done| replaces(done) && !done.before.atoms.is_disjoint(&later);
         matches!(use_of(self.place), Use::Registers | Use::Bits)
-            && self.done.iter().any(|(.., event, _)| event.is_alone)
+            && self.done.iter().any(|(.., done)| has_seen(done))
     }
 
     /// Whether a deadline has passed that may have covered the key, or this member or field.
