@@ -51,3 +51,7 @@ mod paxos_planted;
 mod planted;
 #[cfg(debug_assertions)]
 mod planted_halves;
+
+/// The simulators spend a fifth of their time in the system's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -154,3 +154,77 @@ fn two_sides_do_not_forget_each_other_after_a_node_has_joined() {
     ];
     replay(&TYPES_AWAY, 1_000_679, &faults.map(|(at_ms, fault)| (at_ms, Action::Fault(fault))));
 }
+
+/// A node deletes a HyperLogLog and loses that in a crash. It receives the registers again, and must
+/// keep their timestamps until it has its own deletion back.
+#[test]
+fn registers_stay_deleted_when_their_deleter_crashes() {
+    let steps = [
+        (786, Action::Fault(Fault::Save { node: 1 })),
+        (1_438, Action::Fault(Fault::Persist { node: 2 })),
+        (
+            1_766,
+            Action::Command(
+                0,
+                Command::Typed { place: 33, dice: 8_069_397_309_259_002_655, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (1_925, Action::Fault(Fault::Persist { node: 2 })),
+        (2_038, Action::Fault(Fault::Save { node: 0 })),
+        (
+            2_538,
+            Action::Command(
+                2,
+                Command::Typed { place: 32, dice: 18_418_976_389_304_317_705, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            2_703,
+            Action::Command(
+                0,
+                Command::Typed { place: 33, dice: 15_971_701_077_595_285_825, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            2_743,
+            Action::Command(
+                0,
+                Command::Typed { place: 34, dice: 9_199_563_478_199_731_241, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            2_852,
+            Action::Command(
+                1,
+                Command::Typed { place: 33, dice: 1_087_679_935_169_304_920, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_010,
+            Action::Command(
+                2,
+                Command::Typed { place: 34, dice: 4_145_389_769_331_262_804, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (3_108, Action::Fault(Fault::Persist { node: 1 })),
+        (3_405, Action::Fault(Fault::Kill { node: 2 })),
+        (
+            3_447,
+            Action::Command(
+                1,
+                Command::Typed { place: 34, dice: 4_647_733_159_544_069_698, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_751,
+            Action::Command(
+                0,
+                Command::Typed { place: 33, dice: 10_936_329_785_765_018_679, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (4_184, Action::Fault(Fault::Persist { node: 1 })),
+        (4_336, Action::Fault(Fault::Start { node: 2 })),
+        (4_780, Action::Fault(Fault::Persist { node: 2 })),
+    ];
+    replay(&TYPES, 4_001_451, &steps);
+}

@@ -174,14 +174,18 @@ impl<'a> VersionReports<'a> {
 
     /// Whether this node has all that each member had sent before its latest version report. A
     /// batch that fell out of the member's window has not come ahead of the report, and may delete
-    /// what the report confirms.
+    /// what the report confirms. So may a batch of an ended stream, which only rounds bring.
     fn has_heard(&self) -> bool {
         #[cfg(debug_assertions)]
         if crate::base::planted::is(crate::base::planted::Bug::GapCollects) {
             return true;
         }
-        let has_all =
-            |node| self.of(node).is_some_and(|it| self.versions.has_all_from(node, &it.holds));
+        let has_all = |node| {
+            let Some(Holds { holds, .. }) = self.of(node) else { return false };
+            let mut ended = holds.iter().filter(|(stream, _)| self.has_ended(**stream));
+            self.versions.has_all_from(node, holds)
+                && ended.all(|(stream, seq)| self.versions.held(*stream) >= *seq)
+        };
         self.others().all(has_all)
     }
 

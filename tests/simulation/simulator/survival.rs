@@ -251,7 +251,9 @@ impl World<'_> {
     /// The times at which other nodes have lost data since an event.
     fn losses_since(&self, id: EventId) -> impl Iterator<Item = u64> {
         let node = self.runs[self.history.event(id).origin.process].node;
-        let since_ms = self.survival.acknowledged[id].0;
+        // A command that has changed nothing is confirmed by what the nodes had reported earlier.
+        let is_idle = self.history.event(id).is_idle();
+        let since_ms = if is_idle { 0 } else { self.survival.acknowledged[id].0 };
         let is_return_abroad = move |loss: &&(u64, NodeIndex)| {
             self.survival.returns.contains(loss) && self.group_of(loss.1) != self.group_of(node)
         };

@@ -150,16 +150,19 @@ impl<'p> World<'p> {
         }
     }
 
-    /// Logs the state of each key at each node whenever it has changed.
+    /// Logs the state of each key at each node whenever it has changed: briefly, or in full if
+    /// `HEADCOUNT_SIMULATION_STATES` is set.
     fn note_changes(&mut self) {
         if self.log.is_none() {
             return;
         }
+        let shows_states = std::env::var_os("HEADCOUNT_SIMULATION_STATES").is_some();
         for index in 0..NODES_MAX {
             for place in self.history.places().collect::<Vec<_>>() {
                 let wall_ms = self.now(index).wall_ms;
                 let Some(process) = &self.nodes[index].process else { continue };
                 let known = match is_typed(place) {
+                    _ if shows_states => format!("{:?}", state(&process.keyspace, place, wall_ms)),
                     true => visible_value(&process.keyspace, key_of(place), wall_ms),
                     false => brief(&state(&process.keyspace, place, wall_ms)),
                 };

@@ -122,6 +122,14 @@ impl Event {
             under: None,
         }
     }
+
+    /// Whether the command has found nothing to change in its key.
+    pub fn is_idle(&self) -> bool {
+        self.place != Place::MAX
+            && self.effect == Effect::Other
+            && self.forgets.is_empty()
+            && self.set_deadlines.is_empty()
+    }
 }
 
 /// Maximum number of increments of one key. More of them would leave the 64-bit range.
