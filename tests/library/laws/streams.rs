@@ -27,7 +27,8 @@ type AllMembers = (Option<Set>, Option<Hash>, Option<SortedSet>, Option<List>);
 #[derive(Debug, PartialEq)]
 struct Living {
     id: Tag,
-    ends: Option<(Tag, u64)>,
+    /// The deadline, or its removal if that came after the value.
+    ends: Option<(Tag, Option<u64>)>,
     created: Option<Stamp>,
     base: Option<(Tag, Vec<u8>)>,
     slots: Vec<(Replica, Slot)>,
@@ -54,9 +55,14 @@ fn living(key: &Key, now_ms: u64) -> Vec<Living> {
     let mut of = |incarnation: &Incarnation| {
         let counter = Some(incarnation.counter()).filter(|counter| counter.has_value());
         let (base, cells) = apart.remove(&incarnation.id()).unwrap_or_default();
+        let collections = incarnation.collections().each().filter(|(_, it)| !it.is_empty());
+        let created = collections.map(|(_, it)| it.created()).chain(counter.map(Counter::created));
+        let mut written = created.chain(base.as_ref().map(|(tag, _)| tag.stamp));
+        let (tag, at_ms) = (incarnation.deadline().tag(), incarnation.deadline().at_ms());
+        let is_live = at_ms.is_some() || written.all(|stamp| stamp < tag.stamp);
         Living {
             id: incarnation.id(),
-            ends: incarnation.deadline().at_ms().map(|at_ms| (incarnation.deadline().tag(), at_ms)),
+            ends: is_live.then_some((tag, at_ms)),
             created: counter.map(Counter::created),
             base,
             slots: incarnation.counter().slots().map(|(r, slot)| (r, slot.clone())).collect(),
