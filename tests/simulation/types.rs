@@ -155,8 +155,8 @@ fn two_sides_do_not_forget_each_other_after_a_node_has_joined() {
     replay(&TYPES_AWAY, 1_000_679, &faults.map(|(at_ms, fault)| (at_ms, Action::Fault(fault))));
 }
 
-/// A node deletes a HyperLogLog and loses that in a crash. It receives the registers again, and must
-/// keep their timestamps until it has its own deletion back.
+/// A node deletes a HyperLogLog and loses that in a crash. It receives the registers again, and
+/// must keep their timestamps until it has its own deletion back.
 #[test]
 fn registers_stay_deleted_when_their_deleter_crashes() {
     let steps = [

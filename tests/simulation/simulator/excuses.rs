@@ -194,8 +194,9 @@ impl World<'_> {
         let written = all.filter(|event| event.origin.process == process).count();
         let may_overflow = setting.notes_max < written && !self.delivers_in_order();
         let is_divided = setting.groups.iter().any(|group| *group != 0);
-        let was_restarted = self.runs[process].was_restarted;
-        self.history.has_returned(id) && (may_overflow || is_divided || was_restarted)
+        let run = &self.runs[process];
+        let is_confirmed_abroad = is_divided && run.knows_too_little;
+        self.history.has_returned(id) && (may_overflow || is_confirmed_abroad || run.was_restarted)
     }
 
     /// Whether the event may come back with its removed node, although the members had received and

@@ -63,8 +63,8 @@ impl Deliveries {
 }
 
 impl World<'_> {
-    /// Checks that each token counts once, unless it was deleted. Where nodes compare their keys one by one, a node that
-    /// loses its data may have sent only the count, or only its record.
+    /// Checks that each token counts once, unless it was deleted. Where nodes compare their keys
+    /// one by one, a node that loses its data may have sent only the count, or only its record.
     pub(super) fn check_counts(&self, keys: &Keys<'_>) -> Result<(), String> {
         let mut left = sum(keys)?;
         for token in 0..TOKENS.len() as u32 {
