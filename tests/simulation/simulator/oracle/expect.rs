@@ -102,7 +102,11 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
         }
     }
     if spent == Spent::Gone {
-        incarnations.retain(|_, it| it.events().next().is_some() || it.deadline.at_ms.is_some());
+        // An incarnation without a value or a deadline is dropped, and no longer hides the deadline
+        // of an older one.
+        incarnations.retain(|_, it| {
+            it.is_string() || !it.members(history, now_ms).is_empty() || it.deadline.at_ms.is_some()
+        });
     }
     KeyContents { incarnations: incarnations.into_values().collect() }
 }
