@@ -209,3 +209,23 @@ fn counts_that_are_repeated_days_apart_are_all_cancelled() {
         assert_eq!(world.values(), [world.expected(); NODES]);
     }
 }
+
+/// A node cancels a count before it hears of the deadline that the client has set after its retry.
+#[test]
+fn a_cancellation_leaves_the_deadline_of_a_field() {
+    let mut world = World::new(Counted::Field);
+    [Step::Once(0, 0), Step::Once(1, 0), Step::Pull(1, 0)].iter().for_each(|step| world.run(step));
+    let (now_ms, at_ms) = (world.mesh.now_ms, Some(world.mesh.now_ms + RETENTION_MS));
+    let mut keys = world.mesh.nodes[1].open(key(), Mode::Exclusive, now_ms);
+    let is_set = keys.edit_hash(key(), Missing::Create, |hash| hash.set_deadline(b"m", at_ms));
+    assert_eq!(is_set, Ok(Some(true)));
+    drop(keys);
+    world.run(&Step::Cancel(0));
+    world.mesh.spread();
+    assert_eq!(world.values(), [world.expected(); NODES]);
+    for node in &world.mesh.nodes {
+        let keys = node.open(key(), Mode::Exclusive, now_ms);
+        let hash = keys.hash(key()).expect("a hash").expect("the key");
+        assert_eq!(hash.deadline(b"m"), Some(at_ms));
+    }
+}

@@ -1,6 +1,6 @@
 //! Local writes to a collection.
 
-use super::dots::{Dot, DotState};
+use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
 use super::{Collection, Index, MemberDeadline, Series, Tombstone, Value};
 use crate::crdt::{ReplicaMap, Tombstones, Write};
@@ -50,6 +50,14 @@ impl<V: Value> Collection<V> {
             self.bound_tombstones_if_many(write);
         }
         present.is_none()
+    }
+
+    /// Merges a value into that of a member. This is no write of a client and adds no dot, so it
+    /// neither outlasts a concurrent removal nor replaces a deadline that is still under way.
+    pub fn correct(&mut self, name: &[u8], value: V, tombstones: Tombstones) {
+        self.track(tombstones);
+        self.merge_member(name, &Member::new(Dots::default(), value), tombstones.gc_epoch());
+        self.note_change(name);
     }
 
     /// Removes a member with all additions that this node has seen (SREM, HDEL). Returns true if

@@ -1,7 +1,7 @@
 //! Cancels what a client has repeated on another node, in all incarnations of a key.
 
 use super::Key;
-use crate::crdt::{Cancel, MemberDeadline, Repeats, StreamPart, Tombstones, Write};
+use crate::crdt::{Cancel, Repeats, StreamPart, Tombstones, Write};
 
 impl Key {
     /// Cancels repeated counts of a string. Returns false if they were cancelled already.
@@ -25,9 +25,7 @@ impl Key {
     ) {
         for members in self.present_members::<V>(write) {
             match members.get(name).and_then(|value| value.cancelled(repeats)) {
-                Some(value) if value.has_value() => {
-                    members.change(write, name, MemberDeadline::Keep, |known| *known = value);
-                }
+                Some(value) if value.has_value() => members.correct(name, value, write.tombstones),
                 Some(_) => _ = members.remove(name, write.tombstones),
                 None => {}
             }
