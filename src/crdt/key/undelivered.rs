@@ -1,7 +1,7 @@
 //! The part of a key that a removed node brings back when it rejoins.
 
 use super::Key;
-use crate::base::{Replica, Tag};
+use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing};
 
 impl Key {
@@ -37,7 +37,7 @@ fn undelivered(
             if at_ms <= now_ms && has_ended(mine, delivered, theirs, at_ms) {
                 return None;
             }
-            deadline_of(&part, mine.deadline, delivered, theirs)
+            deadline_of(&part, mine.deadline, delivered, theirs, now_ms)
         }
         _ => mine.deadline,
     };
@@ -67,14 +67,17 @@ fn deadline_of(
     mine: DeadlineRegister,
     delivered: &Delivery<'_>,
     theirs: &Incarnation,
+    now_ms: u64,
 ) -> DeadlineRegister {
     let is_undelivered = delivered.lacks(mine.tag());
     let survives_removal =
         part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
-    if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
-        // Members forget the deadline of a removed key, and some may still remember that. This tag
-        // wins over the forgotten one, and over no later write.
+    let is_latest = is_undelivered && mine.tag() > theirs.deadline.tag();
+    if survives_removal && !(is_latest && mine.is_past(now_ms)) {
+        // Members forget the deadline of a removed key. They may still have that state, if only in
+        // their logs, and this tag wins over it.
         let Tag { stamp, replica } = mine.tag().max(theirs.deadline.tag());
+        let stamp = if mine.is_past(now_ms) { stamp } else { stamp.max(Stamp::at_ms(now_ms)) };
         let tag = Tag::new(stamp, Replica { epoch: u32::MAX, ..replica });
         return DeadlineRegister::written(tag, mine.at_ms());
     }
