@@ -2,10 +2,12 @@
 //! contributed, and with nothing that was deleted meanwhile: rule R8 in
 //! `docs/design/replication.md`.
 
+use crate::simulator::oracle::View;
 use crate::simulator::places::place_of;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
-use crate::simulator::runner::{explore, replay, run};
+use crate::simulator::runner::{explore, fix_hash_seed, replay, replay_in, run};
+use crate::simulator::world::World;
 
 #[test]
 fn who_was_forgotten_comes_back() {
@@ -180,4 +182,72 @@ fn a_write_that_only_another_forgotten_node_has_received_is_kept() {
         (9_219, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY_AND_RESTARTED, 10_735, &steps);
+}
+
+/// Two nodes are forgotten at once. The second is refused by the first, which has just dropped its
+/// data and so knows nothing of what the members had received.
+#[test]
+fn a_node_that_is_rejoining_does_not_say_what_the_members_lack() {
+    let setting =
+        Setting { nodes: 5, delay_ms: (1, 20), window_bytes: 100_000, ..AWAY.plan(0).setting };
+    let steps = [
+        (2_000, Action::Command(4, Command::Count { place: 0, down: false })),
+        (6_000, Action::Fault(Fault::Split { side: 24 })),
+        (6_500, Action::Command(0, Command::Delete { place: 0 })),
+        (7_000, Action::Fault(Fault::Forget { on: 0, node: 3 })),
+        (7_000, Action::Fault(Fault::Forget { on: 0, node: 4 })),
+        (12_000, Action::Fault(Fault::Heal)),
+    ];
+    let cuts = (0..3).map(|to| (12_000, Action::Fault(Fault::Cut { from: 4, to })));
+    let before: Vec<_> = steps.into_iter().chain(cuts).collect();
+    for at_ms in (12_020..13_500).step_by(20) {
+        let after = [(at_ms, Fault::Split { side: 24 }), (18_000, Fault::Heal)];
+        let after = after.map(|(at_ms, fault)| (at_ms, Action::Fault(fault)));
+        replay_in(setting.clone(), 0, &[&before[..], &after].concat());
+    }
+}
+
+/// The members have deleted a key with a later deadline, and collected it. One gets the forgotten
+/// deadline back from its log, before or after the node returns.
+#[test]
+fn a_deadline_outlasts_the_tombstones_of_every_member() {
+    let count = Command::Count { place: 0, down: false };
+    let expire = Command::Expire { place: 0, in_ms: Some(1_000_000) };
+    let setting = AWAY_AND_RESTARTED.plan(0).setting;
+    let setting = Setting {
+        nodes: 3,
+        delay_ms: (1, 20),
+        snapshots_only: false,
+        window_bytes: 100_000,
+        ..setting
+    };
+    fix_hash_seed();
+    for start_ms in (11_000..15_000).step_by(200) {
+        let commands = [
+            (3_000, 2, &count),
+            (3_010, 2, &expire),
+            (4_000, 0, &count),
+            (4_010, 0, &expire),
+            (6_000, 1, &Command::Delete { place: 0 }),
+        ];
+        let commands = commands.map(|(at_ms, node, it)| (at_ms, Action::Command(node, it.clone())));
+        let faults = [
+            (2_500, Fault::Split { side: 4 }),
+            (5_000, Fault::Forget { on: 0, node: 2 }),
+            (start_ms - 10, Fault::Kill { node: 0 }),
+            (start_ms, Fault::Start { node: 0 }),
+            (12_000, Fault::Heal),
+        ];
+        let steps =
+            commands.into_iter().chain(faults.map(|(at_ms, it)| (at_ms, Action::Fault(it))));
+        let persist = |n: u64| (100 * n, Action::Fault(Fault::Persist { node: n as usize % 3 }));
+        let steps = steps.chain((10..150).map(persist));
+        let mut steps: Vec<Step> = steps.map(|(at_ms, action)| Step { at_ms, action }).collect();
+        steps.sort_by_key(|step| step.at_ms);
+        let plan = Plan { seed: start_ms, setting: setting.clone(), steps };
+        let mut world = World::new(&plan, false);
+        world.finish().expect("all agree");
+        let view = world.view(0, 0);
+        assert!(matches!(view, Ok(View::Text(_, Some(_)))), "{start_ms}: {view:?}");
+    }
 }

@@ -102,6 +102,10 @@ impl Engine {
         if !is_about_me || self.departure.is_some() {
             return;
         }
+        // If the others lack what all members had confirmed, only an absent one knows its fate.
+        let is_lacking = |known: &KnownStream| known.upto < self.shared(known.epoch).last();
+        let is_informed = away.is_empty() || !refusal.streams.iter().any(is_lacking);
+        let refusal = &Forgotten { settled: refusal.settled && is_informed, ..refusal.clone() };
         let Some(how) = self.rejoining.may_rejoin(&self.view, address, refusal, away, now) else {
             return;
         };
@@ -124,8 +128,7 @@ impl Engine {
             Return::WithData => {
                 tracing::warn!(
                     "The cluster had forgotten this node, and no member is known to have its keys. \
-                     The node rejoins and keeps its keys. Those that were deleted \
-                     meanwhile may come back"
+                     The node rejoins and keeps them. Those that were deleted meanwhile may come back"
                 );
                 self.drop_copies(keyspace, now);
                 self.identity.renew_incarnation(latest);
@@ -141,14 +144,19 @@ impl Engine {
     /// Limits what is `known` to members of this node's streams to what all had confirmed. Members
     /// without a majority may have been removed, too, by the ones that they cannot reach.
     fn confirmed_by_all(&self, known: &[KnownStream]) -> Vec<KnownStream> {
-        let limited = |known: &KnownStream| {
-            let shared = match known.epoch == self.me().epoch {
-                true => self.outbound.stream().shared(),
-                false => self.identity.epochs().shared(known.epoch),
-            };
-            KnownStream { held: known.held.min(shared.last()), ..*known }
+        let limited = |known: &KnownStream| KnownStream {
+            held: known.held.min(self.shared(known.epoch).last()),
+            ..*known
         };
         known.iter().map(limited).collect()
+    }
+
+    /// How much of this node's stream in an epoch all members had confirmed.
+    fn shared(&self, epoch: u32) -> SharedPrefix {
+        match epoch == self.me().epoch {
+            true => self.outbound.stream().shared(),
+            false => self.identity.epochs().shared(epoch),
+        }
     }
 
     /// Continues without knowing any other node.

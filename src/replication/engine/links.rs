@@ -10,7 +10,7 @@ use crate::replication::progress::Confirmed;
 use crate::replication::rejoin;
 use crate::replication::wire::message::{Appended, Holds, Message};
 use crate::replication::wire::{
-    Awaiting, Entry, Greeting, Refusal, Resume, SealedFrame, Standing, vector,
+    Awaiting, Entry, Forgotten, Greeting, Refusal, Resume, SealedFrame, Standing, vector,
 };
 use crate::store::Keyspace;
 
@@ -187,7 +187,13 @@ impl Engine {
         if let Some(known) = self.peers.get_mut(&peer.node) {
             known.check_duplicate(peer.run, now)?;
         }
-        rejoin::check(self.reports(), peer)
+        rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
+            // A node that is still fetching its data has not reached the members that seem away.
+            Refusal::Awaiting(awaiting) if !self.gate.is_open() => {
+                Refusal::Forgotten(Box::new(Forgotten { settled: false, ..awaiting.refusal }))
+            }
+            refusal => refusal,
+        })
     }
 
     fn check_ready(&mut self) -> Result<(), Refusal> {

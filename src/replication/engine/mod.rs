@@ -417,7 +417,9 @@ impl Engine {
         if let Some(Departure::Reset { since, .. }) = self.departure {
             doubts.push(since..=since);
         }
-        self.outbound.trim(&doubts, self.identity.settings());
+        let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
+        let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
+        self.outbound.trim(&doubts, all_hold, self.identity.settings());
     }
 
     /// Forgets members that were away for longer than `node-forget-after`, and those whose place

@@ -58,9 +58,11 @@ impl Outbound {
         self.stream.finish_drain(drain);
     }
 
-    /// Drops batches that are no longer needed; see [`Stream::trim`].
-    pub fn trim(&mut self, doubts: &[RangeInclusive<u64>], settings: &Settings) {
+    /// Drops batches that are no longer needed; see [`Stream::trim`]. All members durably have the
+    /// stream up to batch `all_hold`.
+    pub fn trim(&mut self, doubts: &[RangeInclusive<u64>], all_hold: u64, settings: &Settings) {
         self.stream.trim(doubts, settings.window_bytes, settings.notes_max);
+        self.stream.note_held_by_all(all_hold);
     }
 
     /// Remembers states of other nodes that were merged together, in case this node writes to one

@@ -108,6 +108,8 @@ pub struct Stream {
     /// The last batch of which any other node may have something.
     sent: u64,
     shared: SharedPrefix,
+    /// An early batch and the latest one of those that left the window before all members had them.
+    unshared: [SharedPrefix; 2],
     kept: VecDeque<Batch>,
     bytes: usize,
     /// Number of the last drain that has finished.
@@ -206,13 +208,24 @@ impl Stream {
             }
             let Some(front) = self.kept.pop_front() else { break };
             self.bytes -= front.bytes();
+            let prefix = SharedPrefix { seq: front.seq, upto: front.upto };
             if had {
-                self.shared = self.shared.max(SharedPrefix { seq: front.seq, upto: front.upto });
+                self.shared = self.shared.max(prefix);
             } else {
                 self.overflow.note(front.seq, &front.baselines, doubts, notes_max);
+                self.unshared[1] = prefix;
             }
         }
         self.overflow.forget(all_have);
+    }
+
+    /// Records that all members hold the stream up to batch `seq`. They may have pulled by
+    /// anti-entropy what had left the window.
+    pub fn note_held_by_all(&mut self, seq: u64) {
+        for prefix in self.unshared.into_iter().filter(|prefix| prefix.is_within(seq)) {
+            self.shared = self.shared.max(prefix);
+            self.unshared[0] = self.unshared[1];
+        }
     }
 
     /// This node's contribution to a key as of batch `seq`.

@@ -88,7 +88,10 @@ impl World<'_> {
         let present = self.holders().next().map(|node| self.events_at(node.index, place));
         let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
         for (id, event) in self.history.of(place) {
-            let is_dropped = self.had_expired(id) || self.was_deleted(id) || self.was_replaced(id);
+            let is_dropped = self.had_expired(id)
+                || self.may_be_revived(id)
+                || self.was_deleted(id)
+                || self.was_replaced(id);
             if !self.survival.is_exposed(id) && !is_dropped {
                 continue;
             }
@@ -109,6 +112,8 @@ impl World<'_> {
                 .unused
                 .extend(deadlines.filter(|it| may_empty && it.at_ms.is_some() && !is_used(*it)));
             let brought = event.incarnations.last().copied().zip(event.under);
+            let set = event.set_deadlines.last().copied().filter(|(_, it)| it.at_ms.is_some());
+            let brought = brought.or(set);
             let may_bring = self.history.has_returned(id) && (may_empty || self.had_expired(id));
             let is_new = |it: &_| may_bring && !excuses.brought.contains(it);
             let brought = brought.filter(is_new);
@@ -202,14 +207,26 @@ impl World<'_> {
     /// Whether the event may come back with its removed node, although the members had received and
     /// deleted it: the node cannot tell that they had.
     pub fn may_come_back(&self, id: EventId) -> bool {
-        let run = &self.runs[self.history.event(id).origin.process];
+        let origin = self.history.event(id).origin;
+        let run = &self.runs[origin.process];
+        let is_shared = origin.drain <= run.shared_drains[1] && !run.was_restarted;
+        if is_shared && !self.history.was_kept(id) && !self.may_lack_shared(id) {
+            return false;
+        }
         self.has_no_baselines(id)
             || self.history.was_kept(id)
             || self.history.has_returned(id) && run.knows_too_little
     }
 
-    /// Whether the event had expired on the members, and a removed node has extended its key. A
-    /// member that has dropped it meanwhile cannot remove it.
+    /// Whether the members may lack an event although all had confirmed it: they have lost data
+    /// since, or only other groups had it.
+    fn may_lack_shared(&self, id: EventId) -> bool {
+        let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
+        is_divided || self.survival.has_lost_data() || self.history.event(id).is_alone
+    }
+
+    /// Whether the event had expired on the members, and a removed node has extended its key. It
+    /// is gone if all members have dropped it, and those that have cannot remove it.
     pub fn may_be_revived(&self, id: EventId) -> bool {
         let event = self.history.event(id);
         let deadlines = |is_returned: bool| {
@@ -262,6 +279,12 @@ impl World<'_> {
             process.engine.status_without_keys(self.now(node));
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
+            let run = &mut self.runs[process.number];
+            let is_shared = |drain: &u64| run.progress.kept_by(*drain) == peers.len();
+            let shared = (run.shared_drains[0]..=run.progress.begun()).rfind(is_shared);
+            if !self.history.is_returned(process.number) {
+                run.shared_drains = [shared.unwrap_or(run.shared_drains[0]), run.shared_drains[0]];
+            }
             let has_fetched = |peer: &PeerStatus| peer.is_reached() && !peer.syncing;
             if process.engine.readiness().is_ready() && peers.iter().all(has_fetched) {
                 let runs = self.runs.iter_mut().filter(|run| run.node == node);

@@ -94,6 +94,7 @@ impl World<'_> {
             kept_drain: None,
             was_restarted: false,
             knows_too_little: false,
+            shared_drains: [0; 2],
             is_refused: false,
             fetched_ms: 0,
         });

@@ -104,6 +104,11 @@ impl Survival {
         self.exposed.contains(&id)
     }
 
+    /// Whether a node has lost data other than by rejoining.
+    pub fn has_lost_data(&self) -> bool {
+        self.losses.len() > self.returns.len()
+    }
+
     pub fn losses(&self) -> usize {
         self.losses.len()
     }

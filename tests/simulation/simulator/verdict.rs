@@ -289,7 +289,9 @@ impl World<'_> {
             may_come_back: &|id| self.may_come_back(id) || self.may_be_revived(id),
             replaced: &|incarnation, latest| room.excuses.replaced(incarnation, latest, choice),
         };
-        expect(&self.history, place, wall_ms, choice).view(&self.history, wall_ms)
+        expect(&self.history, place, wall_ms, choice)
+            .collected(&self.history, wall_ms)
+            .view(&self.history, wall_ms)
     }
 }
 

@@ -65,6 +65,8 @@ pub struct Run {
     pub was_restarted: bool,
     /// Whether the node was refused as forgotten and not told exactly what the members had.
     pub knows_too_little: bool,
+    /// The last drain that all members had confirmed at the latest look, and at the one before.
+    pub shared_drains: [u64; 2],
     /// Whether the node was refused as forgotten, and has not rejoined yet.
     pub is_refused: bool,
     /// When the node had fetched the data of all members again, if it has rejoined since this run.

@@ -84,6 +84,15 @@ impl KeyContents {
         Ok(KeyContents { incarnations })
     }
 
+    /// Drops the incarnations without a value or a deadline, as garbage collection does. They no
+    /// longer hide the deadline of an older one then.
+    pub fn collected(mut self, history: &History, now_ms: u64) -> KeyContents {
+        self.incarnations.retain(|it| {
+            it.is_string() || !it.members(history, now_ms).is_empty() || it.deadline.at_ms.is_some()
+        });
+        self
+    }
+
     pub fn newest(&self) -> Option<&IncarnationContents> {
         self.incarnations.last()
     }
@@ -259,7 +268,7 @@ fn which_incarnation(
     match sure.len() {
         0 => {
             let late = seen.events().filter_map(of).max();
-            let ended = ended.map(|(reopened, _)| reopened);
+            let ended = ended.filter(|(_, is_forgotten)| !is_forgotten).map(|(it, _)| it);
             Ok(ended.or(late).unwrap_or_else(|| history.latest_reopened(place, write_id)))
         }
         // A forgotten deadline has ended nothing, and may remain when the key is begun again.

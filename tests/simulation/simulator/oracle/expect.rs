@@ -101,13 +101,6 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
             events.drop_spent(incarnation);
         }
     }
-    if spent == Spent::Gone {
-        // An incarnation without a value or a deadline is dropped, and no longer hides the deadline
-        // of an older one.
-        incarnations.retain(|_, it| {
-            it.is_string() || !it.members(history, now_ms).is_empty() || it.deadline.at_ms.is_some()
-        });
-    }
     KeyContents { incarnations: incarnations.into_values().collect() }
 }
 
