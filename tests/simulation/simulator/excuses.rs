@@ -303,8 +303,20 @@ impl World<'_> {
     /// Notes that a removed node has rejoined with its data, because no member had that.
     pub fn come_back_with_data(&mut self, node: NodeIndex) {
         let places: Vec<Place> = self.history.places().collect();
-        let kept: Vec<EventId> =
-            places.into_iter().flat_map(|place| self.events_at(node, place)).collect();
+        let of =
+            |place| self.events_at(node, place).into_iter().chain(self.deadlines_at(node, place));
+        let kept: Vec<EventId> = places.into_iter().flat_map(of).collect();
         self.history.note_kept(kept);
+    }
+
+    /// The events that have set the deadlines which a running node has of a key.
+    fn deadlines_at(&self, node: NodeIndex, place: Place) -> Vec<EventId> {
+        let Some(process) = &self.nodes[node].process else { return Vec::new() };
+        let key = state(&process.keyspace, place, self.now(node).wall_ms);
+        let is_there = |(_, deadline): &(IncarnationId, DeadlineWrite)| {
+            key.incarnations().iter().any(|it| deadline.write_id == it.deadline().tag().into())
+        };
+        let events = self.history.of(place);
+        events.filter(|(_, it)| it.set_deadlines.iter().any(is_there)).map(|(id, _)| id).collect()
     }
 }
