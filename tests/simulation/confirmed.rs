@@ -52,3 +52,43 @@ fn a_value_and_its_deadline_arrive_together() {
     let wipe = (3_566, Action::Fault(Fault::Wipe { node: 2 }));
     replay(&CRASHES, 526_116_149, &[&steps[..], &[wipe]].concat());
 }
+
+/// A member has expired by the later of two additions, and a node has dropped it. Its DEL covers
+/// only the later addition, and reaches a node that still has both.
+#[test]
+fn a_deletion_does_not_bring_back_an_expired_member() {
+    let steps = [
+        (1_016, Action::Fault(Fault::Split { side: 1 })),
+        (
+            1_767,
+            Action::Command(2, Command::Insert { place: 7, members: 1, ends: MemberTtl::Keep }),
+        ),
+        (
+            1_837,
+            Action::Command(
+                1,
+                Command::Insert { place: 7, members: 1, ends: MemberTtl::In(Some(1_113)) },
+            ),
+        ),
+        (2_341, Action::Fault(Fault::Wipe { node: 2 })),
+        (2_377, Action::Command(0, Command::Set { place: 5, text: "-3", ends: Deadline::At(511) })),
+        (2_670, Action::Fault(Fault::Heal)),
+        (2_754, Action::Fault(Fault::Start { node: 2 })),
+        (
+            3_415,
+            Action::Command(
+                0,
+                Command::Typed { place: 26, dice: 9_286_249_752_336_075_162, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_630,
+            Action::Command(
+                0,
+                Command::Insert { place: 7, members: 54, ends: MemberTtl::In(None) },
+            ),
+        ),
+        (4_089, Action::Command(0, Command::Delete { place: 7 })),
+    ];
+    replay(&CRASHES, 4_010_827, &steps);
+}

@@ -13,11 +13,12 @@ impl<V: Value> Collection<V> {
     /// and wrote to it anew could not tell its peers which part of the old value to forget. Sets do
     /// not need this for expired members, which have no value. But if a member was removed while
     /// another node changed its deadline, the dot of that change is live, and older releases would
-    /// keep the member because of it.
+    /// keep the member because of it. And an earlier dot that would last longer counts again on a
+    /// peer that still has it, if a DEL here covers only the later one.
     pub fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.is_live(),
-            false => member.has_only_deadlines(),
+            false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let mut forgotten = 0;
         for (name, tombstone) in &mut self.tombstones {

@@ -33,6 +33,16 @@ impl<V: Value> Member<V> {
         self.has_live_dot() && !self.dots.iter().any(Dot::is_addition)
     }
 
+    /// Whether an earlier dot would keep the member beyond the deadline that the latest has set.
+    pub fn hides_longer_dot(&self) -> bool {
+        let Some(at_ms) = self.deadline_ms() else { return false };
+        let lasts = |dot: &Dot| match dot.state() {
+            DotState::Live(deadline) => deadline.is_none_or(|deadline| deadline > at_ms),
+            DotState::Dead => false,
+        };
+        self.dots.iter().any(lasts)
+    }
+
     pub fn has_live_dot(&self) -> bool {
         self.dots.iter().any(Dot::is_live)
     }
