@@ -83,7 +83,7 @@ impl Arrivals {
         rest.into_iter().flatten().chain(pieces.flatten())
     }
 
-    /// Notes that one merge has brought these entries, whose ids are below `after`. `deleted` is
+    /// Notes that one merge has brought these entries, whose ids are up to `after`. `deleted` is
     /// the highest id that was deleted of a writer. Below it each entry gets a note of its own,
     /// because a range could include a deleted entry at which a reader has stopped.
     pub fn note(

@@ -148,7 +148,8 @@ impl StreamOrder {
             Some(Merge { removed: Some((same, deleted)), .. }) if *same == id => {
                 added.deleted = *deleted;
             }
-            Some(merge) if id < merge.top => merge.late.push((writer, id)),
+            // The highest id can be known before its entry arrives.
+            Some(merge) if id <= merge.top => merge.late.push((writer, id)),
             // XSETID has lowered the ids, so the notes no longer say where new entries belong.
             None if id < self.arrivals.top() && id == added.top => self.forget_arrival_order(),
             _ => {}
