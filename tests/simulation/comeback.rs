@@ -224,13 +224,13 @@ fn a_deadline_outlasts_the_tombstones_of_every_member() {
     fix_hash_seed();
     for start_ms in (11_000..15_000).step_by(200) {
         let commands = [
-            (3_000, 2, &count),
-            (3_010, 2, &expire),
-            (4_000, 0, &count),
-            (4_010, 0, &expire),
-            (6_000, 1, &Command::Delete { place: 0 }),
+            (3_000, 2, count),
+            (3_010, 2, expire),
+            (4_000, 0, count),
+            (4_010, 0, expire),
+            (6_000, 1, Command::Delete { place: 0 }),
         ];
-        let commands = commands.map(|(at_ms, node, it)| (at_ms, Action::Command(node, it.clone())));
+        let commands = commands.map(|(at_ms, node, it)| (at_ms, Action::Command(node, it)));
         let faults = [
             (2_500, Fault::Split { side: 4 }),
             (5_000, Fault::Forget { on: 0, node: 2 }),

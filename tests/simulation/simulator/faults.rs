@@ -95,6 +95,7 @@ impl World<'_> {
             was_restarted: false,
             knows_too_little: false,
             shared_drains: [0; 2],
+            has_touched_pair: false,
             is_refused: false,
             fetched_ms: 0,
         });

@@ -32,16 +32,18 @@ impl Client<'_> {
 
 impl World<'_> {
     /// Notes that a node gets its first connection from one that has written to the pair. It lacks
-    /// these batches if it is new to the writer, or answers clients already.
+    /// these batches if it is new to the writer, or answers clients already. A node that has lost
+    /// its data may also get a write to one key before it has fetched the other.
     pub fn note_late_meeting(&mut self, from: NodeIndex, to: NodeIndex) {
         let [Some(writer), Some(reader)] = [from, to].map(|at| self.nodes[at].process.as_ref())
         else {
             return;
         };
         let mut events = self.history.of(PAIR_PLACES[0]);
+        let has_written = events.any(|(_, event)| event.origin.process == writer.number);
         let met = self.survival.met_by(writer.number).filter(|run| self.runs[*run].node == to);
-        self.is_pair_split |= (met.count() == 1 || reader.engine.readiness().is_ready())
-            && events.any(|(_, event)| event.origin.process == writer.number);
+        let is_late = met.count() == 1 || reader.engine.readiness().is_ready();
+        self.is_pair_split |= has_written && is_late || self.runs[writer.number].has_touched_pair;
     }
 
     /// Whether all nodes run and have the same state of the pair.

@@ -3,7 +3,7 @@
 
 use super::excuses::Excuses;
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
-use super::places::Place;
+use super::places::{Place, Use, use_of};
 use super::plan::Setting;
 use super::world::World;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +24,8 @@ pub enum Doubt {
     /// The same for a node that has rejoined, if its later drains may be missing as well.
     Late(Vec<u64>),
     /// The drains that may be missing although later ones were sent: they fell out of the window,
-    /// which matters for sets, of which a batch has only the changes; or the node that has the
-    /// later ones was met after them.
+    /// which matters for sets and hashes, of which a batch has only the changes; or the node that
+    /// has the later ones was met after them.
     Dropped(Vec<u64>),
     /// Whether writes to a key that the node knew nothing of belong to an incarnation that had
     /// expired.
@@ -173,13 +173,14 @@ impl World<'_> {
             let cuts = open.iter().rev().copied().chain([0]);
             doubts.push((run, Doubt::Late(cuts.collect())));
         }
-        let is_set = events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
-        if is_set && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
+        let has_members = use_of(place) == Use::Hash
+            || events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
+        if has_members && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
             doubts.push((run, Doubt::Dropped(open.into_iter().collect())));
             return doubts;
         }
-        // A node that was met late has the later changes of a set without the earlier.
-        let is_unproven = |drain: &u64| is_set && cuts[..cuts.len() - 1].contains(drain);
+        // A node that was met late has the later changes of members without the earlier.
+        let is_unproven = |drain: &u64| has_members && cuts[..cuts.len() - 1].contains(drain);
         let unmet = open.range(..least).copied().filter(is_unproven).take(DROPPED_MAX);
         let unmet: Vec<u64> = unmet.collect();
         doubts.extend((!unmet.is_empty()).then_some((run, Doubt::Dropped(unmet))));

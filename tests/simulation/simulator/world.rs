@@ -67,6 +67,8 @@ pub struct Run {
     pub knows_too_little: bool,
     /// The last drain that all members had confirmed at the latest look, and at the one before.
     pub shared_drains: [u64; 2],
+    /// Whether the process has written to one key of the pair alone.
+    pub has_touched_pair: bool,
     /// Whether the node was refused as forgotten, and has not rejoined yet.
     pub is_refused: bool,
     /// When the node had fetched the data of all members again, if it has rejoined since this run.
@@ -315,6 +317,9 @@ impl<'p> World<'p> {
         let Some(index) = self.answers(client_of, command) else { return Ok(()) };
         let now = self.now(index);
         let now_ms = now.wall_ms;
+        if let (Some(process), Command::TouchPair { .. }) = (&self.nodes[index].process, command) {
+            self.runs[process.number].has_touched_pair = true;
+        }
         let runs = &self.runs;
         let members = self.nodes.iter().filter(|node| !node.is_gone && node.memory != 0).count();
         let is_leaving = self.nodes[index].is_gone;
