@@ -134,3 +134,20 @@ fn of_two_sides_that_refuse_each_other_one_rejoins() {
     ];
     replay(&MOVES_AND_LOSSES, 1_000_185, &steps);
 }
+
+/// A node drops the keys of another group, and has them again after a crash. That group has deleted
+/// one meanwhile.
+#[test]
+fn a_key_whose_drop_was_not_durable_stays_deleted() {
+    let steps = [
+        (413, Action::Command(1, Command::Count { place: 16, down: true })),
+        (1_699, Action::Command(3, Command::Delete { place: 16 })),
+        (2_878, Action::Fault(Fault::Save { node: 0 })),
+        (2_953, Action::Fault(Fault::Persist { node: 1 })),
+        (3_028, Action::Fault(Fault::Persist { node: 3 })),
+        (3_384, Action::Fault(Fault::Persist { node: 2 })),
+        (3_952, Action::Fault(Fault::CopyDisk { node: 3 })),
+        (4_365, Action::Fault(Fault::RestoreDisk { node: 3 })),
+    ];
+    replay(&MOVES_AND_LOSSES, 6_001_916, &steps);
+}

@@ -30,6 +30,8 @@ pub struct Moves {
     compared_with: Option<u64>,
     /// The slots that this node kept when it last dropped all others.
     dropped_all_but: Option<SlotSet>,
+    /// The group of journal records from which on the disk lacks the keys that were dropped.
+    dropped_in: u64,
 }
 
 /// A step that all members know of.
@@ -279,6 +281,9 @@ impl Engine {
         }
         if let Some(journal) = &mut self.journal {
             journal.dropped_slots(&foreign);
+            if keyspace.has_keys_in(&foreign) {
+                self.moves.dropped_in = journal.total_taken() + 1;
+            }
         }
         let has_dropped_all = keyspace.drop_slots(&foreign);
         self.moves.dropped_all_but = has_dropped_all.then(|| kept.clone());
@@ -301,8 +306,15 @@ impl Engine {
 
     /// How far this node has come with the step that the present view stands for.
     pub(super) fn move_progress(&self) -> MoveProgress {
+        // Keys that a crash would bring back still need the tombstones of their group.
+        let is_durable = |journal: &Journal| journal.total_kept() >= self.moves.dropped_in;
         match self.moves.step {
-            Some(step) if step.view == self.view.hash() => self.moves.progress,
+            Some(step) if step.view == self.view.hash() => {
+                match self.journal.iter().all(is_durable) {
+                    true => self.moves.progress,
+                    false => self.moves.progress.min(MoveProgress::Exchanged),
+                }
+            }
             _ => MoveProgress::Begun,
         }
     }
