@@ -46,12 +46,14 @@ impl World<'_> {
         self.is_pair_split |= has_written && is_late || self.runs[writer.number].has_touched_pair;
     }
 
-    /// Whether all nodes run and have the same state of the pair.
+    /// Whether all nodes run and have the same state of the pair, and its keys are equal. They stay
+    /// apart if a client has written to them while its node had only one.
     fn do_all_agree_on_pair(&self) -> bool {
         let nodes = self.nodes.iter().filter(|node| node.memory != 0 && !node.is_gone);
         let states = nodes.map(|node| {
             let (process, wall_ms) = (node.process.as_ref()?, self.now(node.index).wall_ms);
-            Some(PAIR_PLACES.map(|place| state(&process.keyspace, place, wall_ms)))
+            let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, wall_ms));
+            (a == b).then(|| PAIR_PLACES.map(|place| state(&process.keyspace, place, wall_ms)))
         });
         let states: Option<Vec<_>> = states.collect();
         states.is_some_and(|states| states.windows(2).all(|pair| pair[0] == pair[1]))
