@@ -34,3 +34,37 @@ fn a_reader_gets_an_entry_whose_id_was_known_before() {
     ];
     replay(&DELIVERY_AND_AWAY, 6_000_032, &steps);
 }
+
+/// A node of another group gets the stream after it has reported that it has no foreign keys.
+#[test]
+fn a_late_copy_in_another_group_does_not_undo_a_trim() {
+    let steps = [
+        (417, Action::Command(2, Command::Delivery { dice: 1_177_974_638_160_894_715 })),
+        (431, Action::Command(3, Command::Delivery { dice: 39_240_165_957_978_526 })),
+        (486, Action::Command(3, Command::Delivery { dice: 14_941_474_753_594_360_023 })),
+        (792, Action::Command(2, Command::Delivery { dice: 11_354_196_177_391_855_924 })),
+        (1_164, Action::Fault(Fault::Cut { from: 0, to: 3 })),
+        (1_183, Action::Command(3, Command::Delivery { dice: 4_005_136_217_006_210_606 })),
+        (1_328, Action::Command(0, Command::Delivery { dice: 6_069_457_046_912_186_555 })),
+        (1_367, Action::Command(0, Command::Delivery { dice: 5_203_960_983_222_033_394 })),
+        (1_389, Action::Command(1, Command::Delivery { dice: 11_008_435_784_194_406_981 })),
+        (1_508, Action::Command(2, Command::Delivery { dice: 17_175_780_629_628_210_679 })),
+        (1_541, Action::Command(1, Command::Delivery { dice: 22_464_610_136_962_534 })),
+        (1_641, Action::Fault(Fault::Heal)),
+        (1_683, Action::Command(1, Command::Delivery { dice: 6_864_810_358_424_326_445 })),
+        (1_729, Action::Command(3, Command::Delivery { dice: 12_492_571_217_202_871_751 })),
+        (1_755, Action::Command(0, Command::Delivery { dice: 16_962_974_304_560_647_765 })),
+        (1_774, Action::Command(1, Command::Delivery { dice: 14_523_888_011_453_952_793 })),
+        (1_959, Action::Command(2, Command::Delivery { dice: 9_338_883_768_385_466_349 })),
+        (1_967, Action::Command(0, Command::Delivery { dice: 108_653_250_771_159_129 })),
+        (2_197, Action::Command(2, Command::Delivery { dice: 18_133_882_863_340_751_315 })),
+        (2_400, Action::Command(3, Command::Delivery { dice: 6_227_053_865_066_861_797 })),
+        (2_484, Action::Command(2, Command::Delivery { dice: 16_940_773_915_625_187_047 })),
+        (2_500, Action::Command(3, Command::Delivery { dice: 3_911_351_889_482_200_859 })),
+        (2_557, Action::Command(1, Command::Delivery { dice: 9_738_745_045_917_270_592 })),
+        (2_742, Action::Command(2, Command::Delivery { dice: 17_908_586_941_243_221_728 })),
+        (2_830, Action::Command(1, Command::Delivery { dice: 2_432_801_977_374_676_361 })),
+        (2_830, Action::Command(3, Command::Delivery { dice: 7_903_869_150_826_423_148 })),
+    ];
+    replay(&DELIVERY_AND_MOVES, 7_000_657, &steps);
+}

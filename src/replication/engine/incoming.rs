@@ -209,7 +209,7 @@ impl Engine {
     fn merge(&mut self, keyspace: &Keyspace, states: &[Received], now: Now) -> Vec<(u16, Vec<u8>)> {
         let Merged { misfits, revived } =
             self.merger.merge(keyspace, &self.slot_table, states, now);
-        self.look_for_foreign_deadlines(states);
+        self.look_for_foreign_states(states);
         self.peers.note_revived(&revived);
         self.progress.note_merged(states.len() as u64);
         misfits

@@ -244,8 +244,8 @@ impl Engine {
         })
     }
 
-    /// Notices keys that this node does not keep and that have arrived since it dropped all others,
-    /// so that it drops them, too.
+    /// Notices keys that this node does not keep and that were written here since it dropped all
+    /// others, so that it drops them, too.
     pub(super) fn look_for_foreign(&mut self, keyspace: &Keyspace) {
         let has_foreign = |division: &Division| keyspace.has_keys_in(&division.kept().others());
         if self.moves.progress == MoveProgress::Dropped
@@ -255,15 +255,13 @@ impl Engine {
         }
     }
 
-    /// Notices deadlines that have arrived for keys that this node does not keep. It has to drop
-    /// them, or it would find that their keys are empty and have all nodes forget them.
-    pub(super) fn look_for_foreign_deadlines(&mut self, states: &[Received]) {
+    /// Notices states that have arrived for keys that this node does not keep. It has to drop them
+    /// before their group collects tombstones. Of a bare deadline it would find that its key is
+    /// empty, and have all nodes forget it.
+    pub(super) fn look_for_foreign_states(&mut self, states: &[Received]) {
         let Some(division) = &self.division else { return };
-        let is_foreign = |it: &Received| {
-            it.state.incarnations().iter().any(|life| life.deadline().at_ms().is_some())
-                && !is_hidden(it.db)
-                && !division.kept().contains(key_slot(&it.name))
-        };
+        let is_foreign =
+            |it: &Received| !is_hidden(it.db) && !division.kept().contains(key_slot(&it.name));
         if states.iter().any(is_foreign) {
             self.moves.dropped_all_but = None;
             self.moves.progress = self.moves.progress.min(MoveProgress::Exchanged);
