@@ -9,9 +9,15 @@ impl Key {
     /// the members have now. The result is blank if there is nothing to bring back.
     #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Key, now_ms: u64) -> Key {
+        let is_missing = theirs.kind(now_ms).is_none();
         let part = |mine: &Incarnation| {
             let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
-            undelivered(mine, delivered, theirs.unwrap_or(&Incarnation::new(mine.id)), now_ms)
+            let blank = Incarnation::new(mine.id);
+            let mut part = undelivered(mine, delivered, theirs.unwrap_or(&blank), now_ms)?;
+            if is_missing && delivered.missing == Missing::Deleted {
+                part.deadline = renewed(&part, now_ms);
+            }
+            Some(part)
         };
         Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
     }
@@ -37,13 +43,24 @@ fn undelivered(
             if at_ms <= now_ms && has_ended(mine, delivered, theirs, at_ms) {
                 return None;
             }
-            deadline_of(&part, mine.deadline, delivered, theirs, now_ms)
+            deadline_of(&part, mine.deadline, delivered, theirs)
         }
         _ => mine.deadline,
     };
     // To a member that has sealed an incarnation, a state with another deadline is a new one.
     part.deadline.merge(&theirs.deadline);
     Some(part)
+}
+
+/// The deadline of a value that the members lack, as if written now. They may have deleted the key
+/// with a later deadline and forgotten that, and a restart brings this state back from their logs.
+fn renewed(part: &Incarnation, now_ms: u64) -> DeadlineRegister {
+    let (Tag { stamp, replica }, at_ms) = (part.deadline.tag(), part.deadline.at_ms());
+    if !part.has_value() || at_ms.is_none_or(|at_ms| at_ms <= now_ms) {
+        return part.deadline;
+    }
+    let tag = Tag::new(stamp.max(Stamp::at_ms(now_ms)), Replica { epoch: u32::MAX, ..replica });
+    DeadlineRegister::written(tag, at_ms)
 }
 
 /// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
@@ -67,17 +84,14 @@ fn deadline_of(
     mine: DeadlineRegister,
     delivered: &Delivery<'_>,
     theirs: &Incarnation,
-    now_ms: u64,
 ) -> DeadlineRegister {
     let is_undelivered = delivered.lacks(mine.tag());
     let survives_removal =
         part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
-    let is_latest = is_undelivered && mine.tag() > theirs.deadline.tag();
-    if survives_removal && !(is_latest && mine.is_past(now_ms)) {
-        // Members forget the deadline of a removed key. They may still have that state, if only in
-        // their logs, and this tag wins over it.
+    if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
+        // Members forget the deadline of a removed key, and some may still remember that. This tag
+        // wins over the forgotten one, and over no later write.
         let Tag { stamp, replica } = mine.tag().max(theirs.deadline.tag());
-        let stamp = if mine.is_past(now_ms) { stamp } else { stamp.max(Stamp::at_ms(now_ms)) };
         let tag = Tag::new(stamp, Replica { epoch: u32::MAX, ..replica });
         return DeadlineRegister::written(tag, mine.at_ms());
     }
