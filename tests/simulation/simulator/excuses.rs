@@ -2,7 +2,7 @@
 //! as conditions on single events.
 
 use super::clients::state;
-use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents};
+use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents, WriteId};
 use super::places::{Place, is_typed};
 use super::plan::NodeIndex;
 use super::types::witnessed;
@@ -120,7 +120,12 @@ impl World<'_> {
             let reopened = |(of, it): (IncarnationId, DeadlineWrite)| {
                 (IncarnationId { reopened: of.reopened + 1, ..of }, it)
             };
-            excuses.brought.extend(brought.into_iter().chain(brought.map(reopened)));
+            // If the members lack the key, the deadline counts as set at the rejoin.
+            let at_rejoin = |(of, it): (IncarnationId, DeadlineWrite)| {
+                (of, DeadlineWrite { write_id: WriteId { stamp: u64::MAX, ..it.write_id }, ..it })
+            };
+            let variants = [brought, brought.map(reopened), brought.map(at_rejoin)];
+            excuses.brought.extend(variants.into_iter().flatten());
         }
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));

@@ -181,7 +181,7 @@ impl World<'_> {
         }
         // A node that was met late has the later changes of members without the earlier.
         let is_unproven = |drain: &u64| has_members && cuts[..cuts.len() - 1].contains(drain);
-        let unmet = open.range(..least).copied().filter(is_unproven).take(DROPPED_MAX);
+        let unmet = open.range(..=least).copied().filter(is_unproven).take(DROPPED_MAX);
         let unmet: Vec<u64> = unmet.collect();
         doubts.extend((!unmet.is_empty()).then_some((run, Doubt::Dropped(unmet))));
         let drains = events.iter().map(|(_, event)| event.origin.drain);

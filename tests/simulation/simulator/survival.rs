@@ -109,6 +109,11 @@ impl Survival {
         self.losses.len() > self.returns.len()
     }
 
+    /// Number of nodes that have lost any data that they had confirmed.
+    pub fn emptied(&self) -> usize {
+        self.emptied.len()
+    }
+
     pub fn losses(&self) -> usize {
         self.losses.len()
     }

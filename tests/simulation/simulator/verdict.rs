@@ -223,6 +223,7 @@ impl World<'_> {
         let is_cut_short = |run: usize| !self.history.is_returned(run);
         if room.one_cut().is_some_and(is_cut_short)
             && self.survival.losses() == 1
+            && self.survival.emptied() == 1
             && self.delivers_in_order()
         {
             // Only whole drains may be missing, and the same ones in every key.

@@ -82,7 +82,9 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
             }
         }
         let is_spent = spent == Spent::Gone && events.has_expired_unheard(event);
-        for (incarnation, kind, stamp) in event.births.iter().filter(|_| !is_spent) {
+        let inherited = event.inherited.iter().filter(|_| is_present(*id));
+        let births = event.births.iter().chain(inherited);
+        for (incarnation, kind, stamp) in births.filter(|_| !is_spent) {
             let incarnation =
                 incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             let created = incarnation.created.entry(*kind).or_default();

@@ -67,6 +67,8 @@ pub struct Event {
     /// The incarnations in which the key took on a type by this command, with the stamp at which it
     /// did.
     pub births: Vec<(IncarnationId, Kind, u64)>,
+    /// The same for a type that the incarnation had already. The command passes that stamp on.
+    pub inherited: Option<(IncarnationId, Kind, u64)>,
     /// The incarnations whose deadline the command set, with the new deadline.
     pub set_deadlines: Vec<(IncarnationId, DeadlineWrite)>,
     /// The events whose effects the command removed, each with its incarnation. The node had seen
@@ -114,6 +116,7 @@ impl Event {
             effect,
             incarnations: Vec::new(),
             births: Vec::new(),
+            inherited: None,
             set_deadlines: Vec::new(),
             forgets: BTreeSet::new(),
             cleared_deadlines: Vec::new(),

@@ -108,8 +108,10 @@ impl Recorder<'_> {
     fn add(&mut self, effect: Effect) {
         let mut event = self.event(effect);
         let incarnation = self.writable(&mut event);
-        if !self.incarnation(incarnation).is_string() {
-            event.births.push((incarnation, Kind::String, self.created(incarnation, Kind::String)));
+        let birth = (incarnation, Kind::String, self.created(incarnation, Kind::String));
+        match self.incarnation(incarnation).is_string() {
+            true => event.inherited = Some(birth),
+            false => event.births.push(birth),
         }
         event.incarnations.push(incarnation);
         self.apply(event);
@@ -150,8 +152,10 @@ impl Recorder<'_> {
         let mut event = self.event(Effect::Other);
         let incarnation = self.writable(&mut event);
         event.effect = Effect::Insert(self.insert_write_id(incarnation, member)?, member, at_ms);
-        if self.incarnation(incarnation).members(self.history, now_ms).is_empty() {
-            event.births.push((incarnation, Kind::Set, self.created(incarnation, Kind::Set)));
+        let birth = (incarnation, Kind::Set, self.created(incarnation, Kind::Set));
+        match self.incarnation(incarnation).members(self.history, now_ms).is_empty() {
+            true => event.births.push(birth),
+            false => event.inherited = Some(birth),
         }
         // The latest write of a member decides its deadline in every incarnation that shows it.
         event.incarnations = self.incarnations_with(member);
