@@ -68,3 +68,19 @@ fn a_late_copy_in_another_group_does_not_undo_a_trim() {
     ];
     replay(&DELIVERY_AND_MOVES, 7_000_657, &steps);
 }
+
+/// A node trims the stream while it lacks the first entry, which therefore stays.
+#[test]
+fn lag_is_right_after_a_trim_that_has_missed_an_entry() {
+    let steps = [
+        (591, Action::Fault(Fault::Split { side: 11 })),
+        (1_471, Action::Command(1, Command::Delivery { dice: 771_475_541_831_517_220 })),
+        (1_609, Action::Command(0, Command::Delivery { dice: 12_618_040_580_853_296_663 })),
+        (2_013, Action::Fault(Fault::Heal)),
+        (2_125, Action::Command(0, Command::Delivery { dice: 10_959_789_064_469_849_786 })),
+        (2_366, Action::Command(1, Command::Delivery { dice: 10_904_982_791_987_125_699 })),
+        (2_380, Action::Command(1, Command::Delivery { dice: 15_884_380_146_602_931_947 })),
+        (2_395, Action::Command(2, Command::Delivery { dice: 9_424_566_591_703_503_961 })),
+    ];
+    replay(&DELIVERY_AND_MOVES, 7_001_903, &steps);
+}

@@ -32,7 +32,8 @@ pub struct NodeLedger {
     pub added: u64,
     /// Number of all entries that were ever added, as far as the replica knew after its last one.
     pub total: u64,
-    /// Whether the node has seen that nodes had added entries concurrently.
+    /// Whether the node has seen that nodes had added entries concurrently, or has deleted some
+    /// while it lacked earlier ones.
     pub is_concurrent: bool,
 }
 

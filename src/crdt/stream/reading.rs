@@ -97,6 +97,12 @@ impl Stream {
         Activity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body()).ok()
     }
 
+    /// Whether entries have arrived although earlier ones of their writer are missing.
+    #[must_use]
+    pub fn has_gaps(&self) -> bool {
+        self.gaps_since(GcEpoch(0)).next().is_some()
+    }
+
     #[must_use]
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<GroupView<'s>> {
         let mut progress =
@@ -114,8 +120,7 @@ impl Stream {
                 progress.is_concurrent |= of_node.is_concurrent;
             }
         }
-        let has_gaps = self.gaps_since(GcEpoch(0)).next().is_some();
-        progress.is_concurrent |= !has_all || has_gaps || self.has_concurrent_additions();
+        progress.is_concurrent |= !has_all || self.has_gaps() || self.has_concurrent_additions();
         Some(GroupView { stream: self, name, progress })
     }
 

@@ -195,6 +195,8 @@ impl StreamEdit<'_> {
             return 0;
         }
         let (last, counted_before) = (self.view().last_id(), self.view().length_of_counting());
+        // The missing entries stay, so a trim leaves a hole in the middle of the stream.
+        let has_gaps = self.view().either().right().is_some_and(|all| all.has_gaps());
         let (mut count, mut highest) = (0, EntryId::MIN);
         for id in ids {
             if self.drop_part(PartName::Entry(id)) {
@@ -206,7 +208,8 @@ impl StreamEdit<'_> {
                 0 => 0,
                 before => before - self.view().length_of_counting(),
             };
-            self.edit_ledger(|NodeLedger { ledger, deleted_counted, .. }| {
+            self.edit_ledger(|NodeLedger { ledger, deleted_counted, is_concurrent, .. }| {
+                *is_concurrent |= has_gaps;
                 *deleted_counted = deleted_counted.wrapping_add(counted);
                 ledger.deleted = ledger.deleted.wrapping_add(count as u64);
                 ledger.last = ledger.last.max(last);
