@@ -98,7 +98,9 @@ impl World<'_> {
             if event.effect == Effect::Other {
                 excuses.others.push(id);
             } else if !present.contains(&id) {
-                excuses.absent.insert(id);
+                // The write may have been dropped after it had replaced earlier ones.
+                let replaced = event.forgets.iter().map(|(_, replaced)| *replaced);
+                excuses.absent.extend(replaced.filter(|it| !present.contains(it)).chain([id]));
             }
         }
         let may_empty = |(_, event): (EventId, &Event)| {
