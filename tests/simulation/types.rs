@@ -228,3 +228,76 @@ fn registers_stay_deleted_when_their_deleter_crashes() {
     ];
     replay(&TYPES, 4_001_451, &steps);
 }
+
+/// A removed node has written a name of a limit. A member has replaced that, and deleted the limit.
+#[test]
+fn a_removed_node_does_not_bring_what_another_has_taken() {
+    let steps = [
+        (
+            4_104,
+            Action::Command(
+                0,
+                Command::Typed { place: 41, dice: 9_990_297_603_640_192_845, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_140,
+            Action::Command(
+                1,
+                Command::Typed { place: 42, dice: 13_617_532_754_034_914_998, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_357,
+            Action::Command(
+                2,
+                Command::Typed { place: 42, dice: 14_573_848_942_000_624_452, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_525,
+            Action::Command(
+                1,
+                Command::Typed { place: 41, dice: 1_597_677_494_402_057_712, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_564,
+            Action::Command(
+                0,
+                Command::Typed { place: 42, dice: 17_709_814_887_594_384_012, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_564,
+            Action::Command(
+                1,
+                Command::Typed { place: 42, dice: 8_451_132_781_575_145_485, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_628,
+            Action::Command(
+                2,
+                Command::Typed { place: 41, dice: 14_299_053_746_145_966_791, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            4_731,
+            Action::Command(
+                1,
+                Command::Typed { place: 42, dice: 17_471_942_481_040_792_348, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (4_739, Action::Fault(Fault::Forget { on: 1, node: 0 })),
+        (4_856, Action::Fault(Fault::Kill { node: 2 })),
+        (
+            5_017,
+            Action::Command(
+                1,
+                Command::Typed { place: 42, dice: 6_388_453_484_286_775_446, ttl_max_ms: 1_500 },
+            ),
+        ),
+    ];
+    replay(&Profile { trouble: TYPES_AWAY.trouble, ..LIMITS }, 8_002_701, &steps);
+}

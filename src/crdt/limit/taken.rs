@@ -8,7 +8,7 @@ use crate::base::codec::Malformed;
 use crate::base::limit::Portion;
 use crate::base::{Stamp, Tag};
 use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
+use crate::crdt::{Delivery, Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// What a taker has taken, as of its latest write.
@@ -171,6 +171,11 @@ impl Value for Taken {
 
     fn is_blank(&self) -> bool {
         *self == Taken::default()
+    }
+
+    /// Another node may have replaced what a name holds. That is not this node's to bring back.
+    fn undelivered(&self, delivered: &Delivery<'_>, _theirs: Option<&Taken>) -> Taken {
+        if self.is_window || delivered.lacks(self.tag) { self.clone() } else { Taken::default() }
     }
 
     /// A window remembers what is forgotten, because its replica may be adding to the same buckets.
