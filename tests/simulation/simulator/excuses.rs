@@ -116,7 +116,12 @@ impl World<'_> {
             let brought = event.incarnations.last().copied().zip(event.under);
             let set = event.set_deadlines.last().copied().filter(|(_, it)| it.at_ms.is_some());
             let brought = brought.or(set);
-            let may_bring = self.history.has_returned(id) && (may_empty || self.had_expired(id));
+            let may_bring =
+                |id| self.history.has_returned(id) && (may_empty || self.had_expired(id));
+            // A removed node also brings a deadline that another node had set after its write.
+            let is_to_come = brought.is_some_and(|(_, it)| it.at_ms > Some(self.wall_ms()));
+            let mut earlier = self.history.of(place).take_while(|(other, _)| *other < id);
+            let may_bring = may_bring(id) || is_to_come && earlier.any(|(it, _)| may_bring(it));
             let is_new = |it: &_| may_bring && !excuses.brought.contains(it);
             let brought = brought.filter(is_new);
             let reopened = |(of, it): (IncarnationId, DeadlineWrite)| {

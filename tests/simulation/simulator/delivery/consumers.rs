@@ -2,7 +2,7 @@
 
 use super::entries::{edit, number_of, present, stream};
 use super::{Deliveries, Turn, text};
-use crate::simulator::oracle::{History, Origin};
+use crate::simulator::oracle::{EventId, History, Origin};
 use crate::simulator::world::World;
 use headcount::crdt::{PartName, Progress};
 use headcount::store::Keys;
@@ -53,10 +53,13 @@ impl World<'_> {
         let Some(stream) = keys.stream(stream()).map_err(text)? else { return Ok(()) };
         let Some(group) = stream.all().group(GROUP) else { return Ok(()) };
         let left: BTreeSet<usize> = group.undelivered().map(|it| number_of(&it)).collect();
+        let is_lost = |trims: &Vec<EventId>| trims.iter().any(|id| !self.has_survived(*id));
         for number in present(keys)? {
             let got = self.deliveries.consumed.get(&number).map_or(&[][..], Vec::as_slice);
             let error = match left.contains(&number) {
                 true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
+                // A trim that the group has seen may be lost with its node.
+                false if self.deliveries.trimmed.get(&number).is_some_and(is_lost) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,
             };
