@@ -84,3 +84,17 @@ fn lag_is_right_after_a_trim_that_has_missed_an_entry() {
     ];
     replay(&DELIVERY_AND_MOVES, 7_001_903, &steps);
 }
+
+/// A member holds a batch by a round that began before the next one. Both batches have left the
+/// window, and the node is removed.
+#[test]
+fn an_entry_that_was_added_during_a_round_comes_back_with_its_node() {
+    let steps = [
+        (1_356, Action::Command(0, Command::Delivery { dice: 467_679_342_185_475_972 })),
+        (2_951, Action::Command(1, Command::Delivery { dice: 3_537_558_721_733_334_573 })),
+        (2_995, Action::Command(1, Command::Delivery { dice: 1_192_248_834_272_518_272 })),
+        (3_056, Action::Fault(Fault::Split { side: 18 })),
+        (9_362, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DELIVERY_AND_AWAY, 9_001_611, &steps);
+}

@@ -352,7 +352,8 @@ impl Engine {
         match peer.answer(ask, known) {
             None => {}
             Some(Found::Reply(reply)) => {
-                peer.send(Message::Answer(Answer { round: ask.round, what: reply }).seal());
+                let frame = Message::Answer(Answer { round: ask.round, what: reply }).seal();
+                peer.send_digests(self.outbound.stream().last(), frame);
             }
             Some(Found::States(states)) => {
                 // States contain writes that were not drained when they were read. `may` has to

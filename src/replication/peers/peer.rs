@@ -420,6 +420,12 @@ impl Peer {
         }
     }
 
+    /// Sends digests. If they are equal, the peer holds this node's stream up to batch `seq`.
+    pub fn send_digests(&mut self, seq: u64, frame: SealedFrame) {
+        self.copy.note_sent(seq);
+        self.send(frame);
+    }
+
     /// Sends states that contain writes up to batch `seq`, behind that batch.
     pub fn send_states(&mut self, seq: u64, frame: SealedFrame) {
         self.copy.note_sent_states(seq);
