@@ -2,13 +2,16 @@
 
 use super::Key;
 use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing};
+use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing, Tombstones};
 
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
     /// the members have now. The result is blank if there is nothing to bring back.
     #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Key, now_ms: u64) -> Key {
+        // The result must not depend on whether expired members have been removed yet.
+        let mut theirs = theirs.clone();
+        theirs.purge_expired(now_ms, Tombstones::KEEP);
         let is_missing = theirs.kind(now_ms).is_none();
         let part = |mine: &Incarnation| {
             let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
@@ -55,12 +58,16 @@ fn undelivered(
 /// The deadline of a value that the members lack, as if written now. They may have deleted the key
 /// with a later deadline and forgotten that, and a restart brings this state back from their logs.
 fn renewed(part: &Incarnation, now_ms: u64) -> DeadlineRegister {
-    let (Tag { stamp, replica }, at_ms) = (part.deadline.tag(), part.deadline.at_ms());
+    let (tag, at_ms) = (part.deadline.tag(), part.deadline.at_ms());
     if !part.has_value() || at_ms.is_none_or(|at_ms| at_ms <= now_ms) {
         return part.deadline;
     }
-    let tag = Tag::new(stamp.max(Stamp::at_ms(now_ms)), Replica { epoch: u32::MAX, ..replica });
-    DeadlineRegister::written(tag, at_ms)
+    written_after(Tag { stamp: tag.stamp.max(Stamp::at_ms(now_ms)), ..tag }, at_ms)
+}
+
+/// A deadline that wins over the one written at `tag`, and over no later write.
+fn written_after(Tag { stamp, replica }: Tag, at_ms: Option<u64>) -> DeadlineRegister {
+    DeadlineRegister::written(Tag::new(stamp, Replica { epoch: u32::MAX, ..replica }), at_ms)
 }
 
 /// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
@@ -89,11 +96,8 @@ fn deadline_of(
     let survives_removal =
         part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
     if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
-        // Members forget the deadline of a removed key, and some may still remember that. This tag
-        // wins over the forgotten one, and over no later write.
-        let Tag { stamp, replica } = mine.tag().max(theirs.deadline.tag());
-        let tag = Tag::new(stamp, Replica { epoch: u32::MAX, ..replica });
-        return DeadlineRegister::written(tag, mine.at_ms());
+        // Members forget the deadline of a removed key, and some may still remember that.
+        return written_after(mine.tag().max(theirs.deadline.tag()), mine.at_ms());
     }
     if is_undelivered { mine } else { DeadlineRegister::default() }
 }

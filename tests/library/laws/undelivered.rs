@@ -272,3 +272,20 @@ fn a_cell_that_was_replaced_does_not_come_back() {
     let since = Stamp::at_ms(START_MS + 4);
     assert_eq!(undelivered(&lost, None, since, &other), Key::default());
 }
+
+/// The members remove an expired member a moment after its deadline. A node that rejoins within
+/// that moment must bring the same deadline as one that rejoins after it.
+#[test]
+fn a_set_whose_members_have_expired_counts_as_missing() {
+    let (mut lost, mut theirs) = (Key::default(), Key::default());
+    theirs.insert(&write(0, OTHER), b"x", MemberDeadline::Set(Some(START_MS + 10)));
+    lost.insert(&write(1, LOST), b"y", MemberDeadline::Keep);
+    lost.set_deadline(&write(2, LOST), Some(START_MS + 500));
+    let (now_ms, missing) = (START_MS + 20, Missing::Deleted);
+    let delivered = Delivery { writer: LOST, upto: Stamp::NEVER, counts: None, missing };
+    let deadline =
+        |theirs: &Key| *lost.undelivered(&delivered, theirs, now_ms).incarnations()[0].deadline();
+    let mut purged = theirs.clone();
+    assert_eq!(purged.purge_expired(now_ms, Tombstones::KEEP), 1);
+    assert_eq!(deadline(&theirs), deadline(&purged));
+}
