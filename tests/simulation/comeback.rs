@@ -8,6 +8,7 @@ use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, S
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::{explore, fix_hash_seed, replay, replay_in, run};
 use crate::simulator::world::World;
+use headcount::crdt::Deadline;
 
 #[test]
 fn who_was_forgotten_comes_back() {
@@ -250,4 +251,48 @@ fn a_deadline_outlasts_the_tombstones_of_every_member() {
         let view = world.view(0, 0);
         assert!(matches!(view, Ok(View::Text(_, Some(_)))), "{start_ms}: {view:?}");
     }
+}
+
+/// A node is removed again before its write has reached the members. The write keeps its deadline.
+#[test]
+fn a_deadline_survives_two_rejoins() {
+    let steps = [
+        (3_283, Action::Command(2, Command::CountFloat { place: 3, down: false })),
+        (4_001, Action::Fault(Fault::Split { side: 8 })),
+        (5_401, Action::Fault(Fault::Kill { node: 2 })),
+        (6_897, Action::Fault(Fault::Start { node: 2 })),
+        (
+            7_065,
+            Action::Command(
+                3,
+                Command::Set { place: 3, text: "0", ends: Deadline::At(1_000_000_000) },
+            ),
+        ),
+        (8_127, Action::Command(1, Command::Count { place: 24, down: false })),
+        (8_280, Action::Command(1, Command::Set { place: 5, text: "word", ends: Deadline::Keep })),
+        (8_778, Action::Command(1, Command::Flush { db: 0 })),
+        (
+            8_854,
+            Action::Command(
+                0,
+                Command::Insert { place: 8, members: 45, ends: MemberTtl::In(Some(1_348)) },
+            ),
+        ),
+        (9_122, Action::Fault(Fault::Heal)),
+        (9_396, Action::Command(0, Command::Count { place: 5, down: false })),
+        (
+            9_631,
+            Action::Command(
+                1,
+                Command::Typed { place: 34, dice: 2_733_166_027_913_725_926, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (9_925, Action::Fault(Fault::Split { side: 24 })),
+        (13_605, Action::Command(1, Command::CountFloat { place: 3, down: false })),
+        (
+            13_921,
+            Action::Command(0, Command::Insert { place: 19, members: 48, ends: MemberTtl::Keep }),
+        ),
+    ];
+    replay(&AWAY_AND_EMPTIED, 10_000_459, &steps);
 }

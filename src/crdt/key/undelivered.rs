@@ -4,6 +4,9 @@ use super::Key;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing, Tombstones};
 
+/// The epoch in the tag of a deadline that a rejoining node has written again.
+const BROUGHT: u32 = u32::MAX;
+
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
     /// the members have now. The result is blank if there is nothing to bring back.
@@ -18,7 +21,7 @@ impl Key {
             let blank = Incarnation::new(mine.id);
             let mut part = undelivered(mine, delivered, theirs.unwrap_or(&blank), now_ms)?;
             if is_missing && delivered.missing == Missing::Deleted {
-                part.deadline = renewed(&part, now_ms);
+                part.deadline = renewed(&part, delivered.writer, now_ms);
             }
             Some(part)
         };
@@ -38,7 +41,7 @@ fn undelivered(
         collections: mine.collections.undelivered(delivered, &theirs.collections),
         ..blank.clone()
     };
-    if part == blank && !delivered.lacks(mine.deadline.tag()) {
+    if part == blank && !lacks(delivered, mine.deadline) {
         return None;
     }
     part.deadline = match mine.deadline.at_ms() {
@@ -57,17 +60,25 @@ fn undelivered(
 
 /// The deadline of a value that the members lack, as if written now. They may have deleted the key
 /// with a later deadline and forgotten that, and a restart brings this state back from their logs.
-fn renewed(part: &Incarnation, now_ms: u64) -> DeadlineRegister {
+fn renewed(part: &Incarnation, writer: Replica, now_ms: u64) -> DeadlineRegister {
     let (tag, at_ms) = (part.deadline.tag(), part.deadline.at_ms());
     if !part.has_value() || at_ms.is_none_or(|at_ms| at_ms <= now_ms) {
         return part.deadline;
     }
-    written_after(Tag { stamp: tag.stamp.max(Stamp::at_ms(now_ms)), ..tag }, at_ms)
+    written_after(tag.max(Tag::new(Stamp::at_ms(now_ms), writer)), at_ms)
 }
 
 /// A deadline that wins over the one written at `tag`, and over no later write.
 fn written_after(Tag { stamp, replica }: Tag, at_ms: Option<u64>) -> DeadlineRegister {
-    DeadlineRegister::written(Tag::new(stamp, Replica { epoch: u32::MAX, ..replica }), at_ms)
+    DeadlineRegister::written(Tag::new(stamp, Replica { epoch: BROUGHT, ..replica }), at_ms)
+}
+
+/// Whether the members may lack a deadline that the node has written, or has brought back at an
+/// earlier rejoin.
+fn lacks(delivered: &Delivery<'_>, deadline: DeadlineRegister) -> bool {
+    let Tag { stamp, replica } = deadline.tag();
+    let is_brought = replica == Replica { epoch: BROUGHT, ..delivered.writer };
+    delivered.lacks(Tag::new(stamp, if is_brought { delivered.writer } else { replica }))
 }
 
 /// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
@@ -81,7 +92,7 @@ fn has_ended(
     match theirs.live_types().min() {
         Some((created, _)) => created.ms() > at_ms,
         // An absent member may have earlier writes that this deadline has to end.
-        None => !delivered.lacks(mine.deadline.tag()),
+        None => !lacks(delivered, mine.deadline),
     }
 }
 
@@ -92,7 +103,7 @@ fn deadline_of(
     delivered: &Delivery<'_>,
     theirs: &Incarnation,
 ) -> DeadlineRegister {
-    let is_undelivered = delivered.lacks(mine.tag());
+    let is_undelivered = lacks(delivered, mine);
     let survives_removal =
         part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
     if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
