@@ -301,3 +301,51 @@ fn a_removed_node_does_not_bring_what_another_has_taken() {
     ];
     replay(&Profile { trouble: TYPES_AWAY.trouble, ..LIMITS }, 8_002_701, &steps);
 }
+
+/// A node gets an entry through a third one, without the range that it covers, and its writer dies.
+/// The group shows the same counters there.
+#[test]
+fn a_forwarded_entry_does_not_change_what_a_group_has_read() {
+    let steps = [
+        (
+            279,
+            Action::Command(
+                2,
+                Command::Typed { place: 39, dice: 6_007_057_528_206_131_882, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (368, Action::Fault(Fault::Split { side: 1 })),
+        (
+            454,
+            Action::Command(
+                2,
+                Command::Typed { place: 39, dice: 3_755_884_230_425_946_508, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            497,
+            Action::Command(
+                2,
+                Command::Typed { place: 40, dice: 12_638_431_802_566_290, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            736,
+            Action::Command(
+                3,
+                Command::Typed { place: 39, dice: 5_264_677_639_263_383_629, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (869, Action::Fault(Fault::Persist { node: 2 })),
+        (915, Action::Fault(Fault::Kill { node: 2 })),
+        (946, Action::Fault(Fault::Wipe { node: 3 })),
+        (
+            1_107,
+            Action::Command(
+                1,
+                Command::Typed { place: 40, dice: 7_939_957_884_722_016_367, ttl_max_ms: 1_500 },
+            ),
+        ),
+    ];
+    replay(&STREAMS, 10_000_212, &steps);
+}

@@ -120,7 +120,7 @@ impl Stream {
                 progress.is_concurrent |= of_node.is_concurrent;
             }
         }
-        progress.is_concurrent |= !has_all || self.has_gaps() || self.has_concurrent_additions();
+        progress.is_concurrent |= !has_all || self.has_concurrent_additions();
         Some(GroupView { stream: self, name, progress })
     }
 
@@ -229,6 +229,8 @@ impl<'s> GroupView<'s> {
     pub fn deliver(&mut self, entries: impl Iterator<Item = (EntryId, Replica)>) {
         let (first, mut last) = (self.stream.ids().next(), self.progress.delivered.last());
         let mut is_whole = !self.stream.has_gap_after(last);
+        // Other nodes may have no gap, so they learn from the progress that its count is not exact.
+        self.progress.is_concurrent |= self.stream.has_gaps();
         for (id, writer) in entries {
             if id > last {
                 is_whole = is_whole || !self.stream.has_gap_after(last);

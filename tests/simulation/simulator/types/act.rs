@@ -56,15 +56,7 @@ fn copy(task: &mut Task<'_, '_>) -> Acted {
         false => task.keys.copy(task.key, task.copies),
     };
     let after = visible::value_in(task.keys, task.copies);
-    // The groups of a stream count what they have read in another way while it lacks entries that
-    // another node has added, and a destination may lack some.
-    let is_same = match task.keys.stream(task.copies) {
-        Ok(Some(copy)) if copy.all().has_gaps() => {
-            entries::look(task.keys, task.copies)?.atoms == task.seen.atoms
-        }
-        _ => before == after,
-    };
-    if !done || !is_same {
+    if !done || before != after {
         return Err(format!("a copy of {before} is {after}"));
     }
     Ok(is_renamed.then(|| Change::deletion(&task.seen)))
