@@ -98,3 +98,22 @@ fn members_that_restart_with_an_old_view_stay_members() {
     ];
     replay(&RESTARTS, 1_001_398, &steps);
 }
+
+/// A node that has rejoined starts from the old copy of its directory again. The members must not
+/// wait for the incarnation in between.
+#[test]
+fn an_old_copy_rejoins_twice() {
+    let steps = [
+        (1_816, Action::Fault(Fault::CopyDisk { node: 0 })),
+        (2_086, Action::Command(2, Command::CountFloat { place: 24, down: false })),
+        (3_909, Action::Command(0, Command::Count { place: 6, down: false })),
+        (4_146, Action::Fault(Fault::Save { node: 0 })),
+        (5_727, Action::Fault(Fault::RestoreDisk { node: 0 })),
+        (5_796, Action::Fault(Fault::Start { node: 0 })),
+        (6_111, Action::Fault(Fault::Kill { node: 1 })),
+        (6_284, Action::Fault(Fault::Kill { node: 2 })),
+        (7_660, Action::Fault(Fault::Start { node: 1 })),
+        (8_390, Action::Fault(Fault::RestoreDisk { node: 0 })),
+    ];
+    replay(&RESTARTS, 10_000_298, &steps);
+}

@@ -93,6 +93,12 @@ impl Engine {
             if matches!(refusal, Refusal::Forgotten(_) | Refusal::Awaiting(_)) {
                 // All members have to know that this incarnation is forgotten.
                 let entry = Entry::member(peer.node, peer.incarnation, &peer.address);
+                let is_later = |known: &Entry| {
+                    known.incarnation > entry.incarnation && known.address == entry.address
+                };
+                if self.view.get(peer.node).is_some_and(is_later) {
+                    self.set_back.insert(peer.node, now.mono_ms);
+                }
                 self.admit(&entry.forgotten(), now);
             }
             return Err(refusal);

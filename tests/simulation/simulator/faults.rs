@@ -375,17 +375,4 @@ impl World<'_> {
             }
         }
     }
-
-    /// Has all nodes forget those that were started with a disk from before their last empty start.
-    pub fn forget_replaced_disks(&mut self) {
-        for index in 0..NODES_MAX {
-            let memories = self.runs.iter().filter(|run| run.node == index).map(|run| run.memory);
-            let is_empty_start = |memory: &usize| self.memories[memory - 1].copied_from.is_none();
-            let last_empty = memories.clone().filter(is_empty_start).max();
-            let copied_from = memories.max().and_then(|last| self.memories[last - 1].copied_from);
-            if copied_from.is_some() && copied_from < last_empty {
-                (0..NODES_MAX).for_each(|on| self.forget(on, index));
-            }
-        }
-    }
 }

@@ -55,7 +55,6 @@ impl World<'_> {
             }
             if self.now_ms + QUIET_WITHIN_MS == until_ms + INTRODUCED_AFTER_MS {
                 self.introduce_strangers();
-                self.forget_replaced_disks();
             }
             // Nodes confirm only what is durable, and collect no tombstones while they take a
             // snapshot.
