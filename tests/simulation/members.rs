@@ -1,7 +1,7 @@
 //! Nodes join, leave and are lost for good. The others keep serving, and drop the tombstones that
 //! they no longer need.
 
-use crate::simulator::plan::{Action, Fault};
+use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::MEMBERS;
 use crate::simulator::runner::{explore, replay};
 
@@ -19,4 +19,28 @@ fn nodes_that_have_only_met_former_members_find_together() {
         (2_755, Action::Fault(Fault::Leave { node: 2 })),
     ];
     replay(&MEMBERS, 4_000_387, &steps);
+}
+
+/// A node whose only seed is gone writes to a key that has expired on the others, whom it meets
+/// later. Their deadline ends its write.
+#[test]
+fn a_deadline_ends_the_write_of_a_node_that_joins_late() {
+    let steps = [
+        (
+            727,
+            Action::Command(
+                3,
+                Command::Insert { place: 8, members: 16, ends: MemberTtl::In(Some(1_364)) },
+            ),
+        ),
+        (1_080, Action::Fault(Fault::Abandon { node: 0 })),
+        (1_152, Action::Fault(Fault::Start { node: 4 })),
+        (1_501, Action::Command(2, Command::Expire { place: 8, in_ms: Some(589) })),
+        (1_714, Action::Fault(Fault::Abandon { node: 2 })),
+        (
+            2_225,
+            Action::Command(4, Command::Insert { place: 8, members: 32, ends: MemberTtl::Keep }),
+        ),
+    ];
+    replay(&MEMBERS, 10_100_212, &steps);
 }

@@ -7,6 +7,7 @@ use super::plan::{Fault, NodeIndex};
 use super::snapshot::{Snapshot, Stage};
 use super::world::{Event, MemoryFate, NODES_MAX, Run, World};
 use crate::faulty_storage::Faults;
+use std::collections::BTreeMap;
 
 /// Time that a leaving node has to hand over its data.
 const LEAVE_MS: u64 = 500;
@@ -91,6 +92,7 @@ impl World<'_> {
             memory: node.memory,
             progress,
             first_event,
+            met: BTreeMap::new(),
             kept_drain: None,
             was_restarted: false,
             knows_too_little: false,

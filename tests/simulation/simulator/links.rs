@@ -59,6 +59,10 @@ impl World<'_> {
         let number = process.number;
         self.note(|| format!("node {to} answers {from} on link {link}: {answer:?}"));
         if let Some(connection) = self.network.connections.get_mut(&link) {
+            if answer.is_ok() {
+                let met = self.runs[number].met.entry(connection.dialler_process);
+                met.or_insert(self.history.len());
+            }
             connection.acceptor_process = Some(number);
             connection.acceptor_end = if answer.is_ok() { End::Open } else { End::Closed };
             connection.answer = Some(answer);

@@ -59,6 +59,8 @@ pub struct Run {
     /// Length of the history when the process started or rejoined. The process has earlier events
     /// only from its disk or from other nodes.
     pub first_event: EventId,
+    /// For each process that has connected to this one, the length of the history at that time.
+    pub met: BTreeMap<usize, EventId>,
     /// Once the process has ended: the last of its drains that its node still has.
     pub kept_drain: Option<u64>,
     /// Whether the node had been restarted with this data when it rejoined.
@@ -406,8 +408,8 @@ fn brief(key: &Key) -> String {
 
 /// Finds the first incarnation of a key for a write by a node that knows of none. If that
 /// incarnation has expired and all members have confirmed its deadline, it is gone for good and
-/// another one begins. Without that confirmation, or if the process started later, the write may
-/// belong to either.
+/// another one begins. Without that confirmation, or if the process started or met the deadline's
+/// writer later, the write may belong to either.
 fn first_incarnation(
     history: &History,
     place: Place,
@@ -431,7 +433,10 @@ fn first_incarnation(
         return open;
     }
     let is_confirmed = runs[origin.process].progress.confirmed_by(origin.drain) + 1 >= members;
-    match is_confirmed && runs[author.process].first_event <= id {
+    let Run { first_event, met, .. } = &runs[author.process];
+    let has_met = origin.process == author.process
+        || met.get(&origin.process).is_some_and(|since| *since <= id);
+    match is_confirmed && *first_event <= id && has_met {
         true => FirstIncarnation { reopened: reopened + 1, is_loose: false },
         false => FirstIncarnation { reopened, is_loose: true },
     }
