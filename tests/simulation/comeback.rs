@@ -296,3 +296,27 @@ fn a_deadline_survives_two_rejoins() {
     ];
     replay(&AWAY_AND_EMPTIED, 10_000_459, &steps);
 }
+
+/// The members delete a key, and a node that joins creates it again. An increment of a removed node
+/// counts in the new key, which has no deadline.
+#[test]
+fn a_key_that_was_created_again_takes_no_deadline_from_a_removed_node() {
+    let steps = [
+        (
+            1_498,
+            Action::Command(
+                0,
+                Command::Set { place: 2, text: "1000", ends: Deadline::At(1_000_000_000) },
+            ),
+        ),
+        (3_254, Action::Fault(Fault::Split { side: 10 })),
+        (3_896, Action::Fault(Fault::Start { node: 3 })),
+        (4_702, Action::Command(0, Command::Swap)),
+        (5_320, Action::Fault(Fault::Save { node: 0 })),
+        (5_370, Action::Command(3, Command::Set { place: 2, text: "0", ends: Deadline::Keep })),
+        (7_585, Action::Command(1, Command::Count { place: 2, down: false })),
+        (7_786, Action::Fault(Fault::Persist { node: 2 })),
+        (8_396, Action::Fault(Fault::Persist { node: 1 })),
+    ];
+    replay(&AWAY_AND_RESTARTED, 10_104_813, &steps);
+}

@@ -98,3 +98,23 @@ fn an_entry_that_was_added_during_a_round_comes_back_with_its_node() {
     ];
     replay(&DELIVERY_AND_AWAY, 9_001_611, &steps);
 }
+
+/// A trimmed entry comes back with a node that has restarted. The group has passed it.
+#[test]
+fn a_group_does_not_get_a_trimmed_entry_that_comes_back() {
+    let steps = [
+        (1_403, Action::Command(0, Command::Delivery { dice: 17_904_711_011_473_382_506 })),
+        (1_447, Action::Command(0, Command::Delivery { dice: 13_823_091_040_429_437_444 })),
+        (1_577, Action::Fault(Fault::Split { side: 1 })),
+        (1_584, Action::Command(0, Command::Delivery { dice: 11_425_721_164_967_555_899 })),
+        (2_025, Action::Fault(Fault::Persist { node: 0 })),
+        (2_130, Action::Command(1, Command::Delivery { dice: 17_038_626_731_434_622_650 })),
+        (2_429, Action::Command(2, Command::Delivery { dice: 2_326_776_441_374_367_697 })),
+        (2_810, Action::Fault(Fault::Kill { node: 0 })),
+        (5_627, Action::Fault(Fault::Persist { node: 2 })),
+        (5_746, Action::Fault(Fault::Persist { node: 1 })),
+        (6_056, Action::Fault(Fault::Persist { node: 3 })),
+        (7_210, Action::Fault(Fault::Save { node: 3 })),
+    ];
+    replay(&DELIVERY_AND_AWAY, 10_102_385, &steps);
+}

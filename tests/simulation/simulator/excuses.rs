@@ -23,7 +23,7 @@ pub struct Excuses {
     /// The events that may be missing and only remove something, or change the deadline.
     others: Vec<EventId>,
     /// The deadlines that may have been forgotten while the key was empty. No write that the key
-    /// contains was made under one of them.
+    /// contains needs one of them.
     unused: Vec<DeadlineWrite>,
     /// The deadlines that a removed node may have brought with a write that survived a removal.
     brought: Vec<(IncarnationId, DeadlineWrite)>,
@@ -109,7 +109,7 @@ impl World<'_> {
         let may_empty = self.history.of(place).any(may_empty);
         for (id, event) in self.history.of(place) {
             let deadlines = event.set_deadlines.iter().map(|(_, deadline)| *deadline);
-            let is_used = |it| present.iter().any(|id| self.history.event(*id).under == Some(it));
+            let is_used = |it| self.needs_deadline(&present, id, it);
             excuses
                 .unused
                 .extend(deadlines.filter(|it| may_empty && it.at_ms.is_some() && !is_used(*it)));
@@ -137,6 +137,20 @@ impl World<'_> {
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
+    }
+
+    /// Whether one of the `present` writes keeps the deadline that the event `set` has set. A removed
+    /// node brings no delivered deadline to a key that the members have created again.
+    fn needs_deadline(
+        &self,
+        present: &BTreeSet<EventId>,
+        set: EventId,
+        deadline: DeadlineWrite,
+    ) -> bool {
+        let (under, others): (Vec<EventId>, Vec<EventId>) =
+            present.iter().partition(|id| self.history.event(**id).under == Some(deadline));
+        let may_leave = !others.is_empty() && !self.history.has_returned(set);
+        under.iter().any(|id| !(may_leave && self.history.has_returned(*id)))
     }
 
     /// The writes that a running node has of a key.

@@ -56,10 +56,13 @@ impl World<'_> {
         let is_lost = |trims: &Vec<EventId>| trims.iter().any(|id| !self.has_survived(*id));
         for number in present(keys)? {
             let got = self.deliveries.consumed.get(&number).map_or(&[][..], Vec::as_slice);
+            let (id, trims) =
+                (self.deliveries.entries[number].id, self.deliveries.trimmed.get(&number));
+            let may_return = self.history.has_returned(id) && self.may_come_back(id);
             let error = match left.contains(&number) {
                 true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
-                // A trim that the group has seen may be lost with its node.
-                false if self.deliveries.trimmed.get(&number).is_some_and(is_lost) => continue,
+                // A trim that the group has seen may be lost with its node, or undone by a removed one.
+                false if trims.is_some_and(|trims| may_return || is_lost(trims)) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,
             };
