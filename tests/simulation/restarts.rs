@@ -3,7 +3,7 @@
 
 use crate::simulator::places::places_in;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
-use crate::simulator::profiles::RESTARTS;
+use crate::simulator::profiles::{AWAY_AND_EMPTIED, RESTARTS};
 use crate::simulator::runner::{explore, replay, run};
 use headcount::crdt::Deadline;
 
@@ -116,4 +116,20 @@ fn an_old_copy_rejoins_twice() {
         (8_390, Action::Fault(Fault::RestoreDisk { node: 0 })),
     ];
     replay(&RESTARTS, 10_000_298, &steps);
+}
+
+/// A node that has refused an old copy is cut off. The copy does not give it a majority.
+#[test]
+fn an_old_copy_counts_for_no_majority() {
+    let steps = [
+        (1_185, Action::Fault(Fault::CopyDisk { node: 1 })),
+        (2_275, Action::Fault(Fault::Persist { node: 1 })),
+        (2_611, Action::Fault(Fault::RestoreDisk { node: 1 })),
+        (3_430, Action::Fault(Fault::Start { node: 1 })),
+        (7_948, Action::Fault(Fault::RestoreDisk { node: 1 })),
+        (9_752, Action::Fault(Fault::Start { node: 1 })),
+        (10_289, Action::Fault(Fault::Split { side: 1 })),
+        (17_075, Action::Fault(Fault::Heal)),
+    ];
+    replay(&AWAY_AND_EMPTIED, 10_204_088, &steps);
 }

@@ -1,7 +1,7 @@
 //! Connections with other nodes, the membership, and the reports that every tick sends to peers.
 //! The peers' thread calls this.
 
-use super::Engine;
+use super::{Engine, REPLACED_AFTER_MS};
 use crate::replication::caller::{Dial, LinkId, Now};
 use crate::replication::journal::Journal;
 use crate::replication::outbound::Reader;
@@ -93,13 +93,8 @@ impl Engine {
             if matches!(refusal, Refusal::Forgotten(_) | Refusal::Awaiting(_)) {
                 // All members have to know that this incarnation is forgotten.
                 let entry = Entry::member(peer.node, peer.incarnation, &peer.address);
-                let is_later = |known: &Entry| {
-                    known.incarnation > entry.incarnation && known.address == entry.address
-                };
-                if self.view.get(peer.node).is_some_and(is_later) {
-                    self.set_back.insert(peer.node, now.mono_ms);
-                }
                 self.admit(&entry.forgotten(), now);
+                self.forget_if_set_back(&peer, now);
             }
             return Err(refusal);
         }
@@ -254,6 +249,22 @@ impl Engine {
             false => self.end_streams(node),
         }
         self.send_view();
+    }
+
+    /// Forgets a member that is down, if an earlier incarnation of it runs at its address from an
+    /// old copy of its directory. That copy may not be able to rejoin while the member is awaited.
+    fn forget_if_set_back(&mut self, copy: &Greeting, now: Now) {
+        let Greeting { node, incarnation, address, .. } = copy;
+        let is_later =
+            |known: &Entry| known.incarnation > *incarnation && known.address == *address;
+        if self.view.get(*node).is_some_and(is_later)
+            && self.peers.get(node).is_some_and(|peer| peer.away_ms(now) > REPLACED_AFTER_MS)
+            && self.remove_member(*node, Standing::Forgotten, "is forgotten")
+        {
+            tracing::warn!(
+                "Forgot node {node:08x}, which is down: an old copy of it runs at its address {address}"
+            );
+        }
     }
 
     /// Ends the membership of a node that has left or is forgotten. Returns false if it was no

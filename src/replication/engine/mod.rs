@@ -44,7 +44,7 @@ use crate::store::Keyspace;
 use moves::Moves;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
 
@@ -71,9 +71,6 @@ pub struct Engine {
     companions: Companions,
     collector: Collector,
     rejoining: Rejoining,
-    /// The members at whose address an earlier incarnation of theirs runs, from an old copy of their
-    /// directory, each with the monotonic time at which that was last refused.
-    set_back: BTreeMap<u32, u64>,
     /// Records for the disk; `None` on a node that keeps nothing on disk.
     journal: Option<Journal>,
     /// Which keys this node keeps; `None` if all nodes keep all keys.
@@ -125,7 +122,6 @@ impl Engine {
             companions: Companions::default(),
             collector: Collector::default(),
             rejoining: Rejoining::default(),
-            set_back: BTreeMap::new(),
             journal: None,
             division: None,
             moves: Moves::default(),
@@ -432,10 +428,7 @@ impl Engine {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
         let here: BTreeSet<u32> = up.chain([self.settings().node]).collect();
         let is_agreed = self.reports().agreed();
-        // A late greeting from before the member's last sign of life must not count.
-        self.set_back.retain(|_, refused_ms| now.mono_ms < *refused_ms + REPLACED_AFTER_MS / 2);
-        let is_set_back = |node| self.set_back.contains_key(&node);
-        for (node, is_replaced) in self.view.missing(is_agreed, &here, is_set_back) {
+        for (node, is_replaced) in self.view.missing(is_agreed, &here) {
             let Some(peer) = self.peers.get(&node) else { continue };
             let away_ms = peer.away_ms(now);
             if self.detector.health(node) == Some(Health::Alive) {

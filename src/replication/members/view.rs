@@ -172,24 +172,16 @@ impl View {
     }
 
     /// The members that are not `here`, if this side of a network partition may forget them. Each
-    /// comes with whether it was replaced: another member runs at its address, from an empty `dir`,
-    /// or it `is_set_back` to an old copy of its `dir`. `is_agreed` means that the members agree on
-    /// the view.
+    /// comes with whether another member runs at its address: then it has lost its data, and was
+    /// started again with an empty `dir`. `is_agreed` means that the members agree on the view.
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
-    pub fn missing(
-        &mut self,
-        is_agreed: bool,
-        here: &BTreeSet<u32>,
-        is_set_back: impl Fn(u32) -> bool,
-    ) -> Vec<(u32, bool)> {
+    pub fn missing(&mut self, is_agreed: bool, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
         let (present, away): (Vec<&Entry>, Vec<&Entry>) =
             self.members().partition(|entry| here.contains(&entry.node));
-        let is_replaced = |entry: &Entry| {
-            is_set_back(entry.node) || present.iter().any(|it| it.address == entry.address)
-        };
+        let is_taken = |address: &str| present.iter().any(|entry| entry.address == address);
         let missing: BTreeMap<u32, bool> =
-            away.iter().map(|entry| (entry.node, is_replaced(entry))).collect();
+            away.iter().map(|entry| (entry.node, is_taken(&entry.address))).collect();
         // A node that was replaced is not on the other side of a network partition.
         let is_here = |node: &u32| here.contains(node) || missing.get(node) == Some(&true);
         let decides = self.decides(is_agreed, is_here);
@@ -359,11 +351,8 @@ mod tests {
             view.merge(&Entry::member(node, 5, &format!("{node}:1")));
             view.slot_map.join_group(node, 5, group);
         }
-        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 3]), |_| false), []);
-        assert_eq!(
-            view.missing(true, &BTreeSet::from([1, 2, 4]), |_| false),
-            [(3, false), (5, false)]
-        );
+        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 3])), []);
+        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 4])), [(3, false), (5, false)]);
     }
 
     #[test]
