@@ -39,3 +39,16 @@ fn an_expired_key_is_collected_after_its_deadline_was_replaced() {
     ];
     replay(&MEMBERS, 5_593, &steps);
 }
+
+/// A key expires before a node that is out of the window has its deadline.
+#[test]
+fn a_round_brings_a_deadline_that_has_just_passed() {
+    let steps = [
+        (2_022, Action::Fault(Fault::Jump { node: 1, by_ms: 174 })),
+        (3_872, Action::Command(1, Command::Count { place: 13, down: false })),
+        (4_101, Action::Command(0, Command::Count { place: 11, down: false })),
+        (4_499, Action::Command(1, Command::Expire { place: 11, in_ms: Some(69) })),
+        (4_670, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DEADLINES, 10_201_598, &steps);
+}

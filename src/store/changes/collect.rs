@@ -62,6 +62,7 @@ impl Keyspace {
         let keys = std::mem::take(&mut *self.noted.lock());
         let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
         let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
+        self.ever_noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
         let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms;
         let key_tombstones = keys.into_iter().map(|(db, name)| {
             let key = KeyRef::new(db, &name);

@@ -9,6 +9,7 @@ use crate::store::key::{KeyRef, TOKENS};
 use crate::store::locks::sync::RwLockWriteGuard;
 use crate::store::scope::Keys;
 use crate::store::table::{Account, Keyspace, Shard, may_show_retry};
+use std::sync::atomic::Ordering;
 
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 4096;
@@ -219,6 +220,8 @@ impl Keyspace {
     /// Only the tombstones of a key, for a peer that has the rest.
     #[must_use]
     pub fn tombstones_of(&self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
+        // Digests have left out what had expired before the clock was set back.
+        let now_ms = now_ms.max(self.ever_noted_ms.load(Ordering::Relaxed));
         self.for_peers(db, name, |entry, me| entry.only_tombstones(me, now_ms))
     }
 

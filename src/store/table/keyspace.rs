@@ -70,6 +70,8 @@ pub struct Keyspace {
     pub(in crate::store) noted: Mutex<Vec<(u16, Name)>>,
     /// Latest time at which a tombstone was noted, which reveals a clock that was set back.
     pub(in crate::store) noted_ms: AtomicU64,
+    /// The same over all closed GC epochs. It never goes back.
+    pub(in crate::store) ever_noted_ms: AtomicU64,
     /// See [`Keyspace::take_retried`].
     pub(in crate::store) retried: Mutex<Retried>,
     /// When the last GC epoch was closed.
@@ -114,6 +116,7 @@ impl Keyspace {
             removals: Removals::default(),
             noted: Mutex::default(),
             noted_ms: AtomicU64::new(0),
+            ever_noted_ms: AtomicU64::new(0),
             retried: Mutex::default(),
             closed_ms: AtomicU64::new(0),
             gc_changes: AtomicU64::new(0),
