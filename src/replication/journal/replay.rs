@@ -253,7 +253,8 @@ impl Replay {
                 keyspace.drop_slots(&slots);
             }
             Change::Anew(anew) => {
-                let Anew { replica_state, count, states } = *anew;
+                let Anew { mut replica_state, count, states } = *anew;
+                replica_state.stay_in_group_of(self.replica_state());
                 keyspace.change_replica_id(keyspace.me(), now_ms, |_| Vec::new());
                 self.set_replica_state(replica_state);
                 // These are the node's own states only, so none can fail to fit.

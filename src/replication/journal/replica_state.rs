@@ -116,6 +116,13 @@ impl ReplicaState {
         ReplicaState { keepers: before.keepers.clone(), slot_map: before.slot_map.clone(), ..self }
     }
 
+    /// Completes a state that was recorded without a slot map: the node is in the same group as
+    /// `before`, and knows no other.
+    pub(in crate::replication) fn stay_in_group_of(&mut self, before: &ReplicaState) {
+        let group = before.slot_map.group_of(before.node);
+        self.slot_map.join_group(self.node, self.incarnation, group);
+    }
+
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
     #[must_use]
     pub(in crate::replication) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
