@@ -133,10 +133,6 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &Files) -> Result<LogWriterL
     let (cluster, keyspace) = (&disk.cluster, &node.keyspace);
     let written_by = {
         let mut engine = cluster.engine.lock();
-        let stale = loaded
-            .replica_state
-            .as_ref()
-            .is_some_and(|replica_state| replica_state.stale_since_ms().is_some());
         if let Some(replica_state) = loaded.replica_state {
             engine
                 .resume(keyspace, replica_state, cluster.now())
@@ -145,9 +141,7 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &Files) -> Result<LogWriterL
         if !engine.logs_all() {
             // The node has started without files: the first snapshot will include its present data.
         } else if node.config().appendonly {
-            if stale {
-                engine.resume_journal();
-            }
+            engine.resume_journal();
             disk.set_logging(true);
         } else {
             engine.suspend_journal(unix_ms());

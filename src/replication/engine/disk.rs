@@ -130,7 +130,8 @@ impl Engine {
         }
     }
 
-    /// Continues a journal that was suspended when the node ended, and logs everything again.
+    /// Records that everything is logged from here on. To be called at each start with a log: an
+    /// earlier run may have suspended the journal, even before it had recorded any state.
     pub fn resume_journal(&mut self) {
         if let Some(journal) = &mut self.journal {
             journal.resume();

@@ -402,7 +402,7 @@ impl Journal {
         self.coverage = Coverage::Suspended { last };
     }
 
-    /// Continues a journal that was suspended when the node ended.
+    /// Continues a journal that may have been suspended when the node ended.
     pub fn resume(&mut self) {
         self.push(RESUMED, Vec::new());
     }
