@@ -1,7 +1,7 @@
 //! Writes that WAIT reports as confirmed survive a crash of the node that took them.
 
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
-use crate::simulator::profiles::CRASHES;
+use crate::simulator::profiles::{AWAY_AND_RESTARTED, CRASHES};
 use crate::simulator::runner::{explore, replay};
 use headcount::crdt::Deadline;
 
@@ -91,4 +91,39 @@ fn a_deletion_does_not_bring_back_an_expired_member() {
         (4_089, Action::Command(0, Command::Delete { place: 7 })),
     ];
     replay(&CRASHES, 4_010_827, &steps);
+}
+
+/// A batch that replaces a set falls out of the window, and the next one has the removal. Then the
+/// writer loses its data.
+#[test]
+fn a_later_batch_brings_the_removal_of_a_dropped_one() {
+    let steps = [
+        (1_286, Action::Command(2, Command::Count { place: 24, down: false })),
+        (
+            1_840,
+            Action::Command(2, Command::Insert { place: 21, members: 52, ends: MemberTtl::Keep }),
+        ),
+        (2_105, Action::Command(2, Command::Count { place: 1, down: false })),
+        (
+            2_164,
+            Action::Command(1, Command::Insert { place: 10, members: 61, ends: MemberTtl::Keep }),
+        ),
+        (2_260, Action::Command(0, Command::SetPair { number: 101 })),
+        (2_816, Action::Command(1, Command::Swap)),
+        (2_983, Action::Command(1, Command::ExpireMember { place: 21, member: 0, in_ms: None })),
+        (3_292, Action::Fault(Fault::Wipe { node: 1 })),
+    ];
+    replay(&CRASHES, 10_201_664, &steps);
+}
+
+/// A first start without a log fails after it has recorded only that. The next one keeps a log,
+/// which a later start has to read.
+#[test]
+fn a_log_counts_after_a_failed_start_without_one() {
+    let steps = [
+        (2_282, Action::Command(1, Command::CountPair)),
+        (2_327, Action::Fault(Fault::Persist { node: 1 })),
+        (2_774, Action::Fault(Fault::Kill { node: 1 })),
+    ];
+    replay(&AWAY_AND_RESTARTED, 10_300_111, &steps);
 }

@@ -3,7 +3,7 @@
 
 #[cfg(debug_assertions)]
 use crate::planted::assert_found;
-use crate::simulator::plan::{Action, Command, Fault};
+use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::{
     MOVES, MOVES_AND_AWAY, MOVES_AND_LOSSES, MOVES_OF_THREE, MOVES_OF_THREE_AND_AWAY,
 };
@@ -150,4 +150,31 @@ fn a_key_whose_drop_was_not_durable_stays_deleted() {
         (4_365, Action::Fault(Fault::RestoreDisk { node: 3 })),
     ];
     replay(&MOVES_AND_LOSSES, 6_001_916, &steps);
+}
+
+/// A node without a log is killed just after it has rejoined. It starts again in its group.
+#[test]
+fn a_node_keeps_its_group_through_a_crash_in_a_rejoin() {
+    let steps = [
+        (1_781, Action::Fault(Fault::Forget { on: 2, node: 1 })),
+        (1_970, Action::Fault(Fault::Kill { node: 1 })),
+    ];
+    replay(&MOVES_AND_AWAY, 10_201_459, &steps);
+}
+
+/// Members that have expired stay away when the clock is set back.
+#[test]
+fn a_clock_that_is_set_back_revives_no_members() {
+    let steps = [
+        (
+            1_829,
+            Action::Command(
+                0,
+                Command::Insert { place: 9, members: 45, ends: MemberTtl::In(Some(342)) },
+            ),
+        ),
+        (2_231, Action::Fault(Fault::Jump { node: 0, by_ms: -157 })),
+        (2_324, Action::Command(3, Command::ExpireMember { place: 9, member: 3, in_ms: None })),
+    ];
+    replay(&MOVES_AND_LOSSES, 10_201_718, &steps);
 }

@@ -2,10 +2,11 @@
 //! a defect of the oracle or of the merge.
 
 use crate::random::Random;
-use crate::simulator::clients::{Client, look, state};
+use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
 use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin, expect};
 use crate::simulator::places::{DATABASES, PLACES, key_of, show};
+use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
 use headcount::base::{Replica, hash};
 use headcount::store::{ChangeHistory, Keyspace};
@@ -58,6 +59,7 @@ fn run(seed: u64) -> Result<(), String> {
             first_incarnation: &|_, _| FirstIncarnation::default(),
             last_stamp: &mut last_stamps[node],
             delivers_in_order: true,
+            latest_ms: author.now_ms,
         };
         client.run(&commands.draw(&mut random))?;
     }

@@ -5,9 +5,10 @@ use super::oracle::{Author, FirstIncarnation, History, Intent, KeyContents, View
 use super::pairs::pair;
 use super::places::{FIELD, PAIR_PLACES, PLACES, Place, Use, key_of, places_in, show, use_of};
 use super::plan::{Command, MemberTtl};
+use super::reading::{look, state};
 use headcount::base::decimal::Decimal;
 use headcount::base::number::parse_i64;
-use headcount::crdt::{Deadline, Key, Kind, MemberDeadline};
+use headcount::crdt::{Deadline, Key, MemberDeadline};
 use headcount::store::{AccessError, HashEdit, Keys, Keyspace, Missing, Mode, Scope, SetEdit};
 use std::collections::BTreeMap;
 
@@ -25,6 +26,8 @@ pub struct Client<'a> {
     pub last_stamp: &'a mut u64,
     /// Whether a node that has one batch of a process also has all earlier ones.
     pub delivers_in_order: bool,
+    /// The latest Unix time that the node's clock has ever shown.
+    pub latest_ms: u64,
 }
 
 /// The changes that a command should make to each key.
@@ -274,8 +277,9 @@ impl Client<'_> {
     }
 
     fn check_view(&self, place: Place, state: &Key) -> Result<(), String> {
-        let expected =
-            KeyContents::of(self.history, place, state)?.view(self.history, self.author.now_ms);
+        let contents = KeyContents::of(self.history, place, state)?;
+        contents.check_purged(self.history, self.latest_ms)?;
+        let expected = contents.view(self.history, self.author.now_ms);
         let seen = look(self.keyspace, place, self.author.now_ms)?;
         match seen == expected {
             true => Ok(()),
@@ -343,42 +347,6 @@ fn write(keys: &mut Keys<'_>, place: Place, intent: &Intent) -> bool {
         Intent::Add(_) | Intent::Zero => return false,
     }
     true
-}
-
-/// The node's state of a key.
-pub fn state(keyspace: &Keyspace, place: Place, now_ms: u64) -> Key {
-    let key = key_of(place);
-    keyspace.open(key, Mode::Exclusive, now_ms).state(key).unwrap_or_default()
-}
-
-/// Reads the value of a key that clients of the node see.
-pub fn look(keyspace: &Keyspace, place: Place, now_ms: u64) -> Result<View, String> {
-    let key = key_of(place);
-    let keys = keyspace.open(key, Mode::Exclusive, now_ms);
-    let refused = |error| format!("{} cannot be read: {error:?}", show(place));
-    let ends_ms = keys.deadline(key).map_err(refused)?.flatten();
-    match keys.kind(key).map_err(refused)? {
-        None => Ok(View::Nothing),
-        Some(Kind::String) => {
-            let text = keys.text(key).map_err(refused)?;
-            Ok(View::Text(text.map(|text| text.to_vec()).unwrap_or_default(), ends_ms))
-        }
-        Some(Kind::Set) => {
-            let set = keys.set(key).map_err(refused)?;
-            let mut members = BTreeMap::new();
-            for name in set.iter().flat_map(|set| set.iter()) {
-                let at_ms = set.as_ref().and_then(|set| set.deadline(name)).flatten();
-                members.insert(name.first().copied().unwrap_or_default(), at_ms);
-            }
-            Ok(View::Members(members, ends_ms))
-        }
-        Some(Kind::Hash) => {
-            let hash = keys.hash(key).map_err(refused)?;
-            let text = hash.and_then(|hash| hash.get(FIELD).map(|text| text.to_vec()));
-            Ok(View::Text(text.unwrap_or_default(), ends_ms))
-        }
-        Some(kind) => Err(format!("{} is a {kind:?}", show(place))),
-    }
 }
 
 const APPENDED: &[u8] = b"y";

@@ -55,7 +55,10 @@ impl World<'_> {
             Fault::Leave { node } => self.leave(node),
             Fault::Forget { on, node } => self.forget(on, node),
             Fault::Assign { on, units, to } => self.assign(on, units, to),
-            Fault::Jump { node, by_ms } => self.nodes[node].offset_ms += by_ms,
+            Fault::Jump { node, by_ms } => {
+                let node = &mut self.nodes[node];
+                node.set_clock(node.offset_ms + by_ms, self.now_ms);
+            }
         }
         Ok(())
     }
@@ -334,7 +337,7 @@ impl World<'_> {
         self.network.repair();
         for index in 0..NODES_MAX {
             let node = &mut self.nodes[index];
-            node.offset_ms = self.plan.setting.skew_ms[index];
+            node.set_clock(self.plan.setting.skew_ms[index], self.now_ms);
             node.paused_until_ms = 0;
             if node.memory != 0 {
                 self.start(index);

@@ -20,6 +20,7 @@ pub mod places;
 pub mod plan;
 pub mod profile;
 pub mod profiles;
+pub mod reading;
 mod room;
 pub mod runner;
 mod shrink;

@@ -30,6 +30,8 @@ pub struct Node {
     pub went_back_at: Option<usize>,
     /// Offset of the wall clock from virtual time.
     pub offset_ms: i64,
+    /// The latest Unix time that the wall clock has shown before it jumped.
+    pub jumped_from_ms: u64,
     /// Whether the node is gone for good, because it has left the cluster or its machine is lost.
     pub is_gone: bool,
     /// Number of the data set that the node has or will start with. 0 means that the node has never
@@ -72,6 +74,7 @@ impl Node {
             disk: None,
             copy: None,
             went_back_at: None,
+            jumped_from_ms: 0,
             offset_ms: setting.skew_ms.get(index).copied().unwrap_or_default(),
             is_gone: false,
             memory: 0,
@@ -138,14 +141,12 @@ impl Node {
         if setting.durable {
             engine.keep_journal();
         }
-        let is_stale = memory.as_ref().is_some_and(|memory| memory.stale_since_ms().is_some());
         if let Some(memory) = memory {
             engine.resume(&keyspace, memory, now).expect("the last memory");
         }
         let keeps_log = !setting.snapshots_only || random.chance(200);
         match keeps_log {
-            true if is_stale => engine.resume_journal(),
-            true => {}
+            true => engine.resume_journal(),
             false => engine.suspend_journal(now.wall_ms),
         }
         keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
@@ -219,6 +220,12 @@ impl Node {
             disk.process = process.number;
         }
         is_done
+    }
+
+    /// Has the wall clock jump to another offset.
+    pub fn set_clock(&mut self, offset_ms: i64, now_ms: u64) {
+        self.jumped_from_ms = self.jumped_from_ms.max(self.now(now_ms).wall_ms);
+        self.offset_ms = offset_ms;
     }
 
     /// Draws a new epoch for every start.

@@ -25,7 +25,7 @@ pub enum Doubt {
     Late(Vec<u64>),
     /// The drains that may be missing although later ones were sent: they fell out of the window,
     /// which matters for sets and hashes, of which a batch has only the changes; or the node that
-    /// has the later ones was met after them.
+    /// has the later ones was met after them. A later batch of the key may bring their removals.
     Dropped(Vec<u64>),
     /// Whether writes to a key that the node knew nothing of belong to an incarnation that had
     /// expired.
@@ -46,7 +46,7 @@ impl Doubt {
     fn choices(&self) -> usize {
         match self {
             Doubt::HandedOn(cuts) | Doubt::Late(cuts) => cuts.len(),
-            Doubt::Dropped(drains) => 1 << drains.len(),
+            Doubt::Dropped(drains) => 2 << drains.len(),
             Doubt::Began => 2,
             Doubt::Alone => 3,
         }
@@ -123,6 +123,7 @@ impl Doubt {
                 let is_it = drains.iter().position(|drain| *drain == event.origin.drain);
                 match is_it.is_some_and(|index| at & (1 << index) != 0) {
                     true if world.is_sure(id) => Fate::Counts,
+                    true if at >> drains.len() != 0 && is_repeated(event, world) => Fate::Counts,
                     true => not_handed_on(id, world),
                     false => Fate::Counts,
                 }
@@ -134,6 +135,17 @@ impl Doubt {
             _ => Fate::Counts,
         }
     }
+}
+
+/// Whether the event only removes something, and its process has written to the key in a later
+/// drain. Each delta of a collection says what was deleted with the whole key.
+fn is_repeated(event: &Event, world: &World<'_>) -> bool {
+    let Origin { process, drain, .. } = event.origin;
+    let is_later =
+        |(_, it): (EventId, &Event)| it.origin.process == process && it.origin.drain > drain;
+    event.effect == Effect::Other
+        && !event.forgets.is_empty()
+        && world.history.of(event.place).any(is_later)
 }
 
 /// The fate of an event that its process had not sent to others.

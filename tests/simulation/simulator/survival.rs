@@ -5,10 +5,10 @@
 //! order, so what is missing of its commands is always the last drains, and each of them as a
 //! whole.
 
-use super::clients::state;
 use super::oracle::{EventId, KeyContents};
 use super::places::is_typed;
 use super::plan::NodeIndex;
+use super::reading::state;
 use super::types::witnessed;
 use super::world::{Run, World};
 use headcount::replication::batch::BatchHead;

@@ -1,10 +1,10 @@
 //! The end of a run: all faults are repaired, and after a while all nodes must agree on the right
 //! values.
 
-use super::clients::{look, state};
 use super::oracle::{Choice, EventId, Fate, Spent, View, expect};
 use super::places::{COPIES, Place, TYPED_PLACES, is_typed, show};
 use super::plan::NodeIndex;
+use super::reading::{look, state};
 use super::room::Room;
 use super::world::World;
 use headcount::crdt::Incarnation;
@@ -21,7 +21,7 @@ const SAVE_EVERY_MS: u64 = 3_000;
 /// Maximum number of steps of a snapshot. One that takes more is waiting for the disk.
 const SAVE_STEPS: usize = 100;
 /// Maximum number of combinations of unknown outcomes that are tried.
-const CHOICES_MAX: usize = 20_000;
+const CHOICES_MAX: usize = 500_000;
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,13 +1,14 @@
 //! The simulated cluster: nodes, network and virtual time. Events are processed one after the other
 //! in the order of time.
 
-use super::clients::{Client, state};
+use super::clients::Client;
 use super::delivery::Deliveries;
 use super::network::{Network, Side};
 use super::node::Node;
 use super::oracle::{Author, EventId, FirstIncarnation, History, IncarnationId, Origin, WriteId};
 use super::places::{Place, is_typed, key_of, show};
 use super::plan::{Action, Command, Fault, NodeIndex, Plan, Step};
+use super::reading::state;
 use super::room::LARGE_WINDOW_BYTES;
 use super::survival::Survival;
 use super::types::visible_value;
@@ -324,7 +325,7 @@ impl<'p> World<'p> {
         }
         let runs = &self.runs;
         let members = self.nodes.iter().filter(|node| !node.is_gone && node.memory != 0).count();
-        let is_leaving = self.nodes[index].is_gone;
+        let Node { is_gone: is_leaving, jumped_from_ms, .. } = self.nodes[index];
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
             return Ok(());
         };
@@ -350,6 +351,7 @@ impl<'p> World<'p> {
             && !self.survival.has_emptied_a_group;
         let mut client = Client {
             delivers_in_order,
+            latest_ms: now_ms.max(jumped_from_ms),
             keyspace: &process.keyspace,
             history: &mut self.history,
             author: Author {

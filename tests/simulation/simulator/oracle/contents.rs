@@ -16,6 +16,8 @@ pub struct IncarnationContents {
     pub base: Option<EventId>,
     pub adds: BTreeSet<EventId>,
     pub inserts: BTreeSet<EventId>,
+    /// The inserts that the node has removed as expired. They stay away if its clock is set back.
+    pub purged: BTreeSet<EventId>,
     /// The stamps at which the incarnation last took on each type.
     pub created: BTreeMap<Kind, u64>,
 }
@@ -56,7 +58,7 @@ impl IncarnationContents {
     /// The members that are present, each with its deadline.
     pub fn members(&self, history: &History, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
         let mut latest = BTreeMap::<u8, (WriteId, Option<u64>)>::new();
-        for id in &self.inserts {
+        for id in self.inserts.difference(&self.purged) {
             let Effect::Insert(write_id, member, at_ms) = history.event(*id).effect else {
                 continue;
             };
@@ -91,6 +93,19 @@ impl KeyContents {
             it.is_string() || !it.members(history, now_ms).is_empty() || it.deadline.at_ms.is_some()
         });
         self
+    }
+
+    /// Checks that no member was removed as expired whose deadline is later than `latest_ms`.
+    pub fn check_purged(&self, history: &History, latest_ms: u64) -> Result<(), String> {
+        for incarnation in &self.incarnations {
+            let purged =
+                IncarnationContents { inserts: incarnation.purged.clone(), ..Default::default() };
+            let early = purged.members(history, latest_ms);
+            if !early.is_empty() {
+                return Err(format!("{early:?} have expired by {latest_ms}"));
+            }
+        }
+        Ok(())
     }
 
     pub fn newest(&self) -> Option<&IncarnationContents> {
@@ -181,6 +196,7 @@ fn read_incarnation(
             let id = history.insert_of(place, member, tag.into());
             let id = id.ok_or_else(|| format!("nobody added member {member} at {tag:?}"))?;
             seen.inserts.insert(id);
+            seen.purged.extend(set.deadline_ms(name).is_none().then_some(id));
         }
         seen.created.insert(Kind::Set, set.created().0);
     }

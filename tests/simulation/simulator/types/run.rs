@@ -5,10 +5,11 @@ use super::act::act;
 use super::once::tokens;
 use super::{Atom, Change, Seen, Task, look};
 use crate::random::Random;
-use crate::simulator::clients::{Client, state};
+use crate::simulator::clients::Client;
 use crate::simulator::oracle::{Done, Effect, Event, WriteId};
 use crate::simulator::places::{COPIES, Place, TYPED_PLACES, db_of, key_of, other_of, show};
 use crate::simulator::plan::Command;
+use crate::simulator::reading::state;
 use headcount::store::Mode;
 
 impl Client<'_> {

@@ -1,0 +1,43 @@
+//! Reads a key on a node: its replicated state, and the value that clients see.
+
+use super::oracle::View;
+use super::places::{FIELD, Place, key_of, show};
+use headcount::crdt::{Key, Kind};
+use headcount::store::{Keyspace, Mode};
+use std::collections::BTreeMap;
+
+/// The node's state of a key.
+pub fn state(keyspace: &Keyspace, place: Place, now_ms: u64) -> Key {
+    let key = key_of(place);
+    keyspace.open(key, Mode::Exclusive, now_ms).state(key).unwrap_or_default()
+}
+
+/// Reads the value of a key that clients of the node see.
+pub fn look(keyspace: &Keyspace, place: Place, now_ms: u64) -> Result<View, String> {
+    let key = key_of(place);
+    let keys = keyspace.open(key, Mode::Exclusive, now_ms);
+    let refused = |error| format!("{} cannot be read: {error:?}", show(place));
+    let ends_ms = keys.deadline(key).map_err(refused)?.flatten();
+    match keys.kind(key).map_err(refused)? {
+        None => Ok(View::Nothing),
+        Some(Kind::String) => {
+            let text = keys.text(key).map_err(refused)?;
+            Ok(View::Text(text.map(|text| text.to_vec()).unwrap_or_default(), ends_ms))
+        }
+        Some(Kind::Set) => {
+            let set = keys.set(key).map_err(refused)?;
+            let mut members = BTreeMap::new();
+            for name in set.iter().flat_map(|set| set.iter()) {
+                let at_ms = set.as_ref().and_then(|set| set.deadline(name)).flatten();
+                members.insert(name.first().copied().unwrap_or_default(), at_ms);
+            }
+            Ok(View::Members(members, ends_ms))
+        }
+        Some(Kind::Hash) => {
+            let hash = keys.hash(key).map_err(refused)?;
+            let text = hash.and_then(|hash| hash.get(FIELD).map(|text| text.to_vec()));
+            Ok(View::Text(text.unwrap_or_default(), ends_ms))
+        }
+        Some(kind) => Err(format!("{} is a {kind:?}", show(place))),
+    }
+}
