@@ -24,6 +24,8 @@ struct Late {
     writer: Replica,
     first: EntryId,
     last: EntryId,
+    /// Whether `first` and `last` were ids of entries. A note that is split gets other bounds.
+    are_entries: [bool; 2],
 }
 
 /// The notes on the late entries of a stream. The ranges of one writer do not overlap.
@@ -107,7 +109,7 @@ impl Arrivals {
         runs.sort_unstable();
         for (first, last, writer) in runs {
             let number = self.notes.back().map_or(0, |late| late.number + 1);
-            let late = Late { number, after, writer, first, last };
+            let late = Late { number, after, writer, first, last, are_entries: [true; 2] };
             self.make_room_for(&late);
             self.insert(self.notes.len(), late);
         }
@@ -150,8 +152,9 @@ impl Arrivals {
         }
         // Ranges of several writers may have the id. If a node has chosen it, it names the node.
         let was_entry_of = |at: &usize| {
-            let Late { writer, first, last, .. } = self.notes[*at];
-            seen == first || seen == last || seen.seq as u32 == writer.node
+            let Late { writer, first, last, are_entries: [is_first, is_last], .. } =
+                self.notes[*at];
+            is_first && seen == first || is_last && seen == last || seen.seq as u32 == writer.node
         };
         writers.filter_map(|writer| self.index_of(writer, seen)).filter(was_entry_of).min()
     }
@@ -169,8 +172,14 @@ impl Arrivals {
             && let Some(old) = self.notes.remove(at)
         {
             self.numbers.remove(&(old.writer, old.first));
-            let upper = new.last.next().map(|first| Late { first, ..old });
-            let lower = new.first.previous().map(|last| Late { last, ..old });
+            let [is_first, is_last] = old.are_entries;
+            let upper =
+                new.last.next().map(|first| Late { first, are_entries: [false, is_last], ..old });
+            let lower = new.first.previous().map(|last| Late {
+                last,
+                are_entries: [is_first, false],
+                ..old
+            });
             for part in [upper, lower].into_iter().flatten().filter(|it| it.first <= it.last) {
                 self.insert(at, part);
             }
