@@ -320,3 +320,24 @@ fn a_key_that_was_created_again_takes_no_deadline_from_a_removed_node() {
     ];
     replay(&AWAY_AND_RESTARTED, 10_104_813, &steps);
 }
+
+/// All members confirm a batch that has left the window, and the next one leaves it before the node
+/// has recorded that. The confirmed write does not come back after its deletion.
+#[test]
+fn a_confirmation_is_recorded_before_the_next_batch_leaves_the_window() {
+    let steps = [
+        (873, Action::Command(2, Command::Count { place: 6, down: true })),
+        (971, Action::Command(2, Command::Count { place: 5, down: false })),
+        (1_414, Action::Fault(Fault::Split { side: 4 })),
+        (2_013, Action::Command(1, Command::Delete { place: 5 })),
+        (
+            2_165,
+            Action::Command(
+                2,
+                Command::Typed { place: 28, dice: 10_438_481_887_733_300_844, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (7_348, Action::Fault(Fault::Heal)),
+    ];
+    replay(&AWAY_FOR_LONG, 10_402_973, &steps);
+}

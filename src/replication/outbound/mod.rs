@@ -61,8 +61,9 @@ impl Outbound {
     /// Drops batches that are no longer needed; see [`Stream::trim`]. All members durably have the
     /// stream up to batch `all_hold`.
     pub fn trim(&mut self, doubts: &[RangeInclusive<u64>], all_hold: u64, settings: &Settings) {
-        self.stream.trim(doubts, settings.window_bytes, settings.notes_max);
+        // The next batch that leaves the window takes the place of the one that is confirmed.
         self.stream.note_held_by_all(all_hold);
+        self.stream.trim(doubts, settings.window_bytes, settings.notes_max);
     }
 
     /// Remembers states of other nodes that were merged together, in case this node writes to one
