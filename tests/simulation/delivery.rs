@@ -118,3 +118,51 @@ fn a_group_does_not_get_a_trimmed_entry_that_comes_back() {
     ];
     replay(&DELIVERY_AND_AWAY, 10_102_385, &steps);
 }
+
+/// A late entry splits the note on two others, next to the id of a deleted entry at which a reader
+/// has stopped.
+#[test]
+fn a_reader_is_not_moved_to_the_edge_of_a_split_note() {
+    let steps = [
+        (258, Action::Command(1, Command::Delivery { dice: 16_263_990_352_652_830_046 })),
+        (360, Action::Command(1, Command::Delivery { dice: 1_897_793_580_533_357_599 })),
+        (388, Action::Command(3, Command::Delivery { dice: 6_224_253_461_533_201_598 })),
+        (531, Action::Command(0, Command::Delivery { dice: 14_474_421_687_023_607_245 })),
+        (535, Action::Command(2, Command::Delivery { dice: 1_898_058_725_133_284_195 })),
+        (553, Action::Command(0, Command::Delivery { dice: 8_908_616_196_676_145_181 })),
+        (586, Action::Command(2, Command::Delivery { dice: 4_228_811_891_137_425_582 })),
+        (611, Action::Command(3, Command::Delivery { dice: 3_511_482_760_936_756_994 })),
+        (615, Action::Fault(Fault::Loss { permille: 157 })),
+        (666, Action::Fault(Fault::Cut { from: 3, to: 0 })),
+        (709, Action::Command(3, Command::Delivery { dice: 15_578_524_540_007_978_417 })),
+        (729, Action::Command(0, Command::Delivery { dice: 8_548_926_823_641_498_264 })),
+        (771, Action::Fault(Fault::Reorder { permille: 79 })),
+        (880, Action::Command(3, Command::Delivery { dice: 15_527_315_019_050_635_295 })),
+        (992, Action::Command(2, Command::Delivery { dice: 14_349_097_895_690_379_414 })),
+        (1_354, Action::Command(2, Command::Delivery { dice: 15_709_372_409_671_495_398 })),
+        (1_537, Action::Command(1, Command::Delivery { dice: 4_456_269_023_827_869_995 })),
+    ];
+    replay(&DELIVERY, 10_402_368, &steps);
+}
+
+/// A node trims an entry while it is alone, and collects the tombstone. Nodes that it meets later
+/// must not get the entry from an earlier batch, and send it back.
+#[test]
+fn what_a_lone_node_has_collected_does_not_return_from_its_batches() {
+    let steps = [
+        (816, Action::Command(2, Command::Delivery { dice: 15_667_486_958_064_713_526 })),
+        (1_580, Action::Command(2, Command::Delivery { dice: 530_970_133_885_841_043 })),
+        (1_887, Action::Command(0, Command::Delivery { dice: 15_355_905_876_176_602_246 })),
+        (1_924, Action::Fault(Fault::Kill { node: 0 })),
+        (2_071, Action::Fault(Fault::Split { side: 10 })),
+        (2_596, Action::Fault(Fault::Start { node: 3 })),
+        (3_601, Action::Command(3, Command::Delivery { dice: 8_402_182_976_290_530_561 })),
+        (3_603, Action::Command(3, Command::Delivery { dice: 1_839_836_105_157_975_987 })),
+        (3_606, Action::Command(3, Command::Delivery { dice: 914_545_471_251_765_799 })),
+        (3_722, Action::Fault(Fault::Start { node: 0 })),
+        (3_909, Action::Command(3, Command::Delivery { dice: 18_328_928_321_188_802_416 })),
+        (4_031, Action::Command(3, Command::Delivery { dice: 18_333_194_005_434_589_511 })),
+        (9_022, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DELIVERY_AND_AWAY, 10_401_172, &steps);
+}

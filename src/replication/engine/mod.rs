@@ -355,6 +355,10 @@ impl Engine {
 
     /// Drops the garbage that all members have confirmed.
     fn collect(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.view.others().next().is_none() && self.collector.has_garbage() {
+            // By R4, later members must not get the batches with what is about to be collected.
+            self.outbound.note_sent(self.outbound.stream().last());
+        }
         let Engine { identity, versions, view, peers, journal, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         let has_sealed = |may: &VersionVector, swept_ms| {

@@ -108,6 +108,12 @@ impl Collector {
         *self = Collector { record: self.record.clone(), ..Collector::default() };
     }
 
+    /// Whether any GC epoch waits to be collected.
+    #[must_use]
+    pub fn has_garbage(&self) -> bool {
+        !self.gc_epochs.is_empty()
+    }
+
     /// Suspends or resumes the dropping of tombstones.
     pub fn hold_drops(&mut self, hold: bool) {
         self.holds_drops = hold;
