@@ -67,5 +67,10 @@ fn heals_in_time(world: &mut World<'_>) -> Result<Outcome, String> {
 fn all_have_the_same_soon_after_a_partition() {
     // With the first of the added seeds a key expires and is revived while a node catches up. With
     // the second a node hears of a deadline after it has compared itself with one that removed it.
-    explore_by("healing", seeds(20).chain([800_000_187, 1_002_667]).map(plan), heals_in_time);
+    // With the third an expired key is deleted, and then revived.
+    explore_by(
+        "healing",
+        seeds(20).chain([800_000_187, 1_002_667, 10_602_144]).map(plan),
+        heals_in_time,
+    );
 }

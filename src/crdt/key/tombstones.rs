@@ -16,7 +16,8 @@ impl Key {
         let mut any = false;
         for incarnation in &self.incarnations {
             let mark = match incarnation.is_past(now_ms) {
-                true => hash_of(incarnation.deadline.tag()),
+                // A later deadline may revive the incarnation, so what is deleted in it counts, too.
+                true => hash_of(incarnation.deadline.tag()) ^ incarnation.tombstones_hash(),
                 false => incarnation.tombstones_hash(),
             };
             any |= mark != 0;
