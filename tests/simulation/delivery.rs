@@ -166,3 +166,18 @@ fn what_a_lone_node_has_collected_does_not_return_from_its_batches() {
     ];
     replay(&DELIVERY_AND_AWAY, 10_401_172, &steps);
 }
+
+/// A node that has missed an entry adds it again under its token. The first one is removed, and does
+/// not count for the lag.
+#[test]
+fn an_entry_that_is_repeated_beyond_a_gap_counts_once_for_the_lag() {
+    let steps = [
+        (1_174, Action::Command(3, Command::Delivery { dice: 12_513_809_852_105_122_632 })),
+        (1_329, Action::Command(2, Command::Delivery { dice: 4_569_002_062_635_235_457 })),
+        (1_694, Action::Fault(Fault::Pause { node: 0, for_ms: 2_115 })),
+        (3_391, Action::Command(2, Command::Delivery { dice: 338_857_226_748_830_802 })),
+        (3_665, Action::Command(2, Command::Delivery { dice: 17_853_358_767_755_648_743 })),
+        (3_897, Action::Command(0, Command::Delivery { dice: 18_201_059_528_850_992_803 })),
+    ];
+    replay(&DELIVERY_AND_MOVES, 10_601_951, &steps);
+}

@@ -166,7 +166,9 @@ impl StreamEdit<'_> {
             let (length, added, is_concurrent) = {
                 let view = self.view();
                 let all = view.all();
-                (all.length_of(me), all.added(), all.has_concurrent_additions())
+                // The counters take a missing entry for a deleted one.
+                let is_concurrent = all.has_gaps() || all.has_concurrent_additions();
+                (all.length_of(me), all.added(), is_concurrent)
             };
             self.edit_ledger(|own| {
                 own.added = if own.added == 0 { length } else { own.added } + 1;

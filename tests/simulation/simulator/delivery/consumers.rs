@@ -66,7 +66,8 @@ impl World<'_> {
                 false if got.is_empty() => "was skipped",
                 _ => continue,
             };
-            return Err(format!("entry {number} {error}"));
+            let got: Vec<_> = got.iter().map(|id| self.history.event(*id).origin).collect();
+            return Err(format!("entry {number} {error}: got by {got:?}, {:?}", group.progress));
         }
         let entries = &self.deliveries.entries;
         let is_whole = entries.iter().all(|entry| self.has_survived(entry.id));
