@@ -133,3 +133,35 @@ fn an_old_copy_counts_for_no_majority() {
     ];
     replay(&AWAY_AND_EMPTIED, 10_204_088, &steps);
 }
+
+/// An old copy knows no member, and calls an epoch closed that was used since. It has nobody to ask,
+/// so it must not write in that epoch.
+#[test]
+fn a_copy_without_members_takes_a_fresh_epoch() {
+    let steps = [
+        (985, Action::Fault(Fault::Kill { node: 3 })),
+        (1_175, Action::Command(0, Command::Count { place: 25, down: false })),
+        (1_412, Action::Fault(Fault::Persist { node: 1 })),
+        (1_434, Action::Fault(Fault::CopyDisk { node: 2 })),
+        (1_511, Action::Fault(Fault::Kill { node: 0 })),
+        (2_033, Action::Fault(Fault::Split { side: 4 })),
+        (2_429, Action::Fault(Fault::Start { node: 0 })),
+        (2_624, Action::Fault(Fault::Heal)),
+        (2_851, Action::Fault(Fault::Persist { node: 2 })),
+        (3_105, Action::Command(2, Command::Count { place: 17, down: true })),
+        (3_736, Action::Command(2, Command::CountFloat { place: 24, down: false })),
+        (4_617, Action::Fault(Fault::RestoreDisk { node: 2 })),
+        (5_079, Action::Fault(Fault::Start { node: 3 })),
+        (5_782, Action::Fault(Fault::Start { node: 2 })),
+        (5_969, Action::Fault(Fault::Kill { node: 2 })),
+        (6_134, Action::Fault(Fault::Start { node: 2 })),
+        (7_741, Action::Fault(Fault::Persist { node: 2 })),
+        (8_750, Action::Fault(Fault::Kill { node: 2 })),
+        (9_494, Action::Fault(Fault::Start { node: 2 })),
+        (
+            9_657,
+            Action::Command(2, Command::Insert { place: 19, members: 32, ends: MemberTtl::Keep }),
+        ),
+    ];
+    replay(&RESTARTS, 10_601_633, &steps);
+}

@@ -203,7 +203,9 @@ impl Identity {
             self.epochs.close_all();
         }
         let fresh = self.settings.epoch;
-        let known = self.epochs.unheard().or_else(|| self.epochs.closed());
+        // Without members, nobody can be asked whether the directory is an old copy.
+        let may_reuse = has_met || self.settings.is_alone() || self.epochs.count() >= EPOCHS_MAX;
+        let known = self.epochs.unheard().or_else(|| self.epochs.closed().filter(|_| may_reuse));
         self.settings.epoch = known.unwrap_or(fresh);
         if known.is_some() && has_met && !self.settings.is_alone() {
             self.epochs.take(fresh, true);
