@@ -178,3 +178,29 @@ fn a_clock_that_is_set_back_revives_no_members() {
     ];
     replay(&MOVES_AND_LOSSES, 10_201_718, &steps);
 }
+
+/// A removed node rejoins with its data. The members have closed the gap in its stream meanwhile, and
+/// still have to get its deletion.
+#[test]
+fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
+    let steps = [
+        (2_571, Action::Command(2, Command::Count { place: 5, down: false })),
+        (2_600, Action::Fault(Fault::Reset { a: 0, b: 3 })),
+        (2_619, Action::Fault(Fault::Split { side: 8 })),
+        (
+            2_623,
+            Action::Command(2, Command::Insert { place: 9, members: 4, ends: MemberTtl::Keep }),
+        ),
+        (
+            3_218,
+            Action::Command(2, Command::Insert { place: 19, members: 16, ends: MemberTtl::Keep }),
+        ),
+        (3_616, Action::Fault(Fault::Split { side: 20 })),
+        (3_870, Action::Fault(Fault::Start { node: 4 })),
+        (4_764, Action::Command(2, Command::Delete { place: 19 })),
+        (5_695, Action::Fault(Fault::Pause { node: 0, for_ms: 3_028 })),
+        (6_950, Action::Fault(Fault::Split { side: 1 })),
+        (9_237, Action::Fault(Fault::Heal)),
+    ];
+    replay(&MOVES_AND_AWAY, 10_600_765, &steps);
+}

@@ -131,6 +131,8 @@ impl Engine {
                      The node rejoins and keeps them. Those that were deleted meanwhile may come back"
                 );
                 self.drop_copies(keyspace, now);
+                self.close_gc_epoch(keyspace, now);
+                self.collector.doubt_confirmations();
                 self.identity.renew_incarnation(latest);
                 self.forget_members();
                 // No member has these keys before the next exchange.

@@ -46,6 +46,8 @@ struct Closed {
     /// Whether everything that had expired when the GC epoch was closed is noted in it or in an
     /// earlier one.
     is_swept: bool,
+    /// Whether a peer may lack these tombstones although it holds `may`.
+    is_doubted: bool,
     keys: Keys,
     phase: Phase,
 }
@@ -114,6 +116,12 @@ impl Collector {
         !self.gc_epochs.is_empty()
     }
 
+    /// Has every round send the present tombstones, whatever the peer holds. Members close the gaps
+    /// in the streams of a node that they have forgotten, and then hold batches that they never got.
+    pub fn doubt_confirmations(&mut self) {
+        self.gc_epochs.iter_mut().for_each(|closed| closed.is_doubted = true);
+    }
+
     /// Suspends or resumes the dropping of tombstones.
     pub fn hold_drops(&mut self, hold: bool) {
         self.holds_drops = hold;
@@ -143,6 +151,7 @@ impl Collector {
             holds: holds.clone(),
             closed: now,
             is_swept,
+            is_doubted: false,
             keys: Arc::new(keys),
             phase: Phase::Noted,
         });
@@ -162,6 +171,7 @@ impl Collector {
         let Some(older) = self.gc_epochs.remove(at) else { return };
         let Some(newer) = self.gc_epochs.get_mut(at) else { return };
         join(&mut newer.may, &older.may);
+        newer.is_doubted |= older.is_doubted;
         newer.keys = Arc::new(KeyTombstones::join(&older.keys, &newer.keys));
     }
 
@@ -232,7 +242,7 @@ impl Collector {
         &'a self,
         holds: &'a VersionVector,
     ) -> impl Iterator<Item = &'a Keys> {
-        let lacking = self.gc_epochs.iter().filter(|closed| !covers(holds, &closed.may));
+        let lacking = self.gc_epochs.iter().filter(|it| it.is_doubted || !covers(holds, &it.may));
         lacking.map(|closed| &closed.keys)
     }
 }
