@@ -181,3 +181,27 @@ fn an_entry_that_is_repeated_beyond_a_gap_counts_once_for_the_lag() {
     ];
     replay(&DELIVERY_AND_MOVES, 10_601_951, &steps);
 }
+
+/// The only member that has the last batch of a removed node refuses it, and crashes before the
+/// batch is on its disk. The node must not have dropped it as delivered.
+#[test]
+fn a_removed_node_keeps_what_no_member_has_durably() {
+    let steps = [
+        (1_397, Action::Command(2, Command::Delivery { dice: 15_915_939_835_652_681_664 })),
+        (1_438, Action::Command(2, Command::Delivery { dice: 4_545_369_572_286_673_419 })),
+        (1_449, Action::Command(2, Command::Delivery { dice: 13_866_076_410_801_948_247 })),
+        (1_488, Action::Command(3, Command::Delivery { dice: 3_431_455_399_376_986_161 })),
+        (1_609, Action::Command(2, Command::Delivery { dice: 16_529_922_962_162_214_175 })),
+        (1_612, Action::Command(2, Command::Delivery { dice: 15_675_491_587_618_580_281 })),
+        (1_617, Action::Command(3, Command::Delivery { dice: 5_164_378_524_046_018_829 })),
+        (1_664, Action::Command(2, Command::Delivery { dice: 14_199_283_118_427_236_923 })),
+        (1_666, Action::Fault(Fault::Split { side: 1 })),
+        (1_828, Action::Command(1, Command::Delivery { dice: 11_368_568_191_828_856_427 })),
+        (2_073, Action::Fault(Fault::Forget { on: 0, node: 3 })),
+        (2_087, Action::Command(1, Command::Delivery { dice: 8_710_164_872_298_100_290 })),
+        (2_232, Action::Command(3, Command::Delivery { dice: 2_913_000_806_544_347_071 })),
+        (2_272, Action::Fault(Fault::Heal)),
+        (2_914, Action::Fault(Fault::Kill { node: 1 })),
+    ];
+    replay(&DELIVERY_AND_AWAY, 10_603_113, &steps);
+}

@@ -125,11 +125,13 @@ impl<'a> VersionReports<'a> {
     /// Returns the batch up to which some member held a stream when it ended, before its gaps were
     /// closed. Returns `None` if that is no longer known, because the stream's node has rejoined
     /// since. Members of other groups count as holding nothing: they get batches without the keys.
+    /// Only what is durable counts (R7). No tombstone of the rest can have been collected.
     pub fn held_at_end(&self, stream: Replica) -> Option<u64> {
-        let reported = self.others().filter_map(|node| Some((node, &self.of(node)?.ends)));
-        let own = (self.identity.settings().node, self.versions.ends());
-        let held = |(node, ends): (u32, &VersionVector)| {
-            let held = *ends.get(&stream)?;
+        let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
+        let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
+        let own = (self.identity.settings().node, self.versions.ends(), self.certain());
+        let held = |(node, ends, durable): (u32, &VersionVector, &VersionVector)| {
+            let held = *ends.get(&stream)?.min(durable.get(&stream).unwrap_or(&0));
             Some(if self.view.are_in_one_group(node, stream.node) { held } else { 0 })
         };
         reported.chain([own]).filter_map(held).max()
