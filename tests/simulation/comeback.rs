@@ -341,3 +341,21 @@ fn a_confirmation_is_recorded_before_the_next_batch_leaves_the_window() {
     ];
     replay(&AWAY_FOR_LONG, 10_402_973, &steps);
 }
+
+/// A key expires and is dropped. A node that has not joined yet sets it without a deadline, which
+/// does not bring the old count back.
+#[test]
+fn a_write_of_a_stranger_revives_no_dropped_key() {
+    let steps = [
+        (3_276, Action::Command(0, Command::Count { place: 1, down: false })),
+        (3_452, Action::Command(3, Command::Expire { place: 1, in_ms: Some(369) })),
+        (6_529, Action::Fault(Fault::Wipe { node: 0 })),
+        (6_750, Action::Fault(Fault::Start { node: 4 })),
+        (8_379, Action::Command(4, Command::Set { place: 1, text: "-100", ends: Deadline::Clear })),
+        (
+            12_481,
+            Action::Command(3, Command::Set { place: 1, text: "1000", ends: Deadline::Clear }),
+        ),
+    ];
+    replay(&AWAY_AND_EMPTIED, 10_901_759, &steps);
+}

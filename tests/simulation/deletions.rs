@@ -53,3 +53,22 @@ fn of_what_was_written_together_a_part_may_survive() {
     ];
     replay(&PAUSES, 623_066_526, &steps);
 }
+
+/// A node joins after a batch was sent to a member that never got it. It gets only the next batch,
+/// and the writer loses its data.
+#[test]
+fn a_new_member_may_get_a_later_batch_alone() {
+    let steps = [
+        (386, Action::Fault(Fault::Cut { from: 1, to: 0 })),
+        (386, Action::Fault(Fault::Cut { from: 0, to: 1 })),
+        (844, Action::Command(1, Command::Count { place: 24, down: false })),
+        (953, Action::Fault(Fault::Split { side: 3 })),
+        (1_216, Action::Command(1, Command::CountFloat { place: 25, down: true })),
+        (1_361, Action::Fault(Fault::Kill { node: 1 })),
+        (
+            1_989,
+            Action::Command(1, Command::Insert { place: 8, members: 2, ends: MemberTtl::Keep }),
+        ),
+    ];
+    replay(&DELETIONS, 10_902_923, &steps);
+}

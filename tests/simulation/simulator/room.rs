@@ -67,6 +67,18 @@ impl Room {
         }
     }
 
+    /// Adds that each drain may be missing which a process run made before a node met it. By R4,
+    /// that node gets only its later batches.
+    pub fn with_unmet(mut self, run: usize, world: &World<'_>) -> Room {
+        let met = world.runs.iter().filter_map(|it| it.met.get(&run).copied()).max();
+        let open = (0..met.unwrap_or(0)).filter(|id| !world.is_sure(*id));
+        let origins = open.map(|id| world.history.event(id).origin);
+        let drains: BTreeSet<u64> =
+            origins.filter(|it| it.process == run).map(|it| it.drain).collect();
+        self.doubts.push((run, Doubt::Dropped(drains.into_iter().take(DROPPED_MAX).collect())));
+        self
+    }
+
     /// The unknown outcomes that concern one key.
     pub fn of(&self, place: Place, world: &World<'_>) -> Room {
         let mut doubts = Vec::new();

@@ -219,13 +219,13 @@ impl World<'_> {
         }
         // A node that rejoins brings its undelivered writes key by key, so this check does not
         // apply to it.
-        let is_cut_short = |run: usize| !self.history.is_returned(run);
-        if room.one_cut().is_some_and(is_cut_short)
+        if let Some(run) = room.one_cut().filter(|run| !self.history.is_returned(*run))
             && self.survival.losses() == 1
             && self.survival.emptied() == 1
             && self.delivers_in_order()
         {
             // Only whole drains may be missing, and the same ones in every key.
+            let room = room.with_unmet(run, self);
             let fits = |choice: usize| {
                 let view = |place| self.view(first, place);
                 let mut places = self.history.places().filter(|place| !is_typed(*place));

@@ -5,7 +5,9 @@ use super::clients::Client;
 use super::delivery::Deliveries;
 use super::network::{Network, Side};
 use super::node::Node;
-use super::oracle::{Author, EventId, FirstIncarnation, History, IncarnationId, Origin, WriteId};
+use super::oracle::{
+    Author, DeadlineWrite, EventId, FirstIncarnation, History, IncarnationId, Origin, WriteId,
+};
 use super::places::{Place, is_typed, key_of, show};
 use super::plan::{Action, Command, Fault, NodeIndex, Plan, Step};
 use super::reading::state;
@@ -426,15 +428,19 @@ fn first_incarnation(
         let deadlines = event.set_deadlines.iter().filter(|(other, _)| *other == incarnation);
         deadlines.map(|(_, deadline)| (*deadline, id, event.origin)).collect::<Vec<_>>()
     });
+    let deadlines = deadlines.collect::<Vec<_>>().into_iter();
     let open = FirstIncarnation { reopened, is_loose: false };
+    let has_passed = |deadline: &DeadlineWrite| deadline.at_ms.is_some_and(|at_ms| at_ms <= now_ms);
+    let has_any_passed = deadlines.clone().any(|(deadline, ..)| has_passed(&deadline));
     let latest = deadlines.max_by_key(|(deadline, ..)| deadline.write_id);
     let Some((deadline, id, origin)) = latest else { return open };
     let cleared = (incarnation, deadline.write_id);
     let is_cleared = history.of(place).any(|(_, event)| event.cleared_deadlines.contains(&cleared));
-    if is_cleared || deadline.at_ms.is_none_or(|at_ms| at_ms > now_ms) {
-        return open;
-    }
     let is_confirmed = runs[origin.process].progress.confirmed_by(origin.drain) + 1 >= members;
+    if is_cleared || !has_passed(&deadline) {
+        // Members that lack the latest deadline may have dropped the incarnation by an earlier one.
+        return FirstIncarnation { is_loose: has_any_passed && !is_confirmed, ..open };
+    }
     let Run { first_event, met, .. } = &runs[author.process];
     let has_met = origin.process == author.process
         || met.get(&origin.process).is_some_and(|since| *since <= id);
