@@ -167,8 +167,8 @@ fn what_a_lone_node_has_collected_does_not_return_from_its_batches() {
     replay(&DELIVERY_AND_AWAY, 10_401_172, &steps);
 }
 
-/// A node that has missed an entry adds it again under its token. The first one is removed, and does
-/// not count for the lag.
+/// A node that has missed an entry adds it again under its token. The first one is removed, and
+/// does not count for the lag.
 #[test]
 fn an_entry_that_is_repeated_beyond_a_gap_counts_once_for_the_lag() {
     let steps = [

@@ -179,8 +179,8 @@ fn a_clock_that_is_set_back_revives_no_members() {
     replay(&MOVES_AND_LOSSES, 10_201_718, &steps);
 }
 
-/// A removed node rejoins with its data. The members have closed the gap in its stream meanwhile, and
-/// still have to get its deletion.
+/// A removed node rejoins with its data. The members have closed the gap in its stream meanwhile,
+/// and still have to get its deletion.
 #[test]
 fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
     let steps = [

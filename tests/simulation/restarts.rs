@@ -134,8 +134,8 @@ fn an_old_copy_counts_for_no_majority() {
     replay(&AWAY_AND_EMPTIED, 10_204_088, &steps);
 }
 
-/// An old copy knows no member, and calls an epoch closed that was used since. It has nobody to ask,
-/// so it must not write in that epoch.
+/// An old copy knows no member, and calls an epoch closed that was used since. It has nobody to
+/// ask, so it must not write in that epoch.
 #[test]
 fn a_copy_without_members_takes_a_fresh_epoch() {
     let steps = [

@@ -16,7 +16,7 @@ impl Key {
         let mut any = false;
         for incarnation in &self.incarnations {
             let mark = match incarnation.is_past(now_ms) {
-                // A later deadline may revive the incarnation, so what is deleted in it counts, too.
+                // A later deadline may revive the incarnation, so its deletions count, too.
                 true => hash_of(incarnation.deadline.tag()) ^ incarnation.tombstones_hash(),
                 false => incarnation.tombstones_hash(),
             };

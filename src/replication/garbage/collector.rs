@@ -117,7 +117,7 @@ impl Collector {
     }
 
     /// Has every round send the present tombstones, whatever the peer holds. Members close the gaps
-    /// in the streams of a node that they have forgotten, and then hold batches that they never got.
+    /// in the streams of a node that they have forgotten, and then hold batches that they lack.
     pub fn doubt_confirmations(&mut self) {
         self.gc_epochs.iter_mut().for_each(|closed| closed.is_doubted = true);
     }

@@ -139,8 +139,8 @@ impl World<'_> {
         Excuses { present, ..excuses }
     }
 
-    /// Whether one of the `present` writes keeps the deadline that the event `set` has set. A removed
-    /// node brings no delivered deadline to a key that the members have created again.
+    /// Whether one of the `present` writes keeps the deadline that the event `set` has set. A
+    /// removed node brings no delivered deadline to a key that the members have created again.
     fn needs_deadline(
         &self,
         present: &BTreeSet<EventId>,

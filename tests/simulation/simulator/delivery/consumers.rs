@@ -61,7 +61,7 @@ impl World<'_> {
             let may_return = self.history.has_returned(id) && self.may_come_back(id);
             let error = match left.contains(&number) {
                 true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
-                // A trim that the group has seen may be lost with its node, or undone by a removed one.
+                // A trim that the group has seen may be lost, or undone by a removed node.
                 false if trims.is_some_and(|trims| may_return || is_lost(trims)) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,
