@@ -36,6 +36,7 @@ mod load;
 mod loading;
 mod members;
 mod namespaces;
+mod old_copies;
 mod once;
 mod peer_nodes;
 mod peer_port;

@@ -1,9 +1,9 @@
 //! Real nodes that find each other or fail to, and that leave.
 
+use crate::old_copies::copy;
 use crate::support::{Server, eventually, free_port, show};
 use headcount::client::Client;
 use rustix::process::Signal;
-use std::path::Path;
 use std::time::Duration;
 
 /// Starts a node that knows these peers, with its log in the file `log`.
@@ -155,19 +155,6 @@ fn a_node_whose_script_runs_on_stays_in_touch() {
     eventually("what came meanwhile is there", || call(&busy, &["GET", "key"]) == "\"16\"");
     for server in [&watching, &busy] {
         assert!(!log(server).contains("disconnected"), "{}", log(server));
-    }
-}
-
-/// Copies the directory of a running node, as cloning its machine does.
-fn copy(from: &Path, to: &Path) {
-    for entry in std::fs::read_dir(from).expect("a folder") {
-        let (from, to) = entry.map(|it| (it.path(), to.join(it.file_name()))).expect("an entry");
-        if from.is_dir() {
-            std::fs::create_dir(&to).expect("a folder");
-            copy(&from, &to);
-        } else {
-            std::fs::copy(&from, &to).expect("a copy");
-        }
     }
 }
 

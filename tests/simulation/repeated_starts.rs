@@ -241,3 +241,18 @@ fn trap_2_a_node_that_starts_a_thousand_times_keeps_no_more_than_one_that_starte
         assert!(late[1] <= early[1] + 40, "memory: {early:?}, {late:?}");
     }
 }
+
+#[test]
+fn a_node_that_never_meets_another_takes_a_bounded_number_of_epochs() {
+    let mut first = Machine::new(1);
+    first.meet(0, 0);
+    first.keep(0);
+    let mut disk = first.halt();
+    for start in 1..=40 {
+        (disk, _) = start_alone(disk, start, start * ROUND_MS);
+    }
+    let machine = Machine::start(1, 41, disk, 41 * ROUND_MS);
+    assert_eq!(machine.node.value(COUNTER, 41 * ROUND_MS), "40");
+    let [_, _, slots] = machine.sizes();
+    assert!(slots <= 16, "{slots} slots");
+}

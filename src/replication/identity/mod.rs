@@ -70,10 +70,9 @@ impl Identity {
     #[must_use]
     pub fn new(settings: Settings, mark: u64) -> Identity {
         let run = Run { start: 1, mark };
-        let is_open = !settings.is_alone() && !settings.seeds.is_empty();
         Identity {
             run,
-            epochs: Epochs::begin(settings.epoch, is_open, run.start),
+            epochs: Epochs::begin(settings.epoch, !settings.is_alone(), run.start),
             proposal: None,
             groups_at_start: 0,
             is_outdated: false,
@@ -203,16 +202,23 @@ impl Identity {
             self.epochs.close_all();
         }
         let fresh = self.settings.epoch;
-        // Without members, nobody can be asked whether the directory is an old copy.
-        let may_reuse = has_met || self.settings.is_alone() || self.epochs.count() >= EPOCHS_MAX;
-        let known = self.epochs.unheard().or_else(|| self.epochs.closed().filter(|_| may_reuse));
+        let known = self.reusable_epoch(has_met);
         self.settings.epoch = known.unwrap_or(fresh);
         if known.is_some() && has_met && !self.settings.is_alone() {
             self.epochs.take(fresh, true);
             self.proposal = Some(Proposal { fresh, until_ms: now.mono_ms + ANSWERED_WITHIN_MS });
         }
-        let is_open = has_met || !self.settings.seeds.is_empty();
-        self.epochs.take(self.settings.epoch, is_open && !self.settings.is_alone());
+        self.epochs.take(self.settings.epoch, !self.settings.is_alone());
+    }
+
+    /// Returns an epoch of an earlier run that this run may write in, or ask the members about.
+    fn reusable_epoch(&self, has_met: bool) -> Option<u32> {
+        let is_alone = self.settings.is_alone();
+        // Without members, nobody can be asked whether the directory is an old copy.
+        match has_met && !is_alone || self.epochs.count() >= EPOCHS_MAX {
+            true => self.epochs.unheard().or_else(|| self.epochs.closed()),
+            false => self.epochs.unheard().filter(|_| is_alone),
+        }
     }
 
     /// Whether the node writes nothing yet, because it asks the members whether it may write in its

@@ -209,8 +209,7 @@ impl ReplicaState {
         ReplicaState { stale_since_ms: since_ms, ..self }
     }
 
-    /// The replica as which the node continues to write, if that is certain because no other node
-    /// has received anything from it.
+    /// The replica as which the node continues to write if it has no cluster port.
     #[must_use]
     pub fn goes_on_as(&self) -> Option<Replica> {
         self.epochs.unheard().map(|epoch| Replica { node: self.node, epoch })
