@@ -180,3 +180,22 @@ fn the_numbers_of_xinfo_are_right_after_both_sides_have_added_trimmed_and_read()
         assert_eq!(numbers, [&Value::Int(20), &Value::Int(18), &Value::Int(2)]);
     }
 }
+
+/// Node 0 knew how many entries the group had read. Node 1 reads past a deleted one, and does not.
+#[test]
+fn the_lag_is_right_after_another_node_has_read_past_a_deleted_entry() {
+    let cluster = Cluster::start(2);
+    let mut clients = [cluster.connect(0), cluster.connect(1)];
+    let read = "XREADGROUP GROUP g c COUNT 1 STREAMS log >";
+    tell(&mut clients[0], &["XGROUP CREATE log g 0 MKSTREAM", "XADD log 1 n 1", "XADD log 2 n 2"]);
+    tell(&mut clients[0], &[read, read, "XDEL log 2", "XADD log 3 n 3", "XADD log 4 n 4"]);
+    assert_eq!(ask::<i64>(&mut clients[0], "WAIT 1 30000"), 1);
+    for lag in [Value::Nil, Value::Int(0)] {
+        tell(&mut clients[1], &[read]);
+        assert_eq!(ask::<i64>(&mut clients[1], "WAIT 1 30000"), 1);
+        for client in &mut clients {
+            let groups: Vec<HashMap<String, Value>> = ask(client, "XINFO GROUPS log");
+            assert_eq!(groups[0]["lag"], lag);
+        }
+    }
+}

@@ -113,10 +113,16 @@ impl Stream {
         for (_, part) in self.parts(&PartName::prefix(PartKind::Progress, Some(name))) {
             let Ok(of_node) = Progress::of_body(part.body()) else { continue };
             if of_node.since == progress.since {
-                has_all = has_all && progress.delivered.includes(&of_node.delivered)
-                    || of_node.delivered.includes(&progress.delivered);
+                let is_included = progress.delivered.includes(&of_node.delivered);
+                let includes = of_node.delivered.includes(&progress.delivered);
+                has_all = has_all && is_included || includes;
                 progress.delivered.merge(&of_node.delivered);
-                progress.read = of_node.read.max(progress.read);
+                // The count of the part that is further on holds, even if it is unknown there.
+                progress.read = match (is_included, includes) {
+                    (true, false) => progress.read,
+                    (false, true) => of_node.read,
+                    _ => of_node.read.max(progress.read),
+                };
                 progress.is_concurrent |= of_node.is_concurrent;
             }
         }
