@@ -145,6 +145,7 @@ impl Connection<'_> {
     async fn run(&mut self) -> Result<std::convert::Infallible, End> {
         loop {
             let fresh = self.read().await?;
+            let mut overrun = self.shared.node.keyspace.locks.held_up_by();
             let mut stop = self.execute_fresh(fresh);
             loop {
                 if self.session.forwarding.round.is_some() {
@@ -157,7 +158,7 @@ impl Connection<'_> {
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
-                if self.shared.node.disk().is_some() {
+                if self.shared.node.disk().is_some() && !self.was_busy(overrun.take()) {
                     self.await_disk().await?;
                 }
                 match stop {

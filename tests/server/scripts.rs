@@ -227,6 +227,24 @@ fn count_beside_a_script(times: i64, threshold_ms: u32) -> (TempDir, Server, Cli
     (dir, server, script)
 }
 
+/// The script's write cannot reach the disk, and the errors do not reveal it.
+#[test]
+fn busy_is_answered_although_replies_wait_for_the_disk() {
+    let flags = ["--appendonly", "yes", "--appendfsync", "always", "--busy-reply-threshold", "50"];
+    let server = Server::headcount(&flags);
+    let mut script = server.connect();
+    let endless = "redis.call('set', 'half', 1) while true do end";
+    script.send(&[&["EVAL", endless, "0"]]).expect("sent");
+    eventually("clients get BUSY", || {
+        // A request that comes before the threshold waits for the end of the script.
+        let mut client = server.connect_early();
+        client.set_timeout(Some(Duration::from_millis(500))).expect("a timeout");
+        call(&mut client, "PING").starts_with("(error) BUSY")
+    });
+    assert!(call(&mut server.connect_early(), "SCRIPT KILL").starts_with("(error) UNKILLABLE"));
+    server.signal(Signal::KILL);
+}
+
 fn start_with_log(dir: &TempDir) -> Server {
     Server::headcount(&["--appendonly", "yes", "--dir", dir.path().to_str().expect("a path")])
 }

@@ -171,6 +171,12 @@ impl Connection<'_> {
         self.send().await
     }
 
+    /// Whether the script `overrun`, which had exceeded `busy-reply-threshold` before the requests
+    /// ran, still runs. Then their replies reveal no data, and must not wait for its writes.
+    pub(super) fn was_busy(&self, overrun: Option<u64>) -> bool {
+        overrun.is_some() && overrun == self.shared.node.keyspace.locks.held_up_by()
+    }
+
     /// Holds the replies back until the writes that they reveal are on disk.
     ///
     /// With `appendfsync always` these are all writes that the client made or can have seen; all

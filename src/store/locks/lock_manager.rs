@@ -112,6 +112,13 @@ impl LockManager {
         self.overrun.is_raised()
     }
 
+    /// Identifies the script that has exceeded `busy-reply-threshold`; `None` if there is none.
+    #[inline]
+    #[must_use]
+    pub fn held_up_by(&self) -> Option<u64> {
+        self.overrun.raised_by()
+    }
+
     /// The timer of running scripts, which the thread that runs them starts and stops.
     #[must_use]
     pub fn overrun(&self) -> Arc<Overrun> {
