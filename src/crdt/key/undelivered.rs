@@ -90,10 +90,25 @@ fn has_ended(
     at_ms: u64,
 ) -> bool {
     match theirs.live_types().min() {
-        Some((created, _)) => created.ms() > at_ms,
+        // A member that did not know the key may have created it, too, while others kept it.
+        Some((created, _)) => {
+            created.ms() > at_ms && !(lacks(delivered, mine.deadline) && have_overlap(mine, theirs))
+        }
         // An absent member may have earlier writes that this deadline has to end.
         None => !lacks(delivered, mine.deadline),
     }
+}
+
+/// Whether `theirs` has a live write that `mine` knows, so that deleting `mine` would remove it.
+fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
+    let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
+    deleted.forget(Tombstones::KEEP);
+    rest.merge(&deleted, Tombstones::KEEP);
+    let live = |incarnation: Incarnation| {
+        let lasting = Incarnation { deadline: DeadlineRegister::default(), ..incarnation };
+        Key { incarnations: [lasting].into_iter().collect() }.fingerprint(&[], 0)
+    };
+    live(rest) != live(theirs.clone())
 }
 
 /// The deadline that goes with the undelivered `part` of an incarnation whose deadline is `mine`.
