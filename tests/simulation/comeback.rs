@@ -359,3 +359,64 @@ fn a_write_of_a_stranger_revives_no_dropped_key() {
     ];
     replay(&AWAY_AND_EMPTIED, 10_901_759, &steps);
 }
+
+/// Node 2 creates the key after the deadline that only the removed node knows. The others have
+/// not dropped the key for all that.
+#[test]
+fn an_undelivered_deadline_ends_a_key_that_a_member_has_created_too() {
+    let steps = [
+        (527, Action::Fault(Fault::Save { node: 3 })),
+        (924, Action::Fault(Fault::Save { node: 3 })),
+        (1_125, Action::Command(2, Command::Store { place: 7, members: 32 })),
+        (
+            2_278,
+            Action::Command(1, Command::Insert { place: 7, members: 61, ends: MemberTtl::Keep }),
+        ),
+        (2_407, Action::Fault(Fault::Persist { node: 2 })),
+        (2_560, Action::Fault(Fault::Persist { node: 1 })),
+        (2_640, Action::Fault(Fault::Reset { a: 2, b: 0 })),
+        (
+            4_036,
+            Action::Command(1, Command::Insert { place: 7, members: 32, ends: MemberTtl::Keep }),
+        ),
+        (
+            4_055,
+            Action::Command(0, Command::Insert { place: 7, members: 8, ends: MemberTtl::Keep }),
+        ),
+        (4_055, Action::Fault(Fault::Persist { node: 1 })),
+        (4_130, Action::Command(2, Command::Set { place: 24, text: "1000", ends: Deadline::Keep })),
+        (4_842, Action::Fault(Fault::Persist { node: 0 })),
+        (4_936, Action::Fault(Fault::Persist { node: 2 })),
+        (6_806, Action::Command(1, Command::Count { place: 2, down: false })),
+        (9_841, Action::Command(3, Command::Expire { place: 2, in_ms: Some(357) })),
+        (10_232, Action::Command(2, Command::Count { place: 2, down: false })),
+        (10_421, Action::Command(3, Command::Set { place: 2, text: "0", ends: Deadline::Keep })),
+        (10_429, Action::Fault(Fault::Forget { on: 1, node: 3 })),
+    ];
+    replay(&AWAY_AND_EMPTIED, 12_100_436, &steps);
+}
+
+/// Node 2 takes the count of a stranger for one that has expired, so its SET does not remove it.
+#[test]
+fn a_set_need_not_remove_what_its_node_took_for_expired() {
+    let steps = [
+        (2_049, Action::Command(2, Command::Count { place: 15, down: false })),
+        (
+            2_067,
+            Action::Command(2, Command::Set { place: 1, text: "1000", ends: Deadline::At(129) }),
+        ),
+        (2_083, Action::Fault(Fault::Wipe { node: 2 })),
+        (2_674, Action::Fault(Fault::Kill { node: 1 })),
+        (2_857, Action::Fault(Fault::Split { side: 18 })),
+        (3_167, Action::Fault(Fault::Start { node: 2 })),
+        (3_170, Action::Fault(Fault::Start { node: 4 })),
+        (3_499, Action::Command(3, Command::Swap)),
+        (4_355, Action::Fault(Fault::Start { node: 1 })),
+        (5_160, Action::Fault(Fault::Wipe { node: 2 })),
+        (5_800, Action::Fault(Fault::Start { node: 2 })),
+        (6_807, Action::Command(4, Command::Count { place: 1, down: true })),
+        (8_297, Action::Fault(Fault::Heal)),
+        (9_170, Action::Command(2, Command::Set { place: 1, text: "-100", ends: Deadline::Clear })),
+    ];
+    replay(&AWAY_AND_EMPTIED, 12_100_287, &steps);
+}

@@ -69,7 +69,8 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
         for incarnation in &event.incarnations {
             let seen = incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             let counts = !forgotten.contains(&(incarnation.write_id, *id))
-                || is_present(*id) && may_come_back(*id);
+                || is_present(*id) && may_come_back(*id)
+                || *fate == Fate::Apart && events.is_forgotten_only_as_expired(*incarnation, *id);
             match &event.effect {
                 Effect::Add(_) if counts => drop(seen.adds.insert(*id)),
                 Effect::Insert(..) if counts => drop(seen.inserts.insert(*id)),
@@ -110,6 +111,16 @@ impl Events<'_> {
     fn forgotten(&self) -> BTreeSet<(WriteId, EventId)> {
         let forgets = self.events.iter().flat_map(|(_, _, event)| &event.forgets);
         forgets.map(|(incarnation, id)| (incarnation.write_id, *id)).collect()
+    }
+
+    /// Whether all that removed an event had found its incarnation expired, and begun the next one.
+    /// Their nodes never showed the event, and do not send the tombstones of a sealed incarnation.
+    fn is_forgotten_only_as_expired(&self, incarnation: IncarnationId, id: EventId) -> bool {
+        let next = self.deadline_of(incarnation, |fate| fate == Fate::Counts).write_id;
+        let events = self.events.iter().map(|(_, _, event)| event);
+        let mut removals = events.filter(|it| it.forgets.iter().any(|(_, other)| *other == id));
+        next != incarnation.write_id
+            && removals.all(|it| it.incarnations.iter().any(|begun| begun.write_id == next))
     }
 
     /// The incarnation that an event about `incarnation` belongs to: the next one if `incarnation`
