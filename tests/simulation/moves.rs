@@ -10,6 +10,7 @@ use crate::simulator::profiles::{
 use crate::simulator::runner::{explore, replay};
 #[cfg(debug_assertions)]
 use headcount::base::planted::Bug;
+use headcount::crdt::Deadline;
 
 #[test]
 fn keys_move_while_they_are_written() {
@@ -203,4 +204,144 @@ fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
         (9_237, Action::Fault(Fault::Heal)),
     ];
     replay(&MOVES_AND_AWAY, 10_600_765, &steps);
+}
+
+/// Node 2 compares itself with the group that gets slots, before it has the batch of node 0.
+#[test]
+fn a_group_that_gives_slots_away_gets_no_token_without_its_effects() {
+    let steps = [
+        (262, Action::Command(2, Command::Insert { place: 8, members: 41, ends: MemberTtl::Keep })),
+        (495, Action::Command(3, Command::Count { place: 21, down: false })),
+        (
+            528,
+            Action::Command(
+                3,
+                Command::Insert { place: 8, members: 2, ends: MemberTtl::IfNew(867) },
+            ),
+        ),
+        (
+            658,
+            Action::Command(0, Command::Insert { place: 10, members: 19, ends: MemberTtl::Keep }),
+        ),
+        (766, Action::Command(1, Command::CountFloat { place: 4, down: false })),
+        (778, Action::Command(0, Command::CountFloat { place: 24, down: true })),
+        (
+            821,
+            Action::Command(
+                2,
+                Command::Typed { place: 30, dice: 3_848_749_011_306_848_946, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (833, Action::Command(3, Command::Expire { place: 4, in_ms: Some(306) })),
+        (943, Action::Command(0, Command::Pop { place: 8, pick: 2 })),
+        (1_048, Action::Command(0, Command::Count { place: 4, down: false })),
+        (1_258, Action::Command(3, Command::Expire { place: 24, in_ms: None })),
+        (1_372, Action::Command(1, Command::Count { place: 4, down: false })),
+        (1_509, Action::Command(2, Command::Set { place: 25, text: "1000", ends: Deadline::Keep })),
+        (1_521, Action::Command(3, Command::CountFloat { place: 3, down: false })),
+        (1_588, Action::Command(2, Command::CountFloat { place: 3, down: false })),
+        (1_617, Action::Fault(Fault::Reset { a: 1, b: 0 })),
+        (1_692, Action::Command(1, Command::CountFloat { place: 15, down: true })),
+        (1_746, Action::Command(0, Command::CountFloat { place: 3, down: false })),
+        (1_801, Action::Command(2, Command::Count { place: 25, down: false })),
+        (1_863, Action::Command(0, Command::Set { place: 3, text: "1000", ends: Deadline::Clear })),
+        (1_935, Action::Command(3, Command::Count { place: 25, down: false })),
+        (
+            1_956,
+            Action::Command(
+                1,
+                Command::Insert { place: 10, members: 8, ends: MemberTtl::In(Some(165)) },
+            ),
+        ),
+        (
+            1_988,
+            Action::Command(2, Command::Insert { place: 8, members: 53, ends: MemberTtl::Keep }),
+        ),
+        (
+            2_122,
+            Action::Command(
+                3,
+                Command::Typed { place: 26, dice: 11_618_340_582_843_948_531, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (2_130, Action::Command(3, Command::ExpireMember { place: 10, member: 0, in_ms: None })),
+        (2_318, Action::Command(0, Command::Count { place: 4, down: false })),
+        (2_448, Action::Command(2, Command::Count { place: 4, down: false })),
+        (
+            2_504,
+            Action::Command(
+                0,
+                Command::Typed { place: 31, dice: 9_861_086_125_687_327_264, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            2_556,
+            Action::Command(1, Command::Insert { place: 19, members: 32, ends: MemberTtl::Keep }),
+        ),
+        (2_646, Action::Command(0, Command::Expire { place: 10, in_ms: Some(410) })),
+        (2_671, Action::Command(2, Command::Delete { place: 3 })),
+        (2_688, Action::Command(0, Command::Count { place: 14, down: false })),
+        (
+            2_831,
+            Action::Command(
+                3,
+                Command::Typed { place: 26, dice: 12_547_396_091_229_774_423, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (2_881, Action::Fault(Fault::Loss { permille: 188 })),
+        (2_946, Action::Command(0, Command::Remove { place: 24, member: 0 })),
+        (2_968, Action::Command(3, Command::Expire { place: 15, in_ms: Some(65) })),
+        (
+            2_985,
+            Action::Command(2, Command::Insert { place: 19, members: 26, ends: MemberTtl::Keep }),
+        ),
+        (
+            3_015,
+            Action::Command(
+                2,
+                Command::Typed { place: 26, dice: 6_237_477_622_120_252_238, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_171,
+            Action::Command(2, Command::Insert { place: 19, members: 16, ends: MemberTtl::Keep }),
+        ),
+        (3_172, Action::Fault(Fault::Split { side: 2 })),
+        (
+            3_216,
+            Action::Command(
+                2,
+                Command::Typed { place: 31, dice: 16_492_630_626_869_743_673, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_261,
+            Action::Command(3, Command::Insert { place: 8, members: 8, ends: MemberTtl::Keep }),
+        ),
+        (3_360, Action::Command(3, Command::Delete { place: 4 })),
+        (
+            3_762,
+            Action::Command(
+                0,
+                Command::Typed { place: 26, dice: 10_802_248_018_677_658_197, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (
+            3_815,
+            Action::Command(
+                3,
+                Command::Typed { place: 26, dice: 16_986_023_200_895_521_418, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (3_850, Action::Fault(Fault::Assign { on: 3, units: 16_300, to: 1 })),
+        (4_170, Action::Fault(Fault::Loss { permille: 0 })),
+        (
+            4_305,
+            Action::Command(
+                2,
+                Command::Typed { place: 26, dice: 1_921_418_086_935_019_020, ttl_max_ms: 1_500 },
+            ),
+        ),
+    ];
+    replay(&MOVES_AND_AWAY, 12_100_398, &steps);
 }

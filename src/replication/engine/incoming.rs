@@ -335,8 +335,10 @@ impl Engine {
         }
         let (needed, is_alike) = (self.slots_of(node), self.view.is_in_my_group(node));
         // A group that is getting slots needs their tokens, even if it has written them earlier.
-        let (view, is_moving) = (&self.view, self.view.slot_map().is_moving());
-        let withholds = |writer| !is_alike && !is_moving && view.are_in_one_group(writer, node);
+        let (view, group) = (&self.view, self.view.slot_map().group_of(node));
+        let gets_slots =
+            view.slot_map().runs().any(|run| run.home.is_moving() && run.home.to() == group);
+        let withholds = |writer| !is_alike && !gets_slots && view.are_in_one_group(writer, node);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let known = Known {
             keyspace,
