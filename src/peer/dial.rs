@@ -151,7 +151,11 @@ async fn try_one(
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
     let mut wire = Wire::new(secured.map_err(|_| LinkError::Silent)??);
     // Links are numbered in the order of their greetings.
-    let (id, greeting) = (shared.next_link(), shared.engine(|engine, _| engine.greeting()));
+    let id = shared.next_link();
+    let greeting = shared.engine(|engine, now| match engine.may_dial(address, now) {
+        true => Ok(engine.greeting()),
+        false => Err(Refusal::NotReady),
+    })?;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
     let (peer, resume) = answer.map_err(|_| LinkError::Silent)??;

@@ -1,5 +1,5 @@
-//! A node that starts from an old copy of its directory keeps what it writes before it reaches the
-//! others, although the copy does not know that the node has used its epoch since.
+//! Nodes that start from old copies of their directories lose neither what they write before they
+//! reach the others, nor what the others have.
 
 use std::path::Path;
 
@@ -109,4 +109,74 @@ fn a_members_copy_that_runs_without_a_cluster_port_loses_no_write() {
     write_as_member(&mut cluster, &folder, &["INCRBY views 10", "SADD online early"]);
     count_standalone(&copied, "1000");
     write_from_copy(&mut cluster, &copied, 1112);
+}
+
+/// Runs nodes 0 and 1, which are given all addresses.
+fn run_two(cluster: &mut Cluster, folders: [&TempDir; 2]) {
+    for (node, folder) in folders.into_iter().enumerate() {
+        let peers = [1 - node, 2].map(|peer| cluster.network.address(peer).to_string());
+        let peers = ["--cluster-peer", &peers[0], "--cluster-peer", &peers[1]];
+        cluster.run_with(node, &[&logging_in(folder)[..], &peers].concat());
+    }
+}
+
+fn count_on_all(cluster: &Cluster) {
+    cluster.wait_for_links();
+    cluster.running().for_each(|node| tell(&mut cluster.connect(node), &["INCR views"]));
+    cluster.converge();
+}
+
+/// Has node 2 join after the directories of the others were copied, and starts these from their
+/// copies while it is cut off. The copy of node 1 is `runs_apart` runs later than that of node 0.
+/// Returns the cluster and the copies.
+fn two_copies_that_have_met(runs_apart: usize) -> (Cluster, [TempDir; 2]) {
+    let mut cluster = Cluster::planned(&["--cluster-node-timeout", "3000"]);
+    let folders = [(); 2].map(|()| TempDir::new().expect("a folder"));
+    run_two(&mut cluster, folders.each_ref());
+    count_on_all(&cluster);
+    (0..2).for_each(|node| cluster.stop(node));
+    let first = copy_of(&folders[0]);
+    for _ in 0..runs_apart {
+        run_two(&mut cluster, folders.each_ref());
+        cluster.wait_for_links();
+        (0..2).for_each(|node| cluster.stop(node));
+    }
+    let copies = [first, copy_of(&folders[1])];
+    run_two(&mut cluster, folders.each_ref());
+    cluster.run(2);
+    count_on_all(&cluster);
+    eventually("the view is agreed", || {
+        cluster.server(2).info("view_agreed").as_deref() == Some("1")
+    });
+    (0..2).for_each(|node| cluster.stop(node));
+    cluster.between(&[0, 1], &[2], Way::Reset);
+    run_two(&mut cluster, copies.each_ref());
+    eventually("the copies have met", || cluster.peer(0, 1).contains(",link=up,"));
+    (cluster, copies)
+}
+
+fn assert_all_counts_remain(cluster: &Cluster) {
+    cluster.heal().wait_for_links();
+    cluster.converge();
+    for node in 0..3 {
+        assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET views"), 5, "node {node}");
+    }
+}
+
+/// If one copy forgot the other, it would refuse node 2 for having met a removed node.
+#[test]
+fn two_copies_take_the_data_of_a_member_that_they_do_not_know() {
+    let (cluster, copies) = two_copies_that_have_met(0);
+    // Node 1 learns first that it is out of date.
+    cluster.between(&[1], &[2], Way::Open);
+    let log = || std::fs::read_to_string(copies[1].path().join("log")).expect("a log");
+    eventually("a copy rejoins", || log().contains("The node rejoins"));
+    assert_all_counts_remain(&cluster);
+}
+
+/// The later copy has forgotten the earlier one, so both refuse node 2.
+#[test]
+fn a_member_that_old_copies_refuse_keeps_its_data() {
+    let (cluster, _copies) = two_copies_that_have_met(1);
+    assert_all_counts_remain(&cluster);
 }

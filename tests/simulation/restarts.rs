@@ -165,3 +165,22 @@ fn a_copy_without_members_takes_a_fresh_epoch() {
     ];
     replay(&RESTARTS, 10_601_633, &steps);
 }
+
+/// The copy is started twice, and has then logged as many groups as the original had reported.
+#[test]
+fn an_old_copy_that_starts_twice_is_noticed() {
+    let steps = [
+        (4_374, Action::Command(2, Command::Set { place: 6, text: "word", ends: Deadline::Clear })),
+        (7_130, Action::Fault(Fault::CopyDisk { node: 2 })),
+        (7_403, Action::Fault(Fault::Save { node: 2 })),
+        (9_512, Action::Command(1, Command::Delete { place: 6 })),
+        (9_865, Action::Fault(Fault::Persist { node: 3 })),
+        (10_874, Action::Fault(Fault::Persist { node: 2 })),
+        (11_093, Action::Fault(Fault::RestoreDisk { node: 2 })),
+        (11_830, Action::Fault(Fault::Persist { node: 0 })),
+        (11_868, Action::Fault(Fault::Start { node: 2 })),
+        (11_928, Action::Fault(Fault::Kill { node: 2 })),
+        (12_019, Action::Fault(Fault::Persist { node: 3 })),
+    ];
+    replay(&RESTARTS, 12_100_078, &steps);
+}

@@ -172,7 +172,7 @@ impl Engine {
     pub fn begin_journal(&mut self, at_ms: u64) {
         self.identity.set_survives(true);
         self.versions.persisted(self.versions.holds().clone());
-        self.keep_journal();
+        self.journal.get_or_insert_default().note_peer();
         self.suspend_journal(at_ms);
     }
 
@@ -204,7 +204,7 @@ impl Engine {
             collected: self.collector.record().all(),
             reserved: self.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: self.identity.epochs().clone(),
-            groups: self.journal.as_ref().map_or(0, Journal::total_taken),
+            groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
             stale_since_ms: None,
         }
     }

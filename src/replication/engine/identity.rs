@@ -67,6 +67,7 @@ impl Engine {
     /// disk has gone back. The node lacks what it had confirmed.
     pub(super) fn mark_outdated(&mut self, address: &str, now: Now) {
         if self.ask_to_be_forgotten(now) {
+            self.identity.note_witness(address, now);
             tracing::error!(
                 "The data in `dir` is out of date, perhaps because it was copied: the node at \
                  {address} has met this one with later data. This node now fetches the others' data"
@@ -106,7 +107,9 @@ impl Engine {
         let is_lacking = |known: &KnownStream| known.upto < self.shared(known.epoch).last();
         let is_informed = away.is_empty() || !refusal.streams.iter().any(is_lacking);
         let refusal = &Forgotten { settled: refusal.settled && is_informed, ..refusal.clone() };
-        let Some(how) = self.rejoining.may_rejoin(&self.view, address, refusal, away, now) else {
+        let Engine { identity, versions, view, peers, rejoining, .. } = self;
+        let reports = VersionReports { identity, versions, view, peers };
+        let Some(how) = rejoining.may_rejoin(reports, address, refusal, away, now) else {
             return;
         };
         let (node, slot_map) = (self.settings().node, self.view.slot_map().clone());

@@ -27,7 +27,18 @@ impl Engine {
         if is_leaving || (self.peers.has_addresses() && !self.may_connect()) {
             return Vec::new();
         }
-        self.peers.take_dials(now)
+        let (dials, postponed): (Vec<Dial>, Vec<Dial>) = (self.peers.take_dials(now).into_iter())
+            .partition(|dial| self.may_dial(&dial.address, now));
+        for dial in postponed {
+            self.not_reached(&dial.address, now);
+        }
+        dials
+    }
+
+    /// Whether this node may greet the peer at an address. That can change while it is dialled.
+    #[must_use]
+    pub fn may_dial(&self, address: &str, now: Now) -> bool {
+        self.identity.may_dial(address, now)
     }
 
     /// This node's greeting, for the handshake of its next connection.
@@ -207,6 +218,7 @@ impl Engine {
         let entry = Entry { run: *run, ..Entry::member(*node, *incarnation, address) };
         self.admit(&entry, now);
         self.peers.greeted(greeting, now);
+        self.journal.iter_mut().for_each(Journal::note_peer);
     }
 }
 
@@ -333,7 +345,7 @@ impl Engine {
             sealed: sealed.clone(),
             swept_ms,
             collected: self.collector.record().all(),
-            kept: self.journal.as_ref().map_or(0, Journal::total_kept),
+            kept: self.journal.as_ref().map_or(0, |journal| journal.counted().1),
             met: self.peers.met(),
             parted: Appended(self.peers.parted(self.view.others())),
             move_progress: Appended(self.move_progress()),

@@ -26,6 +26,9 @@ const ANSWERED_WITHIN_MS: u64 = 1_000;
 /// more epochs.
 const EPOCHS_MAX: usize = 16;
 
+/// How long an outdated node asks only the peer that has told it so to forget it.
+const WITNESS_FIRST_MS: u64 = 20_000;
+
 /// Maximum number of earlier epochs in a greeting, which has to fit in a handshake.
 const TOLD_EPOCHS_MAX: usize = 256;
 
@@ -42,6 +45,8 @@ pub struct Identity {
     /// Whether a peer has met a later run of this incarnation. This node's disk then holds an older
     /// state than it once did.
     is_outdated: bool,
+    /// The address of the peer that has said so, and until when (monotonic ms) only it is dialled.
+    witness: Option<(String, u64)>,
     /// Number of greetings, one for each connection that was dialled.
     connections: u64,
 }
@@ -76,6 +81,7 @@ impl Identity {
             proposal: None,
             groups_at_start: 0,
             is_outdated: false,
+            witness: None,
             connections: 0,
             settings,
         }
@@ -293,6 +299,26 @@ impl Identity {
         !std::mem::replace(&mut self.is_outdated, true)
     }
 
+    /// Records which peer has said that this node is outdated.
+    pub fn note_witness(&mut self, address: &str, now: Now) {
+        self.witness = Some((address.to_owned(), now.mono_ms + WITNESS_FIRST_MS));
+    }
+
+    /// Whether the peer at this address has said that this node is outdated.
+    #[must_use]
+    pub fn is_witness(&self, address: &str) -> bool {
+        self.witness.as_ref().is_some_and(|(witness, _)| witness == address)
+    }
+
+    /// Whether this node may dial an address. An outdated node first turns to the peer that has
+    /// later data. Other peers may run on old copies, too: if they forgot this node, they would
+    /// refuse the members that have joined since, and these would drop their data.
+    #[must_use]
+    pub fn may_dial(&self, address: &str, now: Now) -> bool {
+        let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
+        witness.is_none_or(|(witness, _)| witness == address)
+    }
+
     /// Whether this incarnation asks the members to forget it.
     #[must_use]
     pub fn is_outdated(&self) -> bool {
@@ -313,6 +339,6 @@ impl Identity {
         (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);
         self.epochs = Epochs::begin(replica.epoch, !self.settings.is_alone(), self.epochs.starts);
-        (self.proposal, self.is_outdated) = (None, false);
+        (self.proposal, self.is_outdated, self.witness) = (None, false, None);
     }
 }

@@ -6,6 +6,7 @@
 //! group is durable. docs/design/file-format.md describes the payloads.
 
 mod coverage;
+mod group_count;
 pub mod replay;
 mod replica_state;
 pub mod saving;
@@ -20,6 +21,7 @@ use super::wire::{SealedFrame, VersionVector};
 use crate::base::{Name, Replica, Stamp, Tag};
 use crate::store::{KeyTombstones, SlotSet};
 use coverage::{Coverage, suspended};
+use group_count::GroupCount;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -213,6 +215,7 @@ pub struct Journal {
     total_taken: u64,
     /// Number of groups that are durable, over all runs.
     total_kept: u64,
+    count: GroupCount,
     /// The contacts that are durably recorded.
     announced: Announced,
 }
@@ -314,6 +317,18 @@ impl Journal {
     /// Continues the count of groups of earlier runs.
     pub fn go_on(&mut self, total: u64) {
         (self.total_taken, self.total_kept) = (total, total);
+        self.count = GroupCount::new(total);
+    }
+
+    /// Records that this run has met a peer, so that its further groups count.
+    pub fn note_peer(&mut self) {
+        self.count.begin(self.total_taken);
+    }
+
+    /// How many of the groups that were taken count, and how many of the durable ones.
+    #[must_use]
+    pub fn counted(&self) -> (u64, u64) {
+        (self.count.of(self.total_taken), self.count.of(self.total_kept))
     }
 
     /// The number, over all runs, of the group that will have all present records.
@@ -442,7 +457,7 @@ impl Journal {
     /// Takes the records as a group, with `replica_state` as the last one.
     pub fn close_group(&mut self, mut replica_state: ReplicaState, claims: Claims) -> Group {
         (self.last_taken, self.total_taken) = (self.last_taken + 1, self.total_taken + 1);
-        replica_state.groups = self.total_taken;
+        replica_state.groups = self.count.of(self.total_taken);
         let Record { kind, payload } = replica_state.record_after(self.replica_state.as_ref());
         self.push(kind, payload);
         self.replica_state = Some(replica_state);

@@ -33,7 +33,7 @@ pub struct ReplicaState {
     /// The node has given no stamp after this one.
     pub(in crate::replication) reserved: Stamp,
     pub(in crate::replication) epochs: Epochs,
-    /// Number of groups of journal records, including the one that contains this state.
+    /// Number of groups of journal records that count, up to the one that contains this state.
     pub(in crate::replication) groups: u64,
     /// This and the slot map follow the other fields, in a record of its own kind.
     #[serde(skip)]

@@ -3,6 +3,7 @@
 use super::Rejoining;
 use crate::replication::caller::Now;
 use crate::replication::members::View;
+use crate::replication::versions::VersionReports;
 use crate::replication::wire::{Away, Entry, Forgotten};
 use std::cmp::Reverse;
 
@@ -15,7 +16,7 @@ pub enum Return {
     /// It fetches the members' data, and merges its undelivered writes.
     Anew,
     /// It keeps its data, because no member is known to have it: its group may have no other node,
-    /// or the data comes from nodes that the members have never met.
+    /// the data comes from nodes that the members have never met, or they run on old copies.
     WithData,
 }
 
@@ -24,7 +25,7 @@ impl Rejoining {
     /// forgotten; `away` are the members that the others cannot reach. Logs what is in the way.
     pub fn may_rejoin(
         &mut self,
-        view: &View,
+        VersionReports { identity, view, .. }: VersionReports<'_>,
         address: &str,
         refusal: &Forgotten,
         away: &[Away],
@@ -42,11 +43,14 @@ impl Rejoining {
             self.wait_for(away);
             return None;
         }
-        if !gives_way(view, address, refusal) {
+        if !identity.is_witness(address) && !gives_way(view, address, refusal) {
             return None;
         }
         (self.awaited, self.refused_since_ms) = (Vec::new(), None);
-        if is_divided && keepers.is_empty() { Some(Return::WithData) } else { how }
+        match is_divided && keepers.is_empty() || has_gone_back(view, refusal) {
+            true => Some(Return::WithData),
+            false => how,
+        }
     }
 
     /// How this node rejoins although it has met nodes that the refusing one does not know. No
@@ -121,6 +125,18 @@ fn gives_way(view: &View, address: &str, refusal: &Forgotten) -> bool {
         return false;
     }
     rank(view.members()) < rank(refusal.members.iter().filter(|entry| entry.is_member()))
+}
+
+/// Whether the refusing side runs on old copies: it has never met this node, although one of its
+/// members has agreed with this node on the view.
+fn has_gone_back(view: &View, refusal: &Forgotten) -> bool {
+    let has_agreed = |entry: &Entry| {
+        view.quorum().contains(&entry.node)
+            && view.get(entry.node).is_some_and(|known| known.incarnation == entry.incarnation)
+    };
+    let mine = refusal.members.iter().find(|entry| entry.node == view.me());
+    let is_met = |entry: &Entry| entry.incarnation == refusal.incarnation && entry.was_connected();
+    !mine.is_some_and(is_met) && refusal.members.iter().any(|it| it.is_member() && has_agreed(it))
 }
 
 /// Orders the sides of a cluster by their members. The greater side keeps its data.
