@@ -184,3 +184,25 @@ fn an_old_copy_that_starts_twice_is_noticed() {
     ];
     replay(&RESTARTS, 12_100_078, &steps);
 }
+
+/// The members know only a later incarnation of the node, and have not gone back themselves.
+#[test]
+fn a_copy_from_before_a_rejoin_drops_its_data() {
+    let steps = [
+        (1_191, Action::Command(1, Command::Count { place: 4, down: false })),
+        (1_474, Action::Fault(Fault::Save { node: 2 })),
+        (2_370, Action::Fault(Fault::CopyDisk { node: 2 })),
+        (2_966, Action::Fault(Fault::Kill { node: 2 })),
+        (4_671, Action::Fault(Fault::Start { node: 2 })),
+        (4_741, Action::Fault(Fault::RestoreDisk { node: 2 })),
+        (5_748, Action::Fault(Fault::Start { node: 2 })),
+        (
+            6_209,
+            Action::Command(1, Command::Set { place: 4, text: "7", ends: Deadline::At(1_397) }),
+        ),
+        (9_287, Action::Command(2, Command::Append { place: 6 })),
+        (10_838, Action::Fault(Fault::Save { node: 0 })),
+        (10_966, Action::Fault(Fault::RestoreDisk { node: 2 })),
+    ];
+    replay(&RESTARTS, 12_200_812, &steps);
+}

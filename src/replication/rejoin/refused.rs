@@ -135,7 +135,11 @@ fn has_gone_back(view: &View, refusal: &Forgotten) -> bool {
             && view.get(entry.node).is_some_and(|known| known.incarnation == entry.incarnation)
     };
     let mine = refusal.members.iter().find(|entry| entry.node == view.me());
-    let is_met = |entry: &Entry| entry.incarnation == refusal.incarnation && entry.was_connected();
+    // If they know a later incarnation, it is this node that has gone back.
+    let is_met = |entry: &Entry| {
+        entry.incarnation > refusal.incarnation
+            || entry.incarnation == refusal.incarnation && entry.was_connected()
+    };
     !mine.is_some_and(is_met) && refusal.members.iter().any(|it| it.is_member() && has_agreed(it))
 }
 
