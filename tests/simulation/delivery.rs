@@ -205,3 +205,18 @@ fn a_removed_node_keeps_what_no_member_has_durably() {
     ];
     replay(&DELIVERY_AND_AWAY, 10_603_113, &steps);
 }
+
+/// Node 0 brings back an entry that IDMP had removed. The reader of node 3 had stopped there.
+#[test]
+fn a_reader_may_lose_its_place_when_a_repeated_entry_comes_back() {
+    let steps = [
+        (740, Action::Command(3, Command::Delivery { dice: 10_775_457_875_594_802_794 })),
+        (752, Action::Command(0, Command::Delivery { dice: 14_459_340_492_577_636_794 })),
+        (1_749, Action::Command(0, Command::Delivery { dice: 8_089_552_801_893_215_726 })),
+        (2_513, Action::Command(2, Command::Delivery { dice: 2_679_318_973_561_053_761 })),
+        (2_723, Action::Command(3, Command::Delivery { dice: 14_798_666_565_400_417_584 })),
+        (2_762, Action::Fault(Fault::Split { side: 1 })),
+        (9_192, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DELIVERY_AND_AWAY, 12_202_072, &steps);
+}

@@ -70,8 +70,7 @@ impl Room {
     /// Adds that each drain may be missing which a process run made before a node met it. By R4,
     /// that node gets only its later batches.
     pub fn with_unmet(mut self, run: usize, world: &World<'_>) -> Room {
-        let met = world.runs.iter().filter_map(|it| it.met.get(&run).copied()).max();
-        let open = (0..met.unwrap_or(0)).filter(|id| !world.is_sure(*id));
+        let open = (0..world.last_meeting(run)).filter(|id| !world.is_sure(*id));
         let origins = open.map(|id| world.history.event(id).origin);
         let drains: BTreeSet<u64> =
             origins.filter(|it| it.process == run).map(|it| it.drain).collect();
@@ -174,6 +173,11 @@ impl World<'_> {
         self.is_certain(id) && !self.history.has_returned(id)
     }
 
+    /// The length of the history when the last of the other processes met this one.
+    fn last_meeting(&self, run: usize) -> EventId {
+        self.runs.iter().filter_map(|it| it.met.get(&run).copied()).max().unwrap_or(0)
+    }
+
     /// Whether a node that has one batch of a process also has all earlier ones. That does not hold
     /// if batches can be dropped from the window, because their keys are then compared one by one,
     /// nor with several groups, because each node gets the keys that it keeps.
@@ -205,7 +209,9 @@ impl World<'_> {
         }
         // A node that was met late has the later changes of members without the earlier.
         let is_unproven = |drain: &u64| has_members && cuts[..cuts.len() - 1].contains(drain);
-        let unmet = open.range(..=least).copied().filter(is_unproven).take(DROPPED_MAX);
+        let early = events.iter().filter(|(id, _)| *id < self.last_meeting(run));
+        let upto = early.map(|(_, event)| event.origin.drain).fold(least, u64::max);
+        let unmet = open.range(..=upto).copied().filter(is_unproven).take(DROPPED_MAX);
         let unmet: Vec<u64> = unmet.collect();
         doubts.extend((!unmet.is_empty()).then_some((run, Doubt::Dropped(unmet))));
         let drains = events.iter().map(|(_, event)| event.origin.drain);

@@ -13,7 +13,7 @@ const TOKENS: u64 = 4;
 /// An entry that a command has added.
 pub(super) struct Added {
     pub id: EventId,
-    token: Option<u8>,
+    pub token: Option<u8>,
 }
 
 pub(super) fn stream() -> KeyRef<'static> {

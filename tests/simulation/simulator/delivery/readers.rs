@@ -54,14 +54,17 @@ impl Deliveries {
 }
 
 impl World<'_> {
-    /// Has those readers begin again that have got an entry which was trimmed and may have come
-    /// back with a removed node. It has another place in the order of arrival then.
+    /// Has those readers begin again that have got an entry which was trimmed or replaced, and
+    /// may have come back with a removed node. It has another place in the order of arrival then.
     pub(super) fn excuse_readers(&mut self) {
         let mut readers = std::mem::take(&mut self.deliveries.readers);
         readers.retain(|_, reader| {
             !reader.got.iter().any(|number| {
-                let id = self.deliveries.entries[*number].id;
-                self.deliveries.trimmed.contains_key(number)
+                let Deliveries { entries, trimmed, .. } = &self.deliveries;
+                let (id, token) = (entries[*number].id, &entries[*number].token);
+                let is_repeated = token.is_some()
+                    && entries.iter().any(|other| other.id != id && other.token == *token);
+                (trimmed.contains_key(number) || is_repeated)
                     && self.history.has_returned(id)
                     && self.may_come_back(id)
             })
