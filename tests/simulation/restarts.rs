@@ -206,3 +206,48 @@ fn a_copy_from_before_a_rejoin_drops_its_data() {
     ];
     replay(&RESTARTS, 12_200_812, &steps);
 }
+
+/// The copy accepts a connection, and is killed before any peer has answered its greeting.
+#[test]
+fn an_old_copy_that_was_only_dialled_is_noticed_at_its_next_start() {
+    let steps = [
+        (1_317, Action::Fault(Fault::Kill { node: 0 })),
+        (1_709, Action::Fault(Fault::Start { node: 0 })),
+        (2_138, Action::Fault(Fault::Save { node: 3 })),
+        (2_572, Action::Command(3, Command::CountFloat { place: 3, down: false })),
+        (2_982, Action::Command(3, Command::Count { place: 16, down: false })),
+        (3_235, Action::Fault(Fault::Persist { node: 0 })),
+        (4_558, Action::Fault(Fault::CopyDisk { node: 0 })),
+        (4_565, Action::Command(2, Command::Delete { place: 3 })),
+        (5_390, Action::Fault(Fault::Persist { node: 1 })),
+        (5_446, Action::Fault(Fault::Persist { node: 3 })),
+        (5_919, Action::Fault(Fault::Persist { node: 0 })),
+        (6_397, Action::Fault(Fault::RestoreDisk { node: 0 })),
+        (6_733, Action::Fault(Fault::Persist { node: 2 })),
+        (7_016, Action::Fault(Fault::Loss { permille: 157 })),
+        (8_284, Action::Fault(Fault::Start { node: 0 })),
+        (8_396, Action::Fault(Fault::Kill { node: 0 })),
+    ];
+    replay(&RESTARTS, 12_301_920, &steps);
+}
+
+/// Node 1 restarts shortly before the copy is put back, and has had no report of node 2.
+#[test]
+fn a_copy_that_no_running_node_can_notice_is_emptied() {
+    let steps = [
+        (845, Action::Command(1, Command::CountFloat { place: 4, down: false })),
+        (1_606, Action::Command(2, Command::Count { place: 12, down: true })),
+        (5_914, Action::Command(1, Command::Set { place: 4, text: "0", ends: Deadline::Keep })),
+        (8_158, Action::Fault(Fault::CopyDisk { node: 2 })),
+        (8_269, Action::Command(0, Command::Count { place: 1, down: false })),
+        (8_422, Action::Command(2, Command::Count { place: 12, down: false })),
+        (11_363, Action::Fault(Fault::Save { node: 0 })),
+        (12_083, Action::Fault(Fault::Save { node: 1 })),
+        (13_030, Action::Fault(Fault::Kill { node: 1 })),
+        (14_156, Action::Fault(Fault::Start { node: 1 })),
+        (14_204, Action::Fault(Fault::Split { side: 5 })),
+        (14_277, Action::Fault(Fault::Kill { node: 0 })),
+        (14_311, Action::Fault(Fault::RestoreDisk { node: 2 })),
+    ];
+    replay(&RESTARTS, 12_302_542, &steps);
+}

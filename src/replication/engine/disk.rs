@@ -172,7 +172,7 @@ impl Engine {
     pub fn begin_journal(&mut self, at_ms: u64) {
         self.identity.set_survives(true);
         self.versions.persisted(self.versions.holds().clone());
-        self.journal.get_or_insert_default().note_peer();
+        self.journal.get_or_insert_default().note_admitted();
         self.suspend_journal(at_ms);
     }
 

@@ -75,6 +75,7 @@ impl Engine {
             return Err(Refusal::Superseded);
         }
         self.meet_peer(&peer, now);
+        self.journal.iter_mut().for_each(Journal::note_admitted);
         let delivered = resume.delivered.min(self.outbound.stream().last());
         // The notice goes first, because a peer that begins with another frame is taken for an
         // older release.
@@ -218,7 +219,6 @@ impl Engine {
         let entry = Entry { run: *run, ..Entry::member(*node, *incarnation, address) };
         self.admit(&entry, now);
         self.peers.greeted(greeting, now);
-        self.journal.iter_mut().for_each(Journal::note_peer);
     }
 }
 

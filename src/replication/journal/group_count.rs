@@ -1,14 +1,14 @@
 //! The number of record groups by which peers notice an old copy of a node's directory.
 //!
-//! What a run logs before it meets a peer is not counted. Otherwise a copy that is started several
-//! times on its own would catch up with the number that the original has reported.
+//! What a run logs before a peer admits it is not counted. Otherwise a copy that is started
+//! several times would catch up with the number that the original has reported.
 
 /// Converts the journal's totals of groups into the number that is recorded and reported.
 #[derive(Debug, Default)]
 pub struct GroupCount {
     /// The total when this run began.
     at_start: u64,
-    /// Number of groups that this run had taken when it met its first peer.
+    /// Number of groups that this run had taken when a peer first admitted it.
     skipped: Option<u64>,
 }
 

@@ -320,8 +320,8 @@ impl Journal {
         self.count = GroupCount::new(total);
     }
 
-    /// Records that this run has met a peer, so that its further groups count.
-    pub fn note_peer(&mut self) {
+    /// Records that a peer has admitted this run, so that its further groups count.
+    pub fn note_admitted(&mut self) {
         self.count.begin(self.total_taken);
     }
 

@@ -41,7 +41,7 @@ impl World<'_> {
             }
             Fault::CopyDisk { node } => {
                 let node = &mut self.nodes[node];
-                node.copy = node.disk.as_ref().map(Disk::copy);
+                (node.copy, node.copied_at) = (node.disk.as_ref().map(Disk::copy), self.runs.len());
             }
             Fault::RestoreDisk { node } => return self.go_back(node),
             Fault::Abandon { node } => {
@@ -205,7 +205,7 @@ impl World<'_> {
         self.survival.lost(index, self.now_ms);
         let node = &mut self.nodes[index];
         let run = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
-        node.went_back_at = (run(&node.disk) == run(&node.copy)).then_some(self.runs.len());
+        node.went_back_at = (run(&node.disk) == run(&node.copy)).then_some(node.copied_at);
         node.disk = node.copy.as_ref().map(Disk::copy);
         let copied_from = run(&node.copy).map(|process| self.runs[process].memory);
         self.memories.push(MemoryFate { is_lost: false, copied_from });

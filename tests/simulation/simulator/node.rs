@@ -25,8 +25,10 @@ pub struct Node {
     pub disk: Option<Disk>,
     /// The copy of the disk that was taken last.
     pub copy: Option<Disk>,
-    /// Set if the disk was replaced by a copy from the same process run: the number of processes
-    /// that had begun by then. Only these can tell that the copy is old.
+    /// Number of processes that had begun when the copy was taken.
+    pub copied_at: usize,
+    /// That number, if the disk was replaced by a copy from the same process run. Later processes
+    /// may never have had a report of that run, and then cannot tell that the copy is old.
     pub went_back_at: Option<usize>,
     /// Offset of the wall clock from virtual time.
     pub offset_ms: i64,
@@ -73,6 +75,7 @@ impl Node {
             process: None,
             disk: None,
             copy: None,
+            copied_at: 0,
             went_back_at: None,
             jumped_from_ms: 0,
             offset_ms: setting.skew_ms.get(index).copied().unwrap_or_default(),
