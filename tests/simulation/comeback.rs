@@ -420,3 +420,19 @@ fn a_set_need_not_remove_what_its_node_took_for_expired() {
     ];
     replay(&AWAY_AND_EMPTIED, 12_100_287, &steps);
 }
+
+/// The last command sets the deadline of the incarnation that node 0 has begun again.
+#[test]
+fn a_deadline_for_a_key_that_was_begun_again_revives_nothing() {
+    let steps = [
+        (1_036, Action::Command(2, Command::Count { place: 6, down: false })),
+        (3_563, Action::Fault(Fault::Split { side: 1 })),
+        (4_335, Action::Command(0, Command::Count { place: 6, down: false })),
+        (5_559, Action::Command(2, Command::Expire { place: 6, in_ms: Some(503) })),
+        (6_495, Action::Command(1, Command::Count { place: 6, down: true })),
+        (8_360, Action::Command(1, Command::Count { place: 17, down: false })),
+        (10_512, Action::Fault(Fault::Heal)),
+        (10_946, Action::Command(2, Command::Swap)),
+    ];
+    replay(&AWAY_AND_EMPTIED, 12_301_857, &steps);
+}

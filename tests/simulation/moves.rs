@@ -345,3 +345,19 @@ fn a_group_that_gives_slots_away_gets_no_token_without_its_effects() {
     ];
     replay(&MOVES_AND_AWAY, 12_100_398, &steps);
 }
+
+/// Node 4 meets node 0 late, and gets its second removal without the first.
+#[test]
+fn a_removal_may_be_lost_with_a_node_that_was_met_late() {
+    let steps = [
+        (151, Action::Fault(Fault::Start { node: 4 })),
+        (875, Action::Command(4, Command::Insert { place: 9, members: 11, ends: MemberTtl::Keep })),
+        (922, Action::Command(0, Command::Set { place: 3, text: "7", ends: Deadline::At(90) })),
+        (1_057, Action::Command(1, Command::CountFloat { place: 3, down: false })),
+        (1_143, Action::Command(0, Command::Remove { place: 9, member: 3 })),
+        (1_186, Action::Command(0, Command::CountFloat { place: 3, down: false })),
+        (1_262, Action::Command(1, Command::Remove { place: 9, member: 0 })),
+        (1_308, Action::Fault(Fault::Kill { node: 0 })),
+    ];
+    replay(&MOVES_AND_LOSSES, 12_302_301, &steps);
+}

@@ -134,9 +134,28 @@ impl World<'_> {
             let variants = [brought, brought.map(reopened), brought.map(at_rejoin)];
             excuses.brought.extend(variants.into_iter().flatten());
         }
+        excuses.brought.extend(self.lasting_deadlines(place));
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
+    }
+
+    /// The deadlines that have ended an incarnation although a command has set another one later.
+    /// Its node had the next incarnation too, and a removed node had begun the old id again.
+    fn lasting_deadlines(&self, place: Place) -> Vec<(IncarnationId, DeadlineWrite)> {
+        let events = || self.history.of(place);
+        let is_lasting = |(of, deadline): &(IncarnationId, DeadlineWrite)| {
+            let sets_both = |(_, event): (EventId, &Event)| {
+                let written = || event.set_deadlines.iter().map(|(it, _)| it);
+                written().any(|it| it == of) && written().any(|it| it.write_id == deadline.write_id)
+            };
+            let has_begun = |(id, event): (EventId, &Event)| {
+                self.history.has_returned(id) && event.incarnations.contains(of)
+            };
+            events().any(sets_both) && events().any(has_begun)
+        };
+        let deadlines = events().flat_map(|(_, event)| event.set_deadlines.iter().copied());
+        deadlines.filter(is_lasting).collect()
     }
 
     /// Whether one of the `present` writes keeps the deadline that the event `set` has set. A

@@ -202,7 +202,7 @@ impl World<'_> {
             doubts.push((run, Doubt::Late(cuts.collect())));
         }
         let has_members = use_of(place) == Use::Hash
-            || events.iter().any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
+            || self.history.of(place).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
         if has_members && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
             doubts.push((run, Doubt::Dropped(open.into_iter().collect())));
             return doubts;
