@@ -20,6 +20,7 @@ mod simulator;
 
 mod add_wins;
 mod comeback;
+mod comeback_races;
 mod confirmed;
 mod convergence;
 mod counts;

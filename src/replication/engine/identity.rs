@@ -224,7 +224,7 @@ impl Engine {
         for deltas in rejoining.merge_due(keyspace, &fetched, outbound.stream().last(), now) {
             let (me, progress, extent) = (self.me(), &*self.progress, Extent::Whole);
             let drain = Drain { keyspace, me, extent, division: None, progress, now };
-            let frame = self.outbound.append(&drain, deltas);
+            let frame = self.outbound.append_together(&drain, deltas);
             self.record_batches(&[frame]);
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
             // No group may drop a key before its new one has this batch.

@@ -85,6 +85,14 @@ impl Outbound {
         self.push(drain, Draft::new(deltas), Stamp::NEVER)
     }
 
+    /// As [`Outbound::append`], for states of which any may have been written by one command.
+    pub fn append_together(&mut self, drain: &Drain<'_>, deltas: Deltas) -> SealedFrame {
+        let mut draft = Draft::new(deltas);
+        let States { deltas, marks } = &mut draft.states;
+        (0..deltas.count()).for_each(|position| marks.add(position, 0));
+        self.push(drain, draft, Stamp::NEVER)
+    }
+
     /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an
     /// earlier one.
     fn push(&mut self, drain: &Drain<'_>, draft: Draft<'_>, upto: Stamp) -> SealedFrame {

@@ -75,7 +75,21 @@ impl Keyspace {
     ) -> Merged {
         self.clock.observe(theirs.max_stamp());
         self.purge_in_steps(key, now_ms);
-        self.merge_locked(&mut self.shard(self.lock_of(key)).write(), key, theirs, readers, now_ms)
+        let mut shard = self.shard(self.lock_of(key)).write();
+        let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
+        // Peers may have dropped the value that a mere deadline has revived here. Unless they get
+        // it, they take that deadline for one of a deleted key, and have all nodes forget it.
+        if merged.revived && self.has_peers() && theirs.kind(now_ms).is_none() {
+            self.mark_merged(&shard, key);
+        }
+        merged
+    }
+
+    /// Has the next drain send a key that a merge has changed in a way that peers cannot repeat.
+    fn mark_merged(&self, shard: &Shard, key: KeyRef<'_>) {
+        if let Some(entry) = shard.find(key.hash, key.name) {
+            self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
+        }
     }
 
     /// As [`Keyspace::merge_delta`], for a key whose shard is held. The caller has observed the
@@ -117,10 +131,8 @@ impl Keyspace {
         }
         if gone {
             shard.remove(key.hash, name);
-        } else if merged.has_removed
-            && let Some(entry) = shard.find(key.hash, name)
-        {
-            self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
+        } else if merged.has_removed {
+            self.mark_merged(shard, key);
         }
         merged
     }

@@ -260,7 +260,8 @@ impl World<'_> {
         }
         self.has_no_baselines(id)
             || self.history.was_kept(id)
-            || self.history.has_returned(id) && run.knows_too_little
+            || self.history.has_returned(id)
+                && (run.knows_too_little || self.have_receivers_lost(id))
     }
 
     /// Whether the members may lack an event although all had confirmed it: they have lost data

@@ -1,0 +1,61 @@
+//! A removed node rejoins while the members differ from each other: one has dropped a key, has lost
+//! its data, or cannot be reached.
+
+use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
+use crate::simulator::profile::Profile;
+use crate::simulator::profiles::{AWAY, AWAY_AND_RESTARTED};
+use crate::simulator::runner::replay;
+use headcount::crdt::Deadline;
+
+/// The rejoined node reaches only one member, which then writes to one key of the pair.
+#[test]
+fn what_a_removed_node_has_written_together_is_forwarded_together() {
+    let steps = [
+        (457, Action::Fault(Fault::Cut { from: 1, to: 0 })),
+        (707, Action::Fault(Fault::Forget { on: 2, node: 1 })),
+        (787, Action::Command(1, Command::SetPair { number: 549 })),
+        (2_332, Action::Command(2, Command::TouchPair { place: 23 })),
+    ];
+    replay(&AWAY, 12_402_748, &steps);
+}
+
+/// Only a member that has lost its data had the count, and has replaced it.
+#[test]
+fn a_count_comes_back_that_no_remaining_member_had_received() {
+    let steps = [
+        (728, Action::Fault(Fault::Split { side: 6 })),
+        (1_579, Action::Command(1, Command::Count { place: 0, down: true })),
+        (1_926, Action::Fault(Fault::Heal)),
+        (1_975, Action::Command(2, Command::Set { place: 0, text: "0", ends: Deadline::Keep })),
+        (2_004, Action::Fault(Fault::Split { side: 2 })),
+        (2_313, Action::Fault(Fault::Kill { node: 2 })),
+        (3_426, Action::Fault(Fault::Start { node: 2 })),
+        (8_601, Action::Fault(Fault::Heal)),
+    ];
+    replay(&Profile::ALL, 12_402_166, &steps);
+}
+
+/// The removed node extends a key that has expired on the members. Only one of them still has its
+/// value, and the others must not take the deadline for that of a deleted key.
+#[test]
+fn a_value_that_one_member_revives_keeps_its_deadline() {
+    let text = Command::Set { place: 3, text: "1000", ends: Deadline::Keep };
+    let members = Command::Insert { place: 7, members: 3, ends: MemberTtl::Keep };
+    for (place, write) in [(3, text), (7, members)] {
+        let steps = [
+            (815, Action::Fault(Fault::Kill { node: 2 })),
+            (929, Action::Command(0, Command::CountZero { place: 21 })),
+            (2_047, Action::Command(0, write)),
+            (2_402, Action::Fault(Fault::Start { node: 2 })),
+            (2_652, Action::Fault(Fault::Split { side: 4 })),
+            (2_941, Action::Fault(Fault::Split { side: 2 })),
+            (3_928, Action::Command(2, Command::Expire { place, in_ms: Some(353) })),
+            (4_919, Action::Command(1, Command::Expire { place, in_ms: Some(1_000_000_000) })),
+            (6_368, Action::Command(1, Command::Count { place: 2, down: false })),
+            (6_547, Action::Fault(Fault::Persist { node: 1 })),
+            (9_308, Action::Fault(Fault::Heal)),
+            (10_594, Action::Fault(Fault::Heal)),
+        ];
+        replay(&AWAY_AND_RESTARTED, 12_402_982, &steps);
+    }
+}
