@@ -220,3 +220,18 @@ fn a_reader_may_lose_its_place_when_a_repeated_entry_comes_back() {
     ];
     replay(&DELIVERY_AND_AWAY, 12_202_072, &steps);
 }
+
+/// Only a node that is then removed gets the later count, whose writer loses it in a crash.
+#[test]
+fn a_removed_node_does_not_cancel_a_count_for_one_that_is_lost() {
+    let steps = [
+        (893, Action::Fault(Fault::Split { side: 4 })),
+        (1_561, Action::Command(0, Command::Delivery { dice: 205_336_025_078_338_955 })),
+        (1_905, Action::Command(2, Command::Delivery { dice: 10_933_591_772_331_720_767 })),
+        (1_923, Action::Fault(Fault::Kill { node: 0 })),
+        (2_489, Action::Fault(Fault::Split { side: 1 })),
+        (2_949, Action::Fault(Fault::Start { node: 0 })),
+        (5_911, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DELIVERY_AND_AWAY, 12_401_838, &steps);
+}

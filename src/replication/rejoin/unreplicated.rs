@@ -5,7 +5,7 @@ use super::saved::{self, EncodedKey};
 use crate::base::{Name, Replica};
 use crate::crdt::{Delivery, Key, Missing};
 use crate::replication::outbound::Baseline;
-use crate::store::{KeyRef, Keys};
+use crate::store::{KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -37,6 +37,11 @@ impl UnreplicatedKey {
         before: Baseline,
         (stream, held): (Replica, u64),
     ) -> Option<UnreplicatedKey> {
+        // A count may have been repeated by one that only this node had, and drops now. The members
+        // find the other repeated counts themselves.
+        if once_tokens::is_derived(db, &name) {
+            return None;
+        }
         let (state, renamed) = (EncodedKey::default(), stream);
         UnreplicatedKey { db, name, state, before, stream, held, renamed, sent_in: None }.read(keys)
     }

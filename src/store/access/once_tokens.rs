@@ -43,8 +43,14 @@ pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
     [shared(token), of_users]
 }
 
+/// Whether nodes derive this key from the notes of tokens.
+#[must_use]
+pub fn is_derived(db: u16, name: &[u8]) -> bool {
+    (db, name) == (TOKENS, repeats().name)
+}
+
 /// The key of the set with the counts that were repeated. No token can have it, because it is the
 /// name of the hash of a reserved one.
-pub(super) fn repeats() -> KeyRef<'static> {
+pub(in crate::store) fn repeats() -> KeyRef<'static> {
     KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0repeats")
 }

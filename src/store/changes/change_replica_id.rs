@@ -4,6 +4,7 @@ use crate::base::{Name, Replica, Stamp};
 use crate::crdt::{Key, LocalContribution};
 use crate::store::forms::{DIRTY, GROUPED, State};
 use crate::store::key::KeyRef;
+use crate::store::once_tokens;
 use crate::store::scope::{Guards, Keys};
 use crate::store::table::{Garbage, Keyspace, db_of};
 use parking_lot::MutexGuard;
@@ -133,6 +134,8 @@ impl Keys<'_> {
         self.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
         self.keyspace.noted.lock().clear();
         self.keyspace.grouped.lock().clear();
+        // `Retries` has a copy of this key, which has to go as well.
+        self.keyspace.note_retried(once_tokens::repeats().name);
     }
 
     /// Inserts a state as a write that this node has to report to its peers.
