@@ -3,7 +3,7 @@
 
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profile::Profile;
-use crate::simulator::profiles::{AWAY, AWAY_AND_RESTARTED};
+use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED};
 use crate::simulator::runner::replay;
 use headcount::crdt::Deadline;
 
@@ -58,4 +58,50 @@ fn a_value_that_one_member_revives_keeps_its_deadline() {
         ];
         replay(&AWAY_AND_RESTARTED, 12_402_982, &steps);
     }
+}
+
+/// The members delete the key and create it again. They had the removed node's deadline before.
+#[test]
+fn a_key_that_was_created_again_does_not_get_a_delivered_deadline() {
+    let steps = [
+        (
+            1_014,
+            Action::Command(
+                0,
+                Command::Insert { place: 8, members: 46, ends: MemberTtl::In(Some(1_000_000_000)) },
+            ),
+        ),
+        (1_588, Action::Command(0, Command::Expire { place: 8, in_ms: Some(1_000_000_000) })),
+        (2_282, Action::Fault(Fault::Split { side: 1 })),
+        (4_153, Action::Command(2, Command::Delete { place: 8 })),
+        (
+            6_476,
+            Action::Command(
+                0,
+                Command::Insert { place: 8, members: 2, ends: MemberTtl::In(Some(97)) },
+            ),
+        ),
+        (
+            11_642,
+            Action::Command(
+                2,
+                Command::Insert { place: 8, members: 19, ends: MemberTtl::In(None) },
+            ),
+        ),
+    ];
+    replay(&AWAY_AND_EMPTIED, 12_501_646, &steps);
+}
+
+/// Two later writes of the members are gone: one was deleted, and the other had lost against it.
+#[test]
+fn a_set_counts_although_later_ones_were_collected() {
+    let steps = [
+        (279, Action::Fault(Fault::Split { side: 4 })),
+        (750, Action::Command(2, Command::Set { place: 9, text: "7", ends: Deadline::Clear })),
+        (850, Action::Command(1, Command::Append { place: 9 })),
+        (874, Action::Command(3, Command::Set { place: 9, text: "7", ends: Deadline::Clear })),
+        (1_753, Action::Command(1, Command::Delete { place: 9 })),
+        (8_226, Action::Fault(Fault::Heal)),
+    ];
+    replay(&AWAY, 12_502_228, &steps);
 }

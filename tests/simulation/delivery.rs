@@ -235,3 +235,20 @@ fn a_removed_node_does_not_cancel_a_count_for_one_that_is_lost() {
     ];
     replay(&DELIVERY_AND_AWAY, 12_401_838, &steps);
 }
+
+/// A new node gets the count with a later one, and the writer loses its data before the record has
+/// followed.
+#[test]
+fn a_count_without_its_record_is_counted_again() {
+    let steps = [
+        (435, Action::Fault(Fault::Slow { from: 2, to: 0, bytes_per_ms: Some(1) })),
+        (437, Action::Command(0, Command::Delivery { dice: 14_813_339_429_847_965_169 })),
+        (437, Action::Fault(Fault::Cut { from: 0, to: 1 })),
+        (544, Action::Fault(Fault::Start { node: 2 })),
+        (561, Action::Command(0, Command::Delivery { dice: 5_163_018_609_298_068_452 })),
+        (880, Action::Fault(Fault::Wipe { node: 0 })),
+        (1_642, Action::Command(1, Command::Delivery { dice: 2_355_740_279_767_261_585 })),
+        (1_939, Action::Fault(Fault::Heal)),
+    ];
+    replay(&DELIVERY, 12_500_313, &steps);
+}

@@ -361,3 +361,21 @@ fn a_removal_may_be_lost_with_a_node_that_was_met_late() {
     ];
     replay(&MOVES_AND_LOSSES, 12_302_301, &steps);
 }
+
+/// A key expires on a node that is alone. The node extends it after another one has begun it again.
+#[test]
+fn an_expire_does_not_revive_what_was_collected_before_nodes_met() {
+    let steps = [
+        (515, Action::Fault(Fault::Split { side: 20 })),
+        (968, Action::Fault(Fault::Start { node: 4 })),
+        (
+            2_511,
+            Action::Command(0, Command::Set { place: 5, text: "word", ends: Deadline::At(308) }),
+        ),
+        (5_387, Action::Command(1, Command::Count { place: 5, down: false })),
+        (5_555, Action::Command(4, Command::Count { place: 5, down: false })),
+        (6_499, Action::Fault(Fault::Heal)),
+        (6_868, Action::Command(1, Command::Expire { place: 5, in_ms: Some(1_000_000_000) })),
+    ];
+    replay(&MOVES_AND_AWAY, 12_503_121, &steps);
+}

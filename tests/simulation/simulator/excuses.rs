@@ -168,7 +168,8 @@ impl World<'_> {
     ) -> bool {
         let (under, others): (Vec<EventId>, Vec<EventId>) =
             present.iter().partition(|id| self.history.event(**id).under == Some(deadline));
-        let may_leave = !others.is_empty() && !self.history.has_returned(set);
+        let is_delivered = !self.history.has_returned(set) || self.receivers(set).next().is_some();
+        let may_leave = !others.is_empty() && is_delivered;
         under.iter().any(|id| !(may_leave && self.history.has_returned(*id)))
     }
 

@@ -31,7 +31,7 @@ pub enum Doubt {
     /// expired.
     Began,
     /// Whether what expired on one side, on this node or on all others, was collected there before
-    /// the node had met any other.
+    /// the node had met any other. What the node wrote after that may have lasted.
     Alone,
 }
 
@@ -48,7 +48,7 @@ impl Doubt {
             Doubt::HandedOn(cuts) | Doubt::Late(cuts) => cuts.len(),
             Doubt::Dropped(drains) => 2 << drains.len(),
             Doubt::Began => 2,
-            Doubt::Alone => 3,
+            Doubt::Alone => 4,
         }
     }
 }
@@ -143,9 +143,19 @@ impl Doubt {
             Doubt::Began if at == 1 && event.is_loose => Fate::Anew,
             Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
             Doubt::Alone if at == 2 && event.is_alone => Fate::Anew,
+            Doubt::Alone if at == 3 && event.is_alone && has_expired(id, world) => Fate::Apart,
             _ => Fate::Counts,
         }
     }
+}
+
+/// Whether the event, or a later one of its process on the key, has a deadline that has passed.
+fn has_expired(id: EventId, world: &World<'_>) -> bool {
+    let event = world.history.event(id);
+    let later = world.history.of(event.place).filter(|(other, _)| *other >= id);
+    let own = later.map(|(_, it)| it).filter(|it| it.origin.process == event.origin.process);
+    own.flat_map(|it| it.set_deadlines.iter().map(|(_, deadline)| *deadline).chain(it.under))
+        .any(|deadline| deadline.at_ms.is_some_and(|at_ms| at_ms <= world.wall_ms()))
 }
 
 /// Whether the event only removes something, and its process has written to the key in a later
@@ -174,7 +184,7 @@ impl World<'_> {
     }
 
     /// The length of the history when the last of the other processes met this one.
-    fn last_meeting(&self, run: usize) -> EventId {
+    pub fn last_meeting(&self, run: usize) -> EventId {
         self.runs.iter().filter_map(|it| it.met.get(&run).copied()).max().unwrap_or(0)
     }
 

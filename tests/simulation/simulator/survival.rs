@@ -198,16 +198,19 @@ impl World<'_> {
             && (self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id))
     }
 
-    /// Whether the event's batch was received, and only by nodes that have lost it since.
-    pub fn have_receivers_lost(&self, id: EventId) -> bool {
+    /// The process runs that have received the event's batch, or a later one.
+    pub fn receivers(&self, id: EventId) -> impl Iterator<Item = &Run> {
         let (epoch, (_, before)) =
             (self.history.event(id).origin.epoch, self.survival.acknowledged[id]);
         let batches = self.survival.batches.iter();
-        let mut receivers = batches.filter(|((_, of), last)| *of == epoch && **last > before);
-        let has_lost = |((receiver, _), _): (&(usize, u32), &u64)| {
-            self.memories[self.runs[*receiver].memory - 1].is_lost
-        };
-        receivers.next().is_some_and(has_lost) && receivers.all(has_lost)
+        let later = batches.filter(move |((_, of), last)| *of == epoch && **last > before);
+        later.map(|((receiver, _), _)| &self.runs[*receiver])
+    }
+
+    /// Whether the event's batch was received, and only by nodes that have lost it since.
+    pub fn have_receivers_lost(&self, id: EventId) -> bool {
+        let has_lost = |run: &Run| self.memories[run.memory - 1].is_lost;
+        self.receivers(id).next().is_some() && self.receivers(id).all(has_lost)
     }
 
     /// Whether the node that has acknowledged the event still has it.

@@ -74,7 +74,7 @@ impl World<'_> {
             let open = runs.iter().filter(|id| !self.has_survived(**id)).count();
             let right = match open {
                 0 => runs.len().min(1)..=runs.len().min(1),
-                _ if self.sends_whole_commands() => (runs.len() - open).min(1)..=1,
+                _ if self.sends_whole_commands(runs) => (runs.len() - open).min(1)..=1,
                 _ => 0..=(open + 1).min(runs.len()),
             };
             let right = if self.may_be_deleted(token, runs) { 0..=*right.end() } else { right };
@@ -92,8 +92,17 @@ impl World<'_> {
         deleted.is_some_and(|del| runs.iter().any(|id| id < del || self.has_no_baselines(*id)))
     }
 
-    fn sends_whole_commands(&self) -> bool {
-        self.delivers_in_order() && self.survival.losses() <= 1 && !self.history.has_strangers()
+    /// Whether nodes get the count and the record of each of these `runs` together. A node that is
+    /// met after a command gets no batch with it.
+    fn sends_whole_commands(&self, runs: &[EventId]) -> bool {
+        let is_unmet = |id: &EventId| {
+            !self.has_survived(*id)
+                && *id < self.last_meeting(self.history.event(*id).origin.process)
+        };
+        self.delivers_in_order()
+            && self.survival.losses() <= 1
+            && !self.history.has_strangers()
+            && !runs.iter().any(is_unmet)
     }
 }
 

@@ -145,14 +145,21 @@ impl Events<'_> {
     fn is_latest_base(&self, incarnation: IncarnationId, write_id: WriteId, fate: Fate) -> bool {
         let about = self.incarnation(incarnation, fate);
         let forgotten = self.forgotten();
+        let is_deleted = |id: &EventId| forgotten.contains(&(incarnation.write_id, *id));
+        // A SET that has lost against a deleted one is collected with it.
+        let has_lost = |written: WriteId| {
+            self.events.iter().any(|(id, _, event)| {
+                matches!(event.effect, Effect::Base(by, _) if by > written) && is_deleted(id)
+            })
+        };
         let later = |(id, other, event): &(EventId, Fate, &Event)| match event.effect {
             Effect::Base(written, _) if written > write_id => {
                 let mut incarnations = event
                     .incarnations
                     .iter()
                     .map(|incarnation| self.incarnation(*incarnation, *other));
-                let is_collected =
-                    fate == Fate::Anew && forgotten.contains(&(incarnation.write_id, *id));
+                let is_collected = fate == Fate::Anew
+                    && (is_deleted(id) || *other == Fate::Counts && has_lost(written));
                 incarnations.any(|incarnation| incarnation == about) && !is_collected
             }
             _ => false,
