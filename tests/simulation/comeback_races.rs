@@ -3,7 +3,7 @@
 
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profile::Profile;
-use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED};
+use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::replay;
 use headcount::crdt::Deadline;
 
@@ -104,4 +104,25 @@ fn a_set_counts_although_later_ones_were_collected() {
         (8_226, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY, 12_502_228, &steps);
+}
+
+/// A member creates the key while the removed node rejoins, which has found it missing.
+#[test]
+fn a_deadline_that_is_set_at_the_rejoin_wins_over_a_concurrent_set() {
+    let steps = [
+        (466, Action::Command(1, Command::Set { place: 6, text: "-3", ends: Deadline::Clear })),
+        (524, Action::Fault(Fault::Forget { on: 0, node: 1 })),
+        (558, Action::Command(1, Command::Expire { place: 6, in_ms: Some(1_000_000_000) })),
+        (722, Action::Command(0, Command::CountPair)),
+        (728, Action::Command(2, Command::Count { place: 5, down: false })),
+        (
+            805,
+            Action::Command(
+                2,
+                Command::Typed { place: 26, dice: 14_914_166_157_894_060_465, ttl_max_ms: 1_500 },
+            ),
+        ),
+        (1_302, Action::Command(0, Command::Set { place: 6, text: "word", ends: Deadline::Clear })),
+    ];
+    replay(&AWAY_FOR_LONG, 12_602_539, &steps);
 }

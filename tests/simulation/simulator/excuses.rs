@@ -116,8 +116,8 @@ impl World<'_> {
             let brought = event.incarnations.last().copied().zip(event.under);
             let set = event.set_deadlines.last().copied().filter(|(_, it)| it.at_ms.is_some());
             let brought = brought.or(set);
-            let may_bring =
-                |id| self.history.has_returned(id) && (may_empty || self.had_expired(id));
+            let may_lack = |id| may_empty || self.had_expired(id) || self.is_key_unheard(id);
+            let may_bring = |id| self.history.has_returned(id) && may_lack(id);
             // A removed node also brings a deadline that another node had set after its write.
             let is_to_come = brought.is_some_and(|(_, it)| it.at_ms > Some(self.wall_ms()));
             let mut earlier = self.history.of(place).take_while(|(other, _)| *other < id);
@@ -138,6 +138,12 @@ impl World<'_> {
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
+    }
+
+    /// Whether no node has received the event, or an earlier one on its key.
+    fn is_key_unheard(&self, id: EventId) -> bool {
+        let events = self.history.of(self.history.event(id).place);
+        events.take_while(|(it, _)| *it <= id).all(|(it, _)| self.receivers(it).next().is_none())
     }
 
     /// The deadlines that have ended an incarnation although a command has set another one later.
