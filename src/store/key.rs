@@ -20,6 +20,10 @@ impl<'a> KeyRef<'a> {
 /// Hidden database of the idempotency tokens of ONCE: its keys are the tokens. Clients cannot
 /// select it, and its number is above all others on every node, however many databases a node has.
 pub const TOKENS: u16 = u16::MAX;
+
+/// The name of the set of repeated counts in [`TOKENS`]. No token can have it, because it is the
+/// name of the hash of a reserved one.
+pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
 /// Hidden database of function libraries: its keys are their names, its texts their code.
 pub const FUNCTIONS: u16 = u16::MAX - 1;
 

@@ -12,7 +12,7 @@
 //! command that a client repeats there.
 
 use crate::base::hash::hash_name;
-use crate::store::key::{KeyRef, TOKENS};
+use crate::store::key::{KeyRef, REPEATS, TOKENS};
 
 /// What the names of the hashes begin with, before the token.
 const OF_USERS: &[u8] = b"\0tokens of users\0";
@@ -46,11 +46,10 @@ pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
 /// Whether nodes derive this key from the notes of tokens.
 #[must_use]
 pub fn is_derived(db: u16, name: &[u8]) -> bool {
-    (db, name) == (TOKENS, repeats().name)
+    (db, name) == (TOKENS, REPEATS)
 }
 
-/// The key of the set with the counts that were repeated. No token can have it, because it is the
-/// name of the hash of a reserved one.
-pub(in crate::store) fn repeats() -> KeyRef<'static> {
-    KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0repeats")
+/// The key of the set with the counts that were repeated.
+pub(super) fn repeats() -> KeyRef<'static> {
+    KeyRef::new(TOKENS, REPEATS)
 }

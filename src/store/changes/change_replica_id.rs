@@ -3,8 +3,7 @@
 use crate::base::{Name, Replica, Stamp};
 use crate::crdt::{Key, LocalContribution};
 use crate::store::forms::{DIRTY, GROUPED, State};
-use crate::store::key::KeyRef;
-use crate::store::once_tokens;
+use crate::store::key::{KeyRef, REPEATS};
 use crate::store::scope::{Guards, Keys};
 use crate::store::table::{Garbage, Keyspace, db_of};
 use parking_lot::MutexGuard;
@@ -135,7 +134,7 @@ impl Keys<'_> {
         self.keyspace.noted.lock().clear();
         self.keyspace.grouped.lock().clear();
         // `Retries` has a copy of this key, which has to go as well.
-        self.keyspace.note_retried(once_tokens::repeats().name);
+        self.keyspace.note_retried(REPEATS);
     }
 
     /// Inserts a state as a write that this node has to report to its peers.
