@@ -37,8 +37,8 @@ impl UnreplicatedKey {
         before: Baseline,
         (stream, held): (Replica, u64),
     ) -> Option<UnreplicatedKey> {
-        // A count may have been repeated by one that only this node had, and drops now. The members
-        // find the other repeated counts themselves.
+        // This node drops the counts of other nodes, so it must not cancel a count in favour of one
+        // of them. Members that have both counts cancel the earlier one themselves.
         if once_tokens::is_derived(db, &name) {
             return None;
         }
