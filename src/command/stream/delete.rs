@@ -47,20 +47,26 @@ fn ids_in(
     })
 }
 
-/// Parses `[KEEPREF | DELREF | ACKED] IDS numids id [id ...]`, up to the ids.
-fn parse(args: Args<'_>) -> Result<(References, Args<'_>), CommandError> {
-    let given = args.get(0).and_then(References::parse);
-    let args = args.from(usize::from(given.is_some()));
-    if !args.get(0).is_some_and(|word| word.eq_ignore_ascii_case(b"ids")) {
-        return Err(CommandError::SYNTAX);
+/// Parses `[KEEPREF | DELREF | ACKED]` and `IDS numids id [id ...]`, in any order. As in Redis, the
+/// last of several lists of ids applies.
+fn parse(mut args: Args<'_>) -> Result<(References, Args<'_>), CommandError> {
+    let (mut references, mut ids) = (None, None);
+    while let Some(word) = args.get(0) {
+        if let (Some(given), None) = (References::parse(word), references) {
+            (references, args) = (Some(given), args.from(1));
+        } else if word.eq_ignore_ascii_case(b"ids") && args.len() > 1 {
+            let count = parse_i64(&args[1]).and_then(|count| usize::try_from(count).ok());
+            let count = count.filter(|count| *count > 0).ok_or(NO_NUMBER)?;
+            let rest = args.from(2);
+            if rest.len() < count {
+                return Err(WRONG_NUMBER);
+            }
+            (ids, args) = (Some(rest.first(count)), rest.from(count));
+        } else {
+            return Err(CommandError::SYNTAX);
+        }
     }
-    let count = args.get(1).and_then(parse_i64).and_then(|count| usize::try_from(count).ok());
-    let count = count.filter(|count| *count > 0).ok_or(NO_NUMBER)?;
-    let ids = args.from(2);
-    if ids.len() != count {
-        return Err(WRONG_NUMBER);
-    }
-    Ok((given.unwrap_or_default(), ids))
+    Ok((references.unwrap_or_default(), ids.ok_or(CommandError::SYNTAX)?))
 }
 
 pub(super) fn xdelex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

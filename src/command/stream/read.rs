@@ -14,14 +14,12 @@ pub(super) fn xlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn range(call: &mut Call<'_, '_>, reverse: bool) -> Result<(), CommandError> {
     let (first, last) = if reverse { (3, 2) } else { (2, 3) };
     let range = parse_range(&call.args[first], &call.args[last])?;
-    let count = match (call.args.len(), call.args.get(4)) {
-        (4, _) => None,
-        (6, Some(word)) if word.eq_ignore_ascii_case(b"count") => {
-            let count = parse_i64(&call.args[5]).ok_or(CommandError::NOT_INTEGER)?;
-            Some(usize::try_from(count).unwrap_or(0))
-        }
-        _ => return Err(CommandError::SYNTAX),
-    };
+    let mut count = None;
+    for at in (4..call.args.len()).step_by(2) {
+        let number = call.args.get(at + 1).filter(|_| call.args[at].eq_ignore_ascii_case(b"count"));
+        let number = parse_i64(number.ok_or(CommandError::SYNTAX)?);
+        count = Some(usize::try_from(number.ok_or(CommandError::NOT_INTEGER)?).unwrap_or(0));
+    }
     let Some(stream) = call.keys.stream(call.key(1))? else {
         call.reply.empty_array();
         return Ok(());
