@@ -53,7 +53,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let goal = format!("at most {GOAL:.1}");
     let head = ["command", "pipeline", "local", "forwarded", "forwarded / local", &goal];
     Ok(format!(
-        "## Forwarding\n\nTwo nodes, each in a [group](../cluster.md#groups) of its own. {CONNECTIONS} clients use {} keys of \
+        "## Forwarding\n\nTwo nodes, each in a [group](../cluster/groups.md) of its own. {CONNECTIONS} clients use {} keys of \
          the second node, either there (local) or through the first (forwarded). CPU time of both nodes, in µs per \
          command; the script increments its key. The sides took turns {} times; a ratio is the median (least–most) of \
          the turns.\n\n{}",

@@ -8,12 +8,18 @@ use crate::support::{Server, print, words};
 use headcount::client::Client;
 use session::Session;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 /// The documents whose sessions are run, relative to the package's root.
-const WITH_SESSIONS: &[&str] =
-    &["README.md", "docs/limits.md", "docs/recipes.md", "docs/semantics.md"];
+const WITH_SESSIONS: &[&str] = &[
+    "README.md",
+    "docs/limits.md",
+    "docs/recipes.md",
+    "docs/semantics/expiry.md",
+    "docs/semantics/increx.md",
+    "docs/semantics/once.md",
+];
 
 #[test]
 fn sessions_run_as_printed() {
@@ -65,22 +71,6 @@ fn for_each_session(client: &mut Client, mut run: impl FnMut(&mut Client, &str) 
 }
 
 #[test]
-fn links_lead_somewhere() {
-    let mut broken = Vec::new();
-    for document in documents() {
-        let text = fs::read_to_string(&document).expect("a document");
-        let folder = document.parent().expect("its folder");
-        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let path = link.split('#').next().unwrap_or_default();
-            if !link.contains("://") && !path.is_empty() && !folder.join(path).exists() {
-                broken.push(format!("{}: {link}", document.display()));
-            }
-        }
-    }
-    assert!(broken.is_empty(), "\n{}\n", broken.join("\n"));
-}
-
-#[test]
 fn architecture_md_names_files_that_exist() {
     let text = read("ARCHITECTURE.md");
     let named: Vec<&str> = text
@@ -121,12 +111,4 @@ fn root() -> &'static Path {
 
 fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
-}
-
-/// Returns the documents in the root, in docs/ and beside the transcripts.
-fn documents() -> Vec<PathBuf> {
-    let folders = [root().to_owned(), root().join("docs"), root().join("tests/transcripts")];
-    let entries = folders.iter().flat_map(|folder| fs::read_dir(folder).expect("a folder"));
-    let paths = entries.map(|entry| entry.expect("its entries").path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
 }

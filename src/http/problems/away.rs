@@ -81,7 +81,7 @@ impl Absent<'_> {
         if let Some(reason) = self.peers.iter().find_map(|peer| facts.refusals.get(&peer.address)) {
             return problem
                 .advice(format!("The connection fails: {reason}."))
-                .docs("cluster.md#how-nodes-find-each-other");
+                .docs("cluster/joining.md#how-nodes-find-each-other");
         }
         let address = self.peers.first().map_or("", |peer| &peer.address);
         let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
@@ -89,7 +89,7 @@ impl Absent<'_> {
         problem
             .advice(advice)
             .command(format!("nc -zvw3 {} {port}", host.trim_matches(['[', ']'])))
-            .docs("cluster.md#nodes-that-stop-or-fail")
+            .docs("cluster/failures.md#nodes-that-stop-or-fail")
     }
 }
 
@@ -110,7 +110,7 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Start a node of that group, with its data. If all of it is lost, start an empty one, \
              and restore a backup.",
         )
-        .docs("cluster.md#groups");
+        .docs("cluster/groups.md#which-nodes-have-which-keys");
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -155,7 +155,7 @@ fn replaced(facts: &Facts, _: &Rises) -> Option<Problem> {
             "If its old dir still exists, start it with that. Otherwise wait: the old node is \
              forgotten after a minute.",
         )
-        .docs("cluster.md#nodes-that-stop-or-fail");
+        .docs("cluster/failures.md#nodes-that-stop-or-fail");
     Some(away.complete(facts, problem))
 }
 
@@ -169,7 +169,7 @@ fn refused(facts: &Facts, _: &Rises) -> Option<Problem> {
         Problem::new(Severity::Critical, "peer-refused", format!("Cannot join with {address}"))
             .effect("This node and that one do not exchange their counts.")
             .advice(format!("The connection fails: {reason}."))
-            .docs("cluster.md#how-nodes-find-each-other")
+            .docs("cluster/joining.md#how-nodes-find-each-other")
             .after(RECONNECT_MS),
     )
 }

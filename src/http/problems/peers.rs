@@ -42,7 +42,7 @@ fn forgotten(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Until it has rejoined, clients see other counts here than on the other nodes.")
         .advice(format!("Start {names}. For each that is gone for good, run this on another node:"))
         .command(format!("CLUSTER FORGET {}", names.split(',').next().unwrap_or_default()))
-        .docs("cluster.md#nodes-that-stop-or-fail");
+        .docs("cluster/failures.md#nodes-that-stop-or-fail");
     (!awaited.is_empty()).then_some(problem)
 }
 
@@ -90,7 +90,7 @@ fn lagging(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("Clients there see older counts.{}", listed(&late, peers.len())))
             .advice("Look for a busy processor, a slow disk or a slow network there.")
             .command("INFO replication")
-            .docs("cluster.md#info-replication")
+            .docs("cluster/info.md#peers")
             .since(facts.now_ms.saturating_sub(lag_ms)),
     )
 }
@@ -121,7 +121,7 @@ fn clocks(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("{effect}{}", listed(&off, peers.len())))
             .advice("Set the clocks by NTP on all machines.")
             .command("timedatectl")
-            .docs("cluster.md#clocks")
+            .docs("cluster/failures.md#clocks")
             // Nodes that have just met accept each other's writes once they have compared clocks.
             .after(RECONNECT_MS),
     )
@@ -139,7 +139,7 @@ fn views(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("Counts are right, but deleted keys keep taking memory.")
     .advice("Compare the members that each node knows, and forget those that are gone.")
     .command("CLUSTER NODES")
-    .docs("cluster.md#nodes-that-stop-or-fail")
+    .docs("cluster/failures.md#nodes-that-stop-or-fail")
     .after(AGREEMENT_MS);
     (disagrees && !is_known).then_some(problem)
 }

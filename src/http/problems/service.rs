@@ -24,7 +24,7 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
-        .docs("cluster.md#how-nodes-find-each-other")
+        .docs("cluster/joining.md#a-node-that-starts")
         .since(facts.started_ms);
     facts.is_loading.then_some(problem)
 }
