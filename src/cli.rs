@@ -6,6 +6,7 @@
 mod backup;
 mod error;
 mod flags;
+mod help;
 mod import;
 mod key_map;
 mod load;
@@ -78,13 +79,21 @@ pub fn parse(
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let words: Vec<&[u8]> = arguments.iter().map(|argument| argument.as_bytes()).collect();
     if let [command, options @ ..] = words.as_slice()
-        && options.contains(&&b"--help"[..])
-        && let Some(call) = usage::of(command)
+        // With a value, `-h` names a host, as in redis-cli.
+        && (options.contains(&&b"--help"[..]) || options == [b"-h"])
+        && let Some(text) = help::of(command)
     {
-        return Ok(Invocation::Help(usage::usage(&[call])));
+        return Ok(Invocation::Help(text));
     }
     match words.as_slice() {
         [b"--help" | b"-h", ..] => Ok(Invocation::Help(help())),
+        [b"help"] | [b"help", b"help" | b"--help"] => {
+            Ok(Invocation::Help(help::overview() + ABOUT_DIRECTIVES))
+        }
+        [b"help", name] => {
+            help::of(name).map(Invocation::Help).ok_or_else(|| help::unknown(&[name]))
+        }
+        [b"help", words @ ..] => Err(help::unknown(words)),
         [b"--version" | b"-v", ..] => Ok(Invocation::Version),
         [b"ping", options @ ..] => ping::parse(options).map(Invocation::Ping),
         [b"import", arguments @ ..] => {
@@ -157,8 +166,11 @@ pub fn version() -> String {
 /// Returns the text of `--help`.
 #[must_use]
 pub fn help() -> String {
-    format!("{}{ABOUT_FLAGS}{}", usage::all(), config::flags_help())
+    format!("{}{ABOUT_FLAGS}{}", help::overview(), config::flags_help())
 }
+
+/// The last line of `headcount help`, which leaves out the long list of directives.
+const ABOUT_DIRECTIVES: &str = "`headcount --help` also lists the directives of the server.\n";
 
 /// Introduction to the list of directives in `--help`.
 const ABOUT_FLAGS: &str = "

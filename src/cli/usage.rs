@@ -1,4 +1,4 @@
-//! Usage lines of all subcommands, for `--help` and for error messages about arguments.
+//! Usage lines of all subcommands, for `help` and for error messages about arguments.
 
 use super::error::CliError;
 
@@ -19,7 +19,8 @@ pub const REBALANCE: &str =
     "headcount rebalance [--weight GROUP=NUMBER]… [--drain GROUP]… [--dry-run] [SERVER]";
 pub const CHECK: &str = "headcount check DIRECTORY | FILE";
 pub const REPAIR: &str = "headcount repair DIRECTORY NEW-DIRECTORY";
-const HELP: &str = "headcount --help | --version";
+pub const SUBCOMMAND: &str = "headcount SUBCOMMAND [OPTION]…";
+pub const HELP: &str = "headcount help [SUBCOMMAND] | --help | --version";
 
 /// Explains the placeholder SOURCE.
 const SOURCE: &str = "\
@@ -40,23 +41,6 @@ SERVER: [--host HOST] [--port PORT | --socket PATH] [--user NAME] [--pass PASSWO
         [--tls [--cacert FILE] [--cacertdir DIRECTORY] [--cert FILE --key FILE] [--sni NAME] [--insecure]]
 ";
 
-/// Returns the usage line of a subcommand, or `None` if there is no such subcommand.
-pub fn of(command: &[u8]) -> Option<&'static str> {
-    Some(match command {
-        b"ping" => PING,
-        b"import" => IMPORT,
-        b"dump" => DUMP,
-        b"restore" => RESTORE,
-        b"follow" => FOLLOW,
-        b"compare" => COMPARE,
-        b"export" => EXPORT,
-        b"rebalance" => REBALANCE,
-        b"check" => CHECK,
-        b"repair" => REPAIR,
-        _ => return None,
-    })
-}
-
 /// Formats usage lines as `Usage: …`.
 pub fn usage(calls: &[&str]) -> String {
     let mut text = format!("Usage: {}\n", calls.join("\n       "));
@@ -67,33 +51,6 @@ pub fn usage(calls: &[&str]) -> String {
         }
     }
     text
-}
-
-/// What each subcommand does, for `--help`.
-const SUBCOMMANDS: [(&str, &str); 10] = [
-    (PING, "Check that a running server serves clients and can write to its disk."),
-    (IMPORT, "Copy an RDB or append-only file of Redis or Valkey to a running server."),
-    (
-        FOLLOW,
-        "Copy the data of a running Redis or Valkey, and then its changes; with --back, the reverse.",
-    ),
-    (COMPARE, "List the keys that differ between a running Redis or Valkey and Headcount."),
-    (EXPORT, "Write all keys as an RDB file, which Redis and Valkey load."),
-    (DUMP, "Write a backup of all keys."),
-    (RESTORE, "Merge a backup into the data of a running server; with --new, replace its keys."),
-    (REBALANCE, "Spread the keys of a cluster over its groups of nodes."),
-    (CHECK, "Check the files in a data directory, or a backup."),
-    (REPAIR, "Copy what is intact in a data directory to a new one."),
-];
-
-/// Returns the usage of the server and of all subcommands.
-pub fn all() -> String {
-    let mut text = usage(&[SERVE, SERVE_STDIN, HELP]);
-    text.push_str("\nSubcommands:\n");
-    for (call, about) in SUBCOMMANDS {
-        text += &format!("  {}\n        {about}\n", call.replace("\n       ", "\n  "));
-    }
-    text + "\n" + SOURCE + KEYS + SERVER
 }
 
 /// Creates the error for invalid arguments of a subcommand, followed by its usage.
