@@ -74,7 +74,7 @@ fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
         Problem::new(severity, "peer-troubled", title)
             .effect(effect)
             .advice("The dashboard there, or GET /problems, says what to do.")
-            .docs("http.md#monitor")
+            .docs("monitoring.md#problems")
             .since(since_ms),
     )
 }
