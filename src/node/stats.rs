@@ -64,6 +64,8 @@ struct Block {
     written_bytes: Counter,
     hits: Counter,
     misses: Counter,
+    limits_allowed: Counter,
+    limits_refused: Counter,
     changes: Counter,
     commands: Box<[CommandBlock]>,
 }
@@ -132,6 +134,12 @@ impl Recorder {
         self.block.misses.add(misses.into());
     }
 
+    /// Counts a request that has asked limits for an amount, and was allowed or refused.
+    pub fn asked_limit(&self, is_allowed: bool) {
+        let block = &self.block;
+        if is_allowed { &block.limits_allowed } else { &block.limits_refused }.add(1);
+    }
+
     /// Counts a command that was refused before it ran (arity, no authentication, out of memory).
     pub fn rejected(&self, command: usize) {
         if let Some(block) = self.block.commands.get(command) {
@@ -157,6 +165,10 @@ pub struct Totals {
     pub hits: u64,
     /// Number of keys that commands looked up and did not find.
     pub misses: u64,
+    /// Number of requests that limits have let pass.
+    pub limits_allowed: u64,
+    /// Number of requests that limits have refused.
+    pub limits_refused: u64,
     /// Number of commands that ran.
     pub calls: u64,
 }
@@ -185,6 +197,8 @@ impl Totals {
         self.written_bytes += block.written_bytes.get();
         self.hits += block.hits.get();
         self.misses += block.misses.get();
+        self.limits_allowed += block.limits_allowed.get();
+        self.limits_refused += block.limits_refused.get();
         self.calls += block.commands.iter().map(|command| command.calls.get()).sum::<u64>();
     }
 
@@ -197,6 +211,8 @@ impl Totals {
         self.written_bytes -= base.written_bytes;
         self.hits -= base.hits;
         self.misses -= base.misses;
+        self.limits_allowed -= base.limits_allowed;
+        self.limits_refused -= base.limits_refused;
         self.calls -= base.calls;
     }
 }

@@ -30,6 +30,8 @@ const ADDED: &[&str] = &[
     "headcount_last_backup_time",
     "headcount_last_backup_status",
     "headcount_writes_refused",
+    "headcount_limits_allowed",
+    "headcount_limits_refused",
     "headcount_version",
     "# Linearizable",
     "linearizable_enabled",
@@ -174,4 +176,38 @@ fn changes_are_counted_by_what_has_changed() {
             last = now;
         }
     });
+}
+
+#[test]
+fn requests_that_ask_limits_for_an_amount_are_counted() {
+    let server = Server::headcount(&["--appendonly", "yes", "--linearizable-prefix", "exact:"]);
+    let mut client = server.connect();
+    let mut ask =
+        |request: &str| client.call(&request.split(' ').collect::<Vec<_>>()).expect("a reply");
+    for prefix in ["", "exact:"] {
+        ask("CONFIG RESETSTAT");
+        for (request, allowed, refused) in [
+            ("LIMIT @a 1 600", 1, 0),
+            ("LIMIT @a 1 600", 1, 1),
+            ("LIMIT @a 1 600 BY 0", 1, 1),
+            ("LIMIT @a 1 600 BY 0 ID tv", 1, 1),
+            ("LIMIT @a 1 600 FORCE", 2, 1),
+            ("MLIMIT 2 @b 1 600 1 @c 5 600 1", 3, 1),
+            ("MLIMIT 2 @c 5 600 1 @b 1 600 1", 3, 2),
+            ("MLIMIT 2 @c 5 600 0 @b 1 600 0", 3, 2),
+            ("CL.THROTTLE @d 0 1 600", 4, 2),
+            ("CL.THROTTLE @d 0 1 600", 4, 3),
+            ("CL.THROTTLE @d 0 1 600 0", 4, 3),
+            ("LIMIT @d 1 600", 4, 3),
+        ] {
+            ask(&request.replace('@', prefix));
+            let info = print::text(&ask("INFO stats"));
+            let counts: Vec<_> = info.lines().filter(|line| line.contains("_limits_")).collect();
+            let expected = [
+                format!("headcount_limits_allowed:{allowed}"),
+                format!("headcount_limits_refused:{refused}"),
+            ];
+            assert_eq!(counts, expected, "{request} with the prefix '{prefix}'");
+        }
+    }
 }

@@ -27,6 +27,9 @@ pub fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     } else {
         call.keys.refuse_from_limit(key, &request, &usage, Some(request.amount))?
     };
+    if request.amount > 0 {
+        call.recorder.asked_limit(request.passes(&usage));
+    }
     write(&mut call.reply, &answer);
     Ok(())
 }
@@ -51,8 +54,9 @@ pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     let pass = limits.iter().all(|(_, request, usage)| request.passes(usage));
     let mut answers: SmallVec<[Answer; 4]> = SmallVec::new();
+    let takes_any = limits.iter().any(|(_, request, _)| request.amount > 0);
     if pass {
-        check(call, limits.iter().any(|(_, request, _)| request.amount > 0))?;
+        check(call, takes_any)?;
     }
     for (key, request, usage) in &limits {
         answers.push(if pass && takes(request, options.name) {
@@ -61,6 +65,9 @@ pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             let waits_for = (!request.passes(usage)).then_some(request.amount);
             call.keys.refuse_from_limit(*key, request, usage, waits_for)?
         });
+    }
+    if takes_any {
+        call.recorder.asked_limit(pass);
     }
     call.reply.array(answers.len());
     answers.iter().for_each(|answer| write(&mut call.reply, answer));

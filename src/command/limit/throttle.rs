@@ -25,6 +25,9 @@ pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if let Some(bucket) = verdict.bucket {
         store(call, known, bucket)?;
     }
+    if request.quantity > 0 {
+        call.recorder.asked_limit(verdict.bucket.is_some());
+    }
     call.reply.array(verdict.numbers.len());
     verdict.numbers.iter().for_each(|number| call.reply.integer(*number));
     Ok(())

@@ -7,12 +7,12 @@ use crate::command::request::key_positions::nested_command;
 use crate::command::request::reservations::{self, Reservations};
 use crate::command::session::Session;
 use crate::command::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape,
+    LinearizableCommand, LinearizableRequest, Shape, integers,
 };
 use crate::command::{Args, CommandError, ResolvedRequest};
-use crate::node::{Consensus, Node};
+use crate::node::{Consensus, Node, Recorder};
 use crate::paxos::Outcome;
-use crate::paxos::operation::Request;
+use crate::paxos::operation::{Operation, Request};
 use crate::resp::ReplyWriter;
 
 const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
@@ -28,8 +28,8 @@ pub struct PendingRequests {
 
 enum Awaited {
     /// The reply depends on the outcomes of the next `count` requests. `silent` is set if CLIENT
-    /// REPLY has turned the reply off.
-    Outcomes { count: usize, shape: Shape, silent: bool },
+    /// REPLY has turned the reply off. `refusal_at` is as [`refusal_at`] returns it.
+    Outcomes { count: usize, shape: Shape, silent: bool, refusal_at: Option<usize> },
     /// The reply is already complete.
     Said(Vec<u8>),
 }
@@ -69,7 +69,8 @@ impl PendingRequests {
     fn ask(&mut self, asked: LinearizableCommand, silent: bool) {
         let LinearizableCommand { operations, shape, token } = asked;
         self.reservations = (shape == Shape::Limits).then(|| Reservations(operations.clone()));
-        self.replies.push(Awaited::Outcomes { count: operations.len(), shape, silent });
+        let refusal_at = operations.iter().find_map(|(_, operation)| refusal_at(operation));
+        self.replies.push(Awaited::Outcomes { count: operations.len(), shape, silent, refusal_at });
         let requests = operations.into_iter();
         self.requests.extend(
             requests.map(|(key, operation)| (key, Request { operation, token: token.clone() })),
@@ -77,14 +78,23 @@ impl PendingRequests {
     }
 
     /// Writes all replies. Missing outcomes mean that the requests were not executed.
-    pub fn write(self, outcomes: &[Outcome], node: &Node, reply: &mut ReplyWriter<'_>) {
+    pub fn write(
+        self,
+        outcomes: &[Outcome],
+        node: &Node,
+        recorder: &Recorder,
+        reply: &mut ReplyWriter<'_>,
+    ) {
         let mut outcomes = outcomes.iter().cloned();
         for awaited in self.replies {
             match awaited {
                 Awaited::Said(said) => reply.written(&said),
-                Awaited::Outcomes { count, shape, silent } => {
+                Awaited::Outcomes { count, shape, silent, refusal_at } => {
                     let next = || outcomes.next().unwrap_or(Outcome::NoQuorum);
                     let mine: Vec<Outcome> = std::iter::repeat_with(next).take(count).collect();
+                    if let Some(is_allowed) = refusal_at.and_then(|at| is_allowed(&mine, at)) {
+                        recorder.asked_limit(is_allowed);
+                    }
                     let error = if silent { None } else { shape.write(&mine, reply) };
                     if let Some(error) = error {
                         node.stats.error(&error);
@@ -93,6 +103,26 @@ impl PendingRequests {
             }
         }
     }
+}
+
+/// If an operation asks a limit for an amount, returns the index of the integer in its reply that
+/// is 0 unless the limit has refused.
+fn refusal_at(operation: &Operation) -> Option<usize> {
+    match operation {
+        Operation::Take { request, .. } | Operation::Reserve { request, .. } => {
+            (request.amount > 0).then_some(2)
+        }
+        Operation::Throttle(request) => (request.quantity > 0).then_some(0),
+        _ => None,
+    }
+}
+
+/// Whether all limits have let a request pass; `None` if the request has failed.
+fn is_allowed(outcomes: &[Outcome], refusal_at: usize) -> Option<bool> {
+    outcomes.iter().try_fold(true, |so_far, outcome| {
+        let Outcome::Done(reply) = outcome else { return None };
+        Some(integers(reply).nth(refusal_at)? == 0 && so_far)
+    })
 }
 
 /// Returns the linearizable prefix of the first key that has one.

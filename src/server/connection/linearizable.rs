@@ -23,7 +23,7 @@ impl Connection<'_> {
         {
             let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
             let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            run.write(&outcomes, &self.shared.node, &mut reply);
+            run.write(&outcomes, &self.shared.node, &self.shared.recorder, &mut reply);
         }
         self.send().await
     }

@@ -32,6 +32,9 @@ pub fn stats(node: &Node, report: &mut Report) {
     report.field("tracking_total_prefixes", prefixes);
     report.constant(0, &["unexpected_error_replies"]);
     errors_and_sockets(node, report);
+    let totals = node.stats.totals();
+    report.field("headcount_limits_allowed", totals.limits_allowed);
+    report.field("headcount_limits_refused", totals.limits_refused);
 }
 
 fn traffic(node: &Node, report: &mut Report) {
