@@ -1,5 +1,5 @@
-//! Tests the table of concurrent writes in docs/semantics/merging.md: two nodes write without having seen
-//! each other's writes, and then exchange their states.
+//! Tests the table of concurrent writes in docs/semantics/merging.md: two nodes write without
+//! having seen each other's writes, and then exchange their states.
 
 use crate::laws::node::{Node, START_MS, text_at};
 use headcount::crdt::{Deadline, Key, Kind, MemberDeadline, Score, Tombstones};
