@@ -18,7 +18,9 @@ pub struct Encodings {
     /// Maximum number of entries. Negative numbers stand for a maximum size, from -1 for 4 kB to -5
     /// for 64 kB.
     pub list_max_listpack_size: i64,
-    /// Number of stream entries that approximate trimming removes together; 0 means any number.
+    /// Maximum size of the stream entries that approximate trimming removes together; 0 means any.
+    pub stream_node_max_bytes: u64,
+    /// Maximum number of stream entries that approximate trimming removes together; 0 means any.
     pub stream_node_max_entries: u64,
 }
 
@@ -34,6 +36,7 @@ impl Default for Encodings {
             zset_max_listpack_entries: 128,
             zset_max_listpack_value: 64,
             list_max_listpack_size: -2,
+            stream_node_max_bytes: 4_096,
             stream_node_max_entries: 100,
         }
     }

@@ -70,9 +70,9 @@ pub use score::{Score, ScoreOrder, SortedSet};
 pub use set::Set;
 pub use slot::Slot;
 pub use stream::{
-    Activity, Delivered, Entries, Entry, EntryId, GroupView, Ledger, NodeLedger, PartKind,
-    PartName, Pending, PlainPart, Progress, Stream, StreamOrder, StreamPart, TokenSettings, fields,
-    put_fields,
+    Activity, ChunkSize, Delivered, Entries, Entry, EntryId, GroupView, Ledger, NodeLedger,
+    PartKind, PartName, Pending, PlainPart, Progress, Stream, StreamOrder, StreamPart, TokenIndex,
+    TokenSettings, fields, put_fields, validate_part,
 };
 pub use text_patch::TextPatch;
 #[cfg(test)]

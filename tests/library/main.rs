@@ -57,6 +57,7 @@ mod store_replication;
 mod store_space;
 mod store_steps;
 mod store_texts;
+mod stream_indexes;
 mod stream_readers;
 mod stress;
 mod traces;

@@ -1,5 +1,8 @@
 //! One server as a real process, as clients and operators see it.
 
+#[allow(dead_code)]
+#[path = "../support/seeds.rs"]
+mod seeds;
 #[path = "../support/shrinking.rs"]
 mod shrinking;
 #[path = "../support/mod.rs"]
@@ -9,6 +12,7 @@ mod acl;
 mod backups;
 mod blocking;
 mod certificates;
+mod damaged_dumps;
 mod dashboard;
 mod differential;
 mod digest;
@@ -39,6 +43,7 @@ mod service;
 mod spop;
 mod startup;
 mod stock_configuration;
+mod streams;
 mod tls;
 mod topology;
 mod tracking;

@@ -2,6 +2,7 @@
 
 use super::restore::BAD_FORMAT;
 use crate::command::CommandError;
+use crate::crdt::{StreamPart, validate_part};
 use crate::rdb::{self, Element, Kind, read_payload, state_in};
 use crate::replication::{Payload, PayloadError};
 use crate::store::{StreamBuilder, Value, stream_elements};
@@ -40,9 +41,28 @@ pub fn read(payload: &[u8]) -> Result<Option<Value>, CommandError> {
         value = stream.finish();
     }
     match reader.is_at_end() {
-        Ok(true) => Ok(Some(value)),
+        Ok(true) if is_valid(&value) => Ok(Some(value)),
         _ => Err(BAD_FORMAT),
     }
+}
+
+/// Whether a server can have dumped the value: a collection has members, and none of them twice.
+fn is_valid(value: &Value) -> bool {
+    let mut names: Vec<&Vec<u8>> = match value {
+        Value::Text(_) | Value::Members(_) => return true,
+        Value::List(texts) => return !texts.is_empty(),
+        Value::Set(members) => members.iter().map(|(name, _)| name).collect(),
+        Value::Hash(fields) => fields.iter().map(|(name, ..)| name).collect(),
+        Value::Sorted(members) => members.iter().map(|(name, ..)| name).collect(),
+        Value::Stream(parts) => {
+            if parts.iter().any(|(name, body, _)| validate_part(name, body).is_err()) {
+                return false;
+            }
+            parts.iter().map(|(name, ..)| name).collect()
+        }
+    };
+    names.sort_unstable();
+    !names.is_empty() && names.windows(2).all(|pair| pair[0] != pair[1])
 }
 
 fn empty(kind: Kind) -> Option<Value> {
@@ -63,10 +83,14 @@ fn empty(kind: Kind) -> Option<Value> {
 /// # Errors
 /// The bytes are damaged, or contain no state that this version can read.
 pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
-    match state_in(payload) {
-        Some(state) => Payload::open(&state),
-        None => Payload::open(payload),
+    let opened = match state_in(payload) {
+        Some(state) => Payload::open(&state)?,
+        None => Payload::open(payload)?,
+    };
+    for stream in opened.state.incarnations().iter().filter_map(|it| it.members::<StreamPart>()) {
+        stream.validate()?;
     }
+    Ok(opened)
 }
 
 /// Encodes a value for DUMP. Redis and Valkey restore it without the deadlines of its members;

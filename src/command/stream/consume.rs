@@ -168,9 +168,8 @@ fn redeliver(
     let again: Vec<(EntryId, Pending)> = {
         let view = stream.view();
         let group = view.all().group(&reader.group)?;
-        let from = after.next().unwrap_or(EntryId::MAX);
-        let mine = group.pending(from..=EntryId::MAX);
-        let mine = mine.filter(|(id, of)| *id > after && of.is_with(&reader.consumer));
+        let from = after.next().into_iter();
+        let mine = from.flat_map(|from| group.pending_of(&reader.consumer, from..=EntryId::MAX));
         let mut again: Vec<_> = mine.take(count).collect();
         reply.array(again.len());
         found = again.len();

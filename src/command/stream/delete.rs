@@ -2,7 +2,7 @@
 
 use super::ids::parse_ids;
 use super::notify;
-use super::trim::{References, drop_references, is_needed};
+use super::trim::{References, drop_references};
 use crate::base::number::parse_i64;
 use crate::command::{Args, Call, CommandError};
 use crate::crdt::PartName;
@@ -112,7 +112,7 @@ fn delete_each(
 
 fn delete(stream: &mut StreamEdit<'_>, id: EntryId, references: References) -> i64 {
     match references {
-        References::Acknowledged if is_needed(stream.view().all(), id) => return NEEDED,
+        References::Acknowledged if stream.view().all().is_needed(id) => return NEEDED,
         References::Delete => drop_references(stream, id),
         _ => {}
     }

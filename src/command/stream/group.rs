@@ -158,9 +158,8 @@ pub(super) fn delete_consumer(call: &mut Call<'_, '_>) -> Result<(), CommandErro
     let deleted = edit(call, |stream| {
         let pending: Vec<EntryId> = {
             let view = stream.view();
-            let all = view.all().group(group)?;
-            let all = all.pending(EntryId::MIN..=EntryId::MAX);
-            all.filter(|(_, of)| of.is_with(consumer)).map(|(id, _)| id).collect()
+            let group = view.all().group(group)?;
+            group.pending_of(consumer, EntryId::MIN..=EntryId::MAX).map(|(id, _)| id).collect()
         };
         pending.iter().for_each(|id| _ = stream.drop_part(PartName::Pending { group, id: *id }));
         let was_there = stream.drop_part(PartName::Consumer { group, consumer });

@@ -4,18 +4,14 @@ use super::group::no_such_group;
 use super::reply::{reply_entries, reply_entry, reply_id};
 use crate::base::number::parse_i64;
 use crate::command::{Call, CommandError, subcommand_refused};
-use crate::crdt::{Entry, GroupView, Pending, Stream};
+use crate::crdt::{Entry, GroupView, Stream};
 use crate::resp::ReplyWriter;
 use crate::store::EntryId;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of entries that FULL lists by default.
 const COUNT: usize = 10;
 /// Entries that Redis keeps in one node of its radix tree.
 const NODE_ENTRIES: usize = 100;
-
-/// The consumers of a group, each with the number of its pending entries and some of them.
-type PendingOfConsumers<'g> = BTreeMap<&'g [u8], (usize, Vec<(EntryId, Pending)>)>;
 
 fn field(reply: &mut ReplyWriter<'_>, name: &str, value: u64) {
     reply.bulk(name.as_bytes());
@@ -60,18 +56,18 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     reply.map(own_fields + if tokens.is_some() { 6 } else { 0 });
     describe(reply, stream);
     if let Some(settings) = tokens {
-        let producers: BTreeSet<&[u8]> = stream.tokens().map(|(producer, ..)| producer).collect();
+        let tracked = stream.index().tokens();
         field(reply, "idmp-duration", settings.duration_s);
         field(reply, "idmp-maxsize", settings.max);
-        field(reply, "pids-tracked", producers.len() as u64);
-        field(reply, "iids-tracked", stream.tokens().count() as u64);
+        field(reply, "pids-tracked", tracked.producer_count() as u64);
+        field(reply, "iids-tracked", tracked.token_count() as u64);
         field(reply, "iids-added", settings.added);
         field(reply, "iids-duplicates", settings.duplicates);
     }
     match full {
         Some(count) => list(reply, stream, count),
         None => {
-            field(reply, "groups", stream.groups().count() as u64);
+            field(reply, "groups", stream.group_count() as u64);
             let [first, last] = stream.ends().map_or([None, None], |ends| ends.map(Some));
             let mut entry = |name: &str, entry: Option<Entry<'_>>| {
                 reply.bulk(name.as_bytes());
@@ -111,7 +107,7 @@ fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
     for group in groups {
         let pending = group.pending_count();
         let with_consumers: usize = group.pending_by_consumer().map(|(_, count)| count).sum();
-        let returned = pending - with_consumers;
+        let returned = pending.saturating_sub(with_consumers);
         reply.map(7 + usize::from(returned > 0));
         describe_group(reply, &group);
         field(reply, "pel-count", pending as u64);
@@ -120,8 +116,9 @@ fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
             field(reply, "nacked-count", returned as u64);
         }
         reply.bulk(b"pending");
-        reply.array(pending.min(count));
-        for (id, of) in group.pending(EntryId::MIN..=EntryId::MAX).take(count) {
+        let first: Vec<_> = group.pending(EntryId::MIN..=EntryId::MAX).take(count).collect();
+        reply.array(first.len());
+        for (id, of) in first {
             reply.array(4);
             reply_id(reply, id);
             reply.bulk(&of.consumer);
@@ -133,50 +130,28 @@ fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
 }
 
 fn list_consumers(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>, count: usize) {
-    let pending = first_pending(group, count);
     reply.bulk(b"consumers");
     let consumers: Vec<_> = group.consumers().collect();
     reply.array(consumers.len());
     for (name, activity) in consumers {
-        let (total, first) =
-            pending.get(name).map_or((0, &[][..]), |(total, first)| (*total, first));
+        let first: Vec<_> =
+            group.pending_of(name, EntryId::MIN..=EntryId::MAX).take(count).collect();
         reply.map(5);
         reply.bulk(b"name");
         reply.bulk(name);
         field(reply, "seen-time", activity.seen_ms);
         reply.bulk(b"active-time");
         reply.integer(activity.active_ms.map_or(-1, |active_ms| active_ms as i64));
-        field(reply, "pel-count", total as u64);
+        field(reply, "pel-count", group.pending_count_of(name) as u64);
         reply.bulk(b"pending");
         reply.array(first.len());
         for (id, of) in first {
             reply.array(3);
-            reply_id(reply, *id);
+            reply_id(reply, id);
             reply.integer(of.delivered_ms as i64);
             reply.integer(of.count as i64);
         }
     }
-}
-
-/// Returns for each consumer the number of its pending entries, and the first `count` of them.
-fn first_pending<'g>(group: &GroupView<'g>, count: usize) -> PendingOfConsumers<'g> {
-    let all = group.pending_by_consumer();
-    let mut consumers: PendingOfConsumers<'g> =
-        all.map(|(name, total)| (name, (total, Vec::new()))).collect();
-    let mut missing: usize = consumers.values().map(|(total, _)| count.min(*total)).sum();
-    let mut pending = group.pending(EntryId::MIN..=EntryId::MAX);
-    while missing > 0
-        && let Some((id, of)) = pending.next()
-    {
-        if !of.is_returned()
-            && let Some((_, first)) = consumers.get_mut(&*of.consumer)
-            && first.len() < count
-        {
-            first.push((id, of));
-            missing -= 1;
-        }
-    }
-    consumers
 }
 
 /// Writes four fields that both forms of the reply have.
@@ -196,7 +171,7 @@ pub(super) fn groups(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         reply.map(6);
         reply.bulk(b"name");
         reply.bulk(group.name);
-        field(reply, "consumers", group.consumers().count() as u64);
+        field(reply, "consumers", group.consumer_count() as u64);
         field(reply, "pending", group.pending_count() as u64);
         field_id(reply, "last-delivered-id", group.progress.delivered.last());
         field_known(reply, "entries-read", group.entries_read());
@@ -210,14 +185,13 @@ pub(super) fn consumers(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let stream = call.keys.stream(key)?.ok_or(CommandError::NO_SUCH_KEY)?;
     let group = stream.all().group(name).ok_or_else(|| no_such_group(key.name, name))?;
     let (consumers, now_ms): (Vec<_>, _) = (group.consumers().collect(), call.keys.now_ms());
-    let pending: BTreeMap<&[u8], usize> = group.pending_by_consumer().collect();
     call.reply.array(consumers.len());
     for (name, activity) in consumers {
         let reply = &mut call.reply;
         reply.map(4);
         reply.bulk(b"name");
         reply.bulk(name);
-        field(reply, "pending", pending.get(name).copied().unwrap_or(0) as u64);
+        field(reply, "pending", group.pending_count_of(name) as u64);
         field(reply, "idle", now_ms.saturating_sub(activity.seen_ms));
         reply.bulk(b"inactive");
         let inactive = |active_ms: u64| now_ms.saturating_sub(active_ms) as i64;

@@ -8,6 +8,7 @@ mod give_back;
 mod group;
 mod ids;
 mod info;
+mod nodes;
 mod pending;
 mod read;
 mod reply;

@@ -5,9 +5,10 @@ use super::ids::{parse_ids, parse_range};
 use super::reply::reply_id;
 use crate::base::number::parse_i64;
 use crate::command::{Args, Call, CommandError};
-use crate::crdt::{GroupView, PartName, Pending};
+use crate::crdt::{GroupView, PartName};
 use crate::resp::ReplyWriter;
 use crate::store::{EntryId, Missing};
+use either::{Left, Right};
 use std::ops::RangeInclusive;
 
 pub(super) fn xack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -63,14 +64,13 @@ pub(super) fn xpending(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     let now_ms = call.keys.now_ms();
-    let is_wanted = |idle_ms: u64, of: &Pending| {
-        (of.is_returned() || idle_ms >= query.idle_ms)
-            && query.consumer.is_none_or(|wanted| of.is_with(wanted))
+    let pending = match query.consumer {
+        Some(consumer) => Left(group.pending_of(consumer, query.range)),
+        None => Right(group.pending(query.range)),
     };
-    let found: Vec<_> = group
-        .pending(query.range)
+    let found: Vec<_> = pending
         .map(|(id, of)| (id, now_ms.saturating_sub(of.delivered_ms), of))
-        .filter(|(_, idle_ms, of)| is_wanted(*idle_ms, of))
+        .filter(|(_, idle_ms, of)| of.is_returned() || *idle_ms >= query.idle_ms)
         .take(query.count)
         .collect();
     call.reply.array(found.len());

@@ -59,26 +59,24 @@ impl<'a> Token<'a> {
         let token = self.text(body);
         let part = PartName::Token { producer: self.producer, token: &token };
         let id = EntryId::of_bytes(stream.view().all().find_part(part)?.body());
-        edit_settings(stream, |settings| settings.duplicates += 1);
+        edit_settings(stream, |it| it.duplicates = it.duplicates.saturating_add(1));
         Some(id)
     }
 
     /// Remembers the id of a new entry.
     pub fn remember(&self, stream: &mut StreamEdit<'_>, body: &[u8], id: EntryId, now_ms: u64) {
-        let settings = edit_settings(stream, |settings| settings.added += 1);
+        let settings = edit_settings(stream, |it| it.added = it.added.saturating_add(1));
         let token = self.text(body);
         let part = PartName::Token { producer: self.producer, token: &token };
         let ends_ms = now_ms.saturating_add(settings.duration_s.saturating_mul(1_000));
         stream.put_until(part, &id.to_bytes(), Some(ends_ms));
-        let oldest = {
+        let oldest: Vec<_> = {
             let view = stream.view();
-            let mine = view.all().tokens().filter(|(producer, ..)| *producer == self.producer);
-            let mut mine: Vec<_> = mine.map(|(_, token, id)| (id, token.to_vec())).collect();
-            mine.sort_unstable();
+            let mine = view.all().index().tokens().of_producer(self.producer);
             let excess = mine.len().saturating_sub(settings.max as usize);
-            mine.into_iter().take(excess).collect::<Vec<_>>()
+            mine.take(excess).cloned().collect()
         };
-        for (_, token) in oldest {
+        for token in oldest {
             stream.drop_part(PartName::Token { producer: self.producer, token: &token });
         }
     }
@@ -116,7 +114,7 @@ pub(super) fn xidmprecord(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let recorded = call.keys.edit_stream(call.key(1), Missing::Skip, |stream| {
         let known = {
             let view = stream.view();
-            if view.all().find_part(PartName::Entry(id)).is_none() {
+            if view.all().series().find(id).is_none() {
                 return Err(NO_ENTRY);
             }
             let part = view.all().find_part(PartName::Token { producer, token });
@@ -153,11 +151,15 @@ pub(super) fn xcfgset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         }
     }
     let set = call.keys.edit_stream(call.key(1), Missing::Skip, |stream| {
-        edit_settings(stream, |settings| {
+        let before = stream.view().all().token_settings().unwrap_or_default();
+        let after = edit_settings(stream, |settings| {
             settings.duration_s = duration_s.unwrap_or(settings.duration_s);
             settings.max = max.unwrap_or(settings.max);
         });
-        // As in Redis, the tokens that were kept by the earlier settings are dropped.
+        if after == before {
+            return;
+        }
+        // As in Redis, the tokens that were kept by other settings are dropped.
         let known: Vec<_> = {
             let view = stream.view();
             let known = view.all().tokens();

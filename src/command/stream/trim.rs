@@ -1,6 +1,7 @@
 //! Removing entries: XTRIM, and how XADD, XDELEX and XACKDEL treat entries that groups still need.
 
 use super::ids::parse_id;
+use super::nodes::NodeLimits;
 use super::notify;
 use crate::base::number::parse_i64;
 use crate::command::{Args, Call, CommandError};
@@ -21,9 +22,6 @@ const EXACT_LIMIT: CommandError =
     CommandError::fixed("ERR syntax error, LIMIT cannot be used without the special ~ option");
 const NEGATIVE_LENGTH: CommandError = CommandError::fixed("ERR The MAXLEN argument must be >= 0.");
 const NEGATIVE_LIMIT: CommandError = CommandError::fixed("ERR The LIMIT argument must be >= 0.");
-
-/// The most nodes that approximate trimming removes at once.
-const LIMIT_NODES: usize = 100;
 
 /// What happens to the references of groups to an entry that is removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,16 +59,17 @@ enum Threshold {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Trim {
     threshold: Threshold,
-    /// `~`: some more entries may stay, which is cheaper. Only whole nodes of so many entries are
-    /// removed (`stream-node-max-entries`).
-    node_entries: Option<usize>,
-    limit: Option<usize>,
+    /// `~`: some more entries may stay, which is cheaper. Only whole nodes are removed.
+    nodes: Option<NodeLimits>,
+    /// The most entries that are removed.
+    limit: usize,
 }
 
 /// The options of XTRIM, which XADD shares.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct TrimOptions {
-    trim: Option<Trim>,
+    threshold: Option<Threshold>,
+    is_approximate: bool,
     limit: Option<usize>,
     pub references: Option<References>,
 }
@@ -93,7 +92,7 @@ impl TrimOptions {
         if !is_length && !is(b"minid") {
             return Ok(None);
         }
-        if self.trim.is_some() {
+        if self.threshold.is_some() {
             return Err(TWO_THRESHOLDS);
         }
         let sign = args.get(1).filter(|sign| args.len() > 2 && matches!(*sign, b"~" | b"="));
@@ -102,26 +101,21 @@ impl TrimOptions {
             true => Threshold::Length(parse_count(args.get(at), NEGATIVE_LENGTH)?),
             false => Threshold::Id(parse_id(args.get(at).unwrap_or_default(), 0)?),
         };
-        let node_entries = (sign == Some(b"~")).then_some(0);
-        self.trim = Some(Trim { threshold, node_entries, limit: None });
+        (self.threshold, self.is_approximate) = (Some(threshold), sign == Some(b"~"));
         Ok(Some(at + 1))
     }
 
     /// Returns how to trim, if that was asked for.
     pub fn finish(&self, config: &Config) -> Result<Option<Trim>, CommandError> {
-        let entries = match usize::try_from(config.encodings.stream_node_max_entries) {
-            Ok(0) | Err(_) => 1,
-            Ok(entries) => entries,
-        };
-        match (self.trim, self.limit) {
+        match (self.threshold, self.limit) {
             (None, Some(limit)) if limit > 0 => Err(NO_THRESHOLD),
             (None, _) => Ok(None),
-            (Some(trim), Some(_)) if trim.node_entries.is_none() => Err(EXACT_LIMIT),
-            (Some(trim), limit) => {
-                let node_entries = trim.node_entries.map(|_| entries);
-                let limit = limit.or(node_entries.map(|_| entries.saturating_mul(LIMIT_NODES)));
-                let limit = limit.filter(|limit| *limit > 0);
-                Ok(Some(Trim { limit, node_entries, ..trim }))
+            (Some(_), Some(_)) if !self.is_approximate => Err(EXACT_LIMIT),
+            (Some(threshold), limit) => {
+                let nodes = self.is_approximate.then(|| NodeLimits::of(config));
+                let limit = limit.or(nodes.map(NodeLimits::default_limit));
+                let limit = limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX);
+                Ok(Some(Trim { threshold, nodes, limit }))
             }
         }
     }
@@ -168,45 +162,43 @@ impl Trim {
     /// Returns the ids of the entries to be removed: the oldest ones, except for those that groups
     /// need if `references` protects them.
     fn removed(&self, stream: &Stream, references: References) -> Vec<EntryId> {
-        let ids = stream.ids();
-        let (end, excess) = match self.threshold {
-            Threshold::Length(max) => (None, stream.length().saturating_sub(max)),
-            Threshold::Id(min) => (Some(min), ids.clone().take_while(|id| *id < min).count()),
+        let is_protected = references == References::Acknowledged;
+        let last = if is_protected { stream.last_read_by_all() } else { EntryId::MAX };
+        let ids = stream.entries_in(EntryId::MIN..=last).map(|entry| entry.id());
+        let ids = ids.take_while(|id| !matches!(self.threshold, Threshold::Id(min) if *id >= min));
+        let excess = match self.threshold {
+            Threshold::Length(max) => stream.length().saturating_sub(max),
+            Threshold::Id(_) => ids.clone().take(self.limit).count(),
         };
-        if references == References::Acknowledged {
-            let ids = ids.take_while(|id| end.is_none_or(|end| *id < end));
-            return ids.filter(|id| !is_needed(stream, *id)).take(excess).collect();
-        }
-        let Some(node_entries) = self.node_entries else { return ids.take(excess).collect() };
-        // Entries fill one node after the other, and the first one may have lost some.
-        let gone = stream.added().wrapping_sub(stream.length() as u64) % node_entries as u64;
-        let first = node_entries - gone as usize;
-        let most = excess.min(self.limit.unwrap_or(usize::MAX));
-        let whole = match most.checked_sub(first) {
-            // The last node goes as well if none of its entries stays.
-            _ if most == stream.length() => most,
-            Some(rest) => first + rest / node_entries * node_entries,
-            None => 0,
-        };
-        ids.take(whole).collect()
+        let count =
+            self.nodes.map_or(excess, |it| self.approximate(stream, it, excess, references));
+        ids.filter(|id| !is_protected || !stream.is_needed(*id)).take(count).collect()
     }
-}
 
-/// Whether a group has not read or not acknowledged an entry. As in Redis, that does not depend on
-/// whether the entry exists.
-pub(super) fn is_needed(stream: &Stream, id: EntryId) -> bool {
-    let writer = stream.series().find(id).map(|entry| entry.tag().replica);
-    stream.groups().any(|group| {
-        let delivered = &group.progress.delivered;
-        let upto = writer.map_or(delivered.last(), |writer| delivered.upto(writer));
-        upto < id || group.pending_entry(id).is_some()
-    })
+    /// Returns how many of `excess` entries Redis would remove with `~`. It begins no node that
+    /// would exceed the limit, and with KEEPREF none of which an entry has to stay.
+    fn approximate(
+        &self,
+        stream: &Stream,
+        nodes: NodeLimits,
+        excess: usize,
+        references: References,
+    ) -> usize {
+        let most = if references == References::Keep { self.limit.min(excess) } else { self.limit };
+        let mut count = 0;
+        for length in nodes.lengths(stream, most) {
+            if count >= excess || count + length > most {
+                break;
+            }
+            count += length;
+        }
+        count.min(excess)
+    }
 }
 
 /// Removes an entry from the entries that consumers have not acknowledged.
 pub(super) fn drop_references(stream: &mut StreamEdit<'_>, id: EntryId) {
-    let groups: Vec<Vec<u8>> =
-        stream.view().all().groups().map(|group| group.name.to_vec()).collect();
+    let groups: Vec<_> = stream.view().all().groups_with_pending(id).cloned().collect();
     for group in groups {
         stream.drop_part(PartName::Pending { group: &group, id });
     }

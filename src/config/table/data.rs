@@ -177,10 +177,16 @@ Only the reply of OBJECT ENCODING depends on this directive and the other `set-m
             "Maximum size in bytes of a member in a set that OBJECT ENCODING reports as listpack.",
         ),
         Directive::new(
+            "stream-node-max-bytes",
+            AtRunTime,
+            number!(encodings.stream_node_max_bytes, Memory, 0..=LONG_MAX),
+            "Maximum size in bytes of the stream entries that approximate trimming (`~`) removes together; 0 means any size.",
+        ),
+        Directive::new(
             "stream-node-max-entries",
             AtRunTime,
             number!(encodings.stream_node_max_entries, Plain, 0..=LONG_MAX),
-            "Number of stream entries that approximate trimming (`~`) removes together; 0 means any number.",
+            "Maximum number of stream entries that approximate trimming (`~`) removes together; 0 means any number.",
         ),
         Directive::new(
             "zset-max-listpack-entries",

@@ -193,7 +193,6 @@ pub const WITHOUT_EFFECT: Section = Section {
         at_start("socket-mark-id", "0"),
         hidden("stream-idmp-duration", "100"),
         hidden("stream-idmp-maxsize", "100"),
-        inert("stream-node-max-bytes", "4096"),
         hidden("tls-auth-clients-user", "off"),
         hidden("tls-auto-reload-interval", "0"),
         inert("tls-ciphers", ""),

@@ -186,12 +186,6 @@ impl Pending {
         self.consumer.is_empty() && self.delivered_ms == 0
     }
 
-    /// Whether the consumer has the entry.
-    #[must_use]
-    pub fn is_with(&self, consumer: &[u8]) -> bool {
-        *self.consumer == *consumer && !self.is_returned()
-    }
-
     /// The state after another delivery.
     #[must_use]
     pub fn redelivered(&self, consumer: &Name, delivered_ms: u64) -> Pending {

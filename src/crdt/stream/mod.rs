@@ -25,18 +25,24 @@ mod ledger;
 mod name;
 mod order;
 mod part;
+mod pending_index;
 mod plain;
 mod reading;
+mod references;
 mod repeats;
+mod token_index;
+mod validate;
 
 pub use bodies::{Activity, Delivered, Pending, Progress, TokenSettings, fields, put_fields};
-pub use entries::{Entries, Entry};
+pub use entries::{ChunkSize, Entries, Entry};
 pub use ledger::{Ledger, NodeLedger};
 pub use name::{PartKind, PartName};
 pub use order::StreamOrder;
 pub use part::StreamPart;
 pub use plain::PlainPart;
 pub use reading::GroupView;
+pub use token_index::TokenIndex;
+pub use validate::validate_part;
 
 pub use crate::base::EntryId;
 

@@ -93,7 +93,8 @@ impl<'n> PartName<'n> {
             5 => PartName::Consumer { group: reader.bytes().ok()?, consumer: reader.rest() },
             6 => {
                 let group = reader.bytes().ok()?;
-                PartName::Pending { group, id: EntryId::of_bytes(reader.rest()) }
+                let id = Some(reader.rest()).filter(|id| id.len() == EntryId::BYTES)?;
+                PartName::Pending { group, id: EntryId::of_bytes(id) }
             }
             7 => PartName::Settings,
             8 => PartName::Token { producer: reader.bytes().ok()?, token: reader.rest() },

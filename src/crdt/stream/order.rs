@@ -3,11 +3,12 @@
 
 use super::arrivals::Arrivals;
 use super::ledger::Ledgers;
-use super::{Entries, Entry, EntryId, PartKind, PartName, Pending, StreamPart};
+use super::pending_index::PendingIndex;
+use super::references::ReadByAll;
+use super::{Entries, Entry, EntryId, PartKind, PartName, StreamPart, TokenIndex};
 use crate::base::rank_tree::{RankTree, Ranks};
-use crate::base::{Name, Replica, Stamp};
+use crate::base::{Name, Replica};
 use crate::crdt::{Index, ReplicaMap};
-use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::OnceLock;
 
 /// The entries that one replica has added.
@@ -33,20 +34,16 @@ struct Merge {
     removed: Option<(EntryId, EntryId)>,
 }
 
-/// An entry that waits for acknowledgement: its group, when it was delivered, when it was given
-/// back instead, and its id.
-pub type Age = (Name, u64, Stamp, EntryId);
-
 /// The index of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct StreamOrder {
     names: RankTree<Name>,
     /// Whether there has been a group. Nearly all commands on groups need the index.
     has_groups: bool,
-    /// How many entries each consumer has to acknowledge, by the name of the consumer's part.
-    pending: BTreeMap<Name, usize>,
-    /// See [`StreamOrder::ages`].
-    ages: OnceLock<BTreeSet<Age>>,
+    pending: PendingIndex,
+    tokens: TokenIndex,
+    /// See [`StreamOrder::read_by_all`].
+    read_by_all: OnceLock<ReadByAll>,
     /// See [`StreamOrder::ledgers`].
     ledgers: OnceLock<Ledgers>,
     writers: ReplicaMap<Added>,
@@ -69,24 +66,19 @@ impl StreamOrder {
         self.names.range(first..end)
     }
 
-    /// The consumers of a group that have to acknowledge entries, each with the number of these.
-    pub fn pending<'s>(
-        &'s self,
-        group: &[u8],
-    ) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
-        let prefix = PartName::prefix(PartKind::Consumer, Some(group));
-        let all = self.pending.range(Name::from_slice(&prefix)..);
-        let all = all.take_while(move |(name, _)| name.starts_with(&prefix));
-        all.filter_map(|(name, count)| match PartName::of(name)? {
-            PartName::Consumer { consumer, .. } => Some((consumer, *count)),
-            _ => None,
-        })
+    pub(super) fn pending(&self) -> &PendingIndex {
+        &self.pending
     }
 
-    /// All entries that wait for acknowledgement, by age. Few streams need that order, so the first
-    /// call has `read` compute it, and later changes keep it up to date.
-    pub fn ages(&self, read: impl FnOnce() -> BTreeSet<Age>) -> &BTreeSet<Age> {
-        self.ages.get_or_init(read)
+    /// The idempotency tokens.
+    #[must_use]
+    pub fn tokens(&self) -> &TokenIndex {
+        &self.tokens
+    }
+
+    /// What every group has read. `read` computes it once after each change.
+    pub(super) fn read_by_all(&self, read: impl FnOnce() -> ReadByAll) -> &ReadByAll {
+        self.read_by_all.get_or_init(read)
     }
 
     /// What the ledgers of all nodes say. `read` computes it once after each change.
@@ -138,6 +130,8 @@ impl StreamOrder {
     fn note_change(&mut self, name: &[u8]) {
         if is_of(name, PartKind::Ledger) {
             self.ledgers = OnceLock::new();
+        } else if is_of(name, PartKind::Group) || is_of(name, PartKind::Progress) {
+            self.read_by_all = OnceLock::new();
         }
     }
 
@@ -155,71 +149,51 @@ impl StreamOrder {
             _ => {}
         }
     }
+
+    fn remove_entry(&mut self, id: EntryId, writer: Replica) {
+        if let Some(added) = self.writers.get_mut(writer) {
+            if let Some(merge) = &mut self.merge {
+                merge.removed = Some((id, added.deleted));
+            }
+            (added.live, added.deleted) = (added.live.saturating_sub(1), id.max(added.deleted));
+        }
+    }
 }
 
 fn is_of(name: &[u8], kind: PartKind) -> bool {
     name.first() == Some(&(kind as u8))
 }
 
-/// The name of the part of the consumer that has to acknowledge an entry, if that is what a part
-/// says.
-fn consumer_of(name: &[u8], part: &StreamPart) -> Option<Name> {
-    let PartName::Pending { group, .. } = PartName::of(name)? else { return None };
-    let consumer = Pending::consumer_in(part.body())?;
-    Some(PartName::Consumer { group, consumer }.to_name())
-}
-
-pub fn age_of(name: &[u8], part: &StreamPart) -> Option<Age> {
-    let PartName::Pending { group, id } = PartName::of(name)? else { return None };
-    let of = Pending::of_body(part.body()).ok()?;
-    let returned = if of.is_returned() { part.tag().stamp } else { Stamp::NEVER };
-    Some((Name::from_slice(group), of.delivered_ms, returned, id))
-}
-
 impl Index<StreamPart> for StreamOrder {
     fn add_member(&mut self, name: &[u8], part: &StreamPart) {
-        let Some(PartName::Entry(id)) = PartName::of(name) else {
-            self.has_groups |= is_of(name, PartKind::Group);
-            self.note_change(name);
-            self.names.insert(Name::from_slice(name));
-            if let Some(consumer) = consumer_of(name, part) {
-                *self.pending.entry(consumer).or_default() += 1;
+        match PartName::of(name) {
+            Some(PartName::Entry(id)) => return self.add_entry(id, part.tag().replica),
+            Some(PartName::Group { .. }) => self.has_groups = true,
+            Some(PartName::Pending { group, id }) => self.pending.add(group, id, part),
+            Some(PartName::Token { producer, token }) => {
+                self.tokens.add(producer, token, EntryId::of_bytes(part.body()));
             }
-            if let Some(ages) = self.ages.get_mut() {
-                ages.extend(age_of(name, part));
-            }
-            return;
-        };
-        self.add_entry(id, part.tag().replica);
+            _ => {}
+        }
+        self.note_change(name);
+        self.names.insert(Name::from_slice(name));
     }
 
     fn remove_member(&mut self, name: &[u8], part: &StreamPart) {
-        if let Some(PartName::Entry(id)) = PartName::of(name) {
-            if let Some(added) = self.writers.get_mut(part.tag().replica) {
-                if let Some(merge) = &mut self.merge {
-                    merge.removed = Some((id, added.deleted));
-                }
-                (added.live, added.deleted) = (added.live.saturating_sub(1), id.max(added.deleted));
+        match PartName::of(name) {
+            Some(PartName::Entry(id)) => return self.remove_entry(id, part.tag().replica),
+            Some(PartName::Pending { group, id }) => self.pending.remove(group, id, part),
+            Some(PartName::Token { producer, token }) => {
+                self.tokens.remove(producer, token, EntryId::of_bytes(part.body()));
             }
-            return;
+            _ => {}
         }
-        self.names.remove(|known| (**known).cmp(name));
         self.note_change(name);
-        if let (Some(ages), Some(age)) = (self.ages.get_mut(), age_of(name, part)) {
-            ages.remove(&age);
-        }
-        if let Some(consumer) = consumer_of(name, part)
-            && let btree_map::Entry::Occupied(mut count) = self.pending.entry(consumer)
-        {
-            *count.get_mut() -= 1;
-            if *count.get() == 0 {
-                count.remove();
-            }
-        }
+        self.names.remove(|known| (**known).cmp(name));
     }
 
     fn depends_on_value(name: &[u8]) -> bool {
-        [PartKind::Entry, PartKind::Pending, PartKind::Ledger].iter().any(|kind| is_of(name, *kind))
+        !is_of(name, PartKind::Consumer) && !is_of(name, PartKind::Settings)
     }
 
     fn forget_arrival_order(&mut self) {
@@ -234,7 +208,7 @@ impl Index<StreamPart> for StreamOrder {
         self.names.heap_bytes()
             + self.writers.heap_bytes()
             + self.arrivals.heap_bytes()
-            + self.pending.len() * size_of::<(Name, usize)>()
-            + self.ages.get().map_or(0, BTreeSet::len) * size_of::<Age>()
+            + self.pending.heap_bytes()
+            + self.tokens.heap_bytes()
     }
 }

@@ -24,6 +24,8 @@ impl Stream {
             let body = self.plain_part(PartName::of(name)?)?;
             Some((name.to_vec(), body, self.deadline_ms(name).flatten()))
         }));
+        // A part whose writes are all removed has no contents.
+        parts.retain(|(_, body, _)| !body.is_empty());
         parts
     }
 

@@ -1,7 +1,7 @@
 //! Reading streams and their groups.
 
 use super::entries::Range;
-use super::order::age_of;
+use super::pending_index::age_of;
 use super::{
     Activity, Entry, EntryId, PartKind, PartName, Pending, Progress, Stream, StreamPart,
     TokenSettings,
@@ -9,6 +9,7 @@ use super::{
 use crate::base::rank_tree::Ranks;
 use crate::base::{Name, Replica, Stamp, Tag};
 use crate::crdt::{GcEpoch, Series};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// Number of GC epochs, of about a second each, for which entries wait for missed ones. These may
@@ -86,6 +87,12 @@ impl Stream {
         })
     }
 
+    /// Number of groups.
+    #[must_use]
+    pub fn group_count(&self) -> usize {
+        self.index().with_prefix(&[PartKind::Group as u8]).len()
+    }
+
     #[must_use]
     pub fn has_group(&self, name: &[u8]) -> bool {
         self.contains(&PartName::Group { group: name }.to_name())
@@ -155,8 +162,8 @@ impl Stream {
         let first = self.ids().next()?;
         let is_whole = ledger.max_deleted < first;
         match id.cmp(&first) {
-            std::cmp::Ordering::Less if is_whole => Some(added.wrapping_sub(length)),
-            std::cmp::Ordering::Equal if is_whole => Some(added.wrapping_sub(length) + 1),
+            std::cmp::Ordering::Less if is_whole => Some(ledger.deleted),
+            std::cmp::Ordering::Equal if is_whole => Some(ledger.deleted.wrapping_add(1)),
             _ => None,
         }
     }
@@ -172,15 +179,25 @@ pub struct GroupView<'s> {
 impl<'s> GroupView<'s> {
     /// The entries that were not delivered to any consumer yet, in the order of their ids.
     pub fn undelivered(&self) -> impl Iterator<Item = Entry<'s>> + use<'s> {
-        let (stream, delivered) = (self.stream, self.progress.delivered.clone());
-        let writers = stream.index().writers().iter();
-        let behind =
-            writers.filter(|(writer, added)| added.live > 0 && added.top > delivered.upto(*writer));
-        let from = behind.map(|(writer, _)| delivered.upto(writer)).min();
-        let from = from.and_then(EntryId::next);
-        from.into_iter()
-            .flat_map(|from| stream.entries_in(from..=EntryId::MAX))
-            .filter(move |entry| entry.id() > delivered.upto(entry.tag().replica))
+        let (stream, last) = (self.stream, self.progress.delivered.last());
+        let from = last.next().filter(|from| stream.series().top() >= Some(*from));
+        let after_last = from.into_iter().flat_map(|from| stream.entries_in(from..=EntryId::MAX));
+        self.late().chain(after_last)
+    }
+
+    /// The undelivered entries before the last one that was delivered, in the order of their ids.
+    fn late(&self) -> impl Iterator<Item = Entry<'s>> + use<'s> {
+        let (stream, delivered) = (self.stream, &self.progress.delivered);
+        let writers = stream.index().writers().iter().filter(|(_, added)| added.live > 0);
+        let of_writers = writers.filter_map(|(writer, added)| {
+            let ids = delivered.upto(writer).next()?..=delivered.last().min(added.top);
+            (!ids.is_empty()).then(|| stream.series().written_by(writer, ids).peekable())
+        });
+        let mut of_writers: Vec<_> = of_writers.collect();
+        std::iter::from_fn(move || {
+            let heads = of_writers.iter_mut().filter_map(|rest| Some((rest.peek()?.id(), rest)));
+            heads.min_by_key(|(id, _)| *id)?.1.next()
+        })
     }
 
     /// The undelivered entries that consumers may get in the GC epoch `now`. An entry waits for
@@ -227,8 +244,7 @@ impl<'s> GroupView<'s> {
 
     fn count_undelivered(&self) -> u64 {
         let last = self.progress.delivered.last();
-        let late = self.undelivered().take_while(|entry| entry.id() <= last).count();
-        (late + self.stream.series().count_after(last)) as u64
+        (self.late().count() + self.stream.series().count_after(last)) as u64
     }
 
     /// Notes that this node delivers entries, in the order of their ids.
@@ -242,7 +258,7 @@ impl<'s> GroupView<'s> {
                 is_whole = is_whole || !self.stream.has_gap_after(last);
                 let is_counted = is_whole && first.is_some_and(|first| last >= first);
                 self.progress.read = match self.progress.read {
-                    Some(read) if is_counted => Some(read + 1),
+                    Some(read) if is_counted => Some(read.saturating_add(1)),
                     _ => self.stream.added_upto(id),
                 };
                 last = id;
@@ -266,9 +282,12 @@ impl<'s> GroupView<'s> {
     /// The entries that wait for acknowledgement, by age: first those that were given back, in that
     /// order, and then those that were delivered longest ago.
     pub fn pending_by_age(&self) -> impl Iterator<Item = (EntryId, Pending)> {
-        let ages = self.stream.index().ages(|| {
-            let all = self.stream.parts(&[PartKind::Pending as u8]);
-            all.filter_map(|(name, part)| age_of(&name.to_name(), &part)).collect()
+        let ages = self.stream.index().pending().ages(|| {
+            let age = |(name, part)| match name {
+                PartName::Pending { group, id } => age_of(group, id, &part),
+                _ => None,
+            };
+            self.stream.parts(&[PartKind::Pending as u8]).filter_map(age).collect()
         });
         let group = Name::from_slice(self.name);
         let of_group = ages.range((group.clone(), 0, Stamp::NEVER, EntryId::MIN)..);
@@ -284,7 +303,24 @@ impl<'s> GroupView<'s> {
 
     /// The consumers that have to acknowledge entries, each with the number of these.
     pub fn pending_by_consumer(&self) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
-        self.stream.index().pending(self.name)
+        self.stream.index().pending().counts(self.name)
+    }
+
+    /// The entries that a consumer has to acknowledge, within a range of ids.
+    pub fn pending_of(
+        &self,
+        consumer: &[u8],
+        range: RangeInclusive<EntryId>,
+    ) -> impl Iterator<Item = (EntryId, Pending)> {
+        let ids = self.stream.index().pending().of_consumer(self.name, consumer);
+        let ids = ids.filter(|_| !range.is_empty()).map(|ids| ids.range(range));
+        ids.into_iter().flatten().filter_map(|id| Some((*id, self.pending_entry(*id)?)))
+    }
+
+    /// Number of entries that a consumer has to acknowledge.
+    #[must_use]
+    pub fn pending_count_of(&self, consumer: &[u8]) -> usize {
+        self.stream.index().pending().of_consumer(self.name, consumer).map_or(0, BTreeSet::len)
     }
 
     fn pending_names(&self, range: RangeInclusive<EntryId>) -> Ranks<'s, Name> {
@@ -302,12 +338,20 @@ impl<'s> GroupView<'s> {
         Pending::of_body(self.stream.get(&name)?.body()).ok()
     }
 
+    /// Number of consumers.
+    #[must_use]
+    pub fn consumer_count(&self) -> usize {
+        self.consumer_names().len()
+    }
+
+    fn consumer_names(&self) -> Ranks<'s, Name> {
+        self.stream.index().with_prefix(&PartName::prefix(PartKind::Consumer, Some(self.name)))
+    }
+
     /// The consumers, in the order of their names.
     pub fn consumers(&self) -> impl Iterator<Item = (&'s [u8], Activity)> {
         let stream = self.stream;
-        let names =
-            stream.index().with_prefix(&PartName::prefix(PartKind::Consumer, Some(self.name)));
-        names.filter_map(move |name| {
+        self.consumer_names().filter_map(move |name| {
             let PartName::Consumer { consumer, .. } = PartName::of(name)? else { return None };
             Some((consumer, Activity::of_body(stream.get(name)?.body()).ok()?))
         })

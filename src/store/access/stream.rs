@@ -171,7 +171,7 @@ impl StreamEdit<'_> {
                 (all.length_of(me), all.added(), is_concurrent)
             };
             self.edit_ledger(|own| {
-                own.added = if own.added == 0 { length } else { own.added } + 1;
+                own.added = if own.added == 0 { length } else { own.added }.saturating_add(1);
                 (own.total, own.is_concurrent) = (added.wrapping_add(1), is_concurrent);
                 own.ledger.last = id;
             });

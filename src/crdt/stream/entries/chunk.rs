@@ -25,6 +25,16 @@ pub struct Chunk {
     last: Mark,
 }
 
+/// How much a chunk holds.
+#[derive(Clone, Copy, Debug)]
+pub struct ChunkSize {
+    pub entries: usize,
+    /// The average size of an entry, without the names that the entries share.
+    pub entry_bytes: usize,
+    /// The size of the names of fields that the entries share.
+    pub name_bytes: usize,
+}
+
 impl Chunk {
     /// An empty chunk for entries with the fields of this body.
     pub fn for_fields_of(body: &[u8]) -> Chunk {
@@ -34,6 +44,12 @@ impl Chunk {
 
     pub fn len(&self) -> usize {
         self.len
+    }
+
+    /// `apart_bytes` is the size of the entries that the stream holds elsewhere.
+    pub fn size(&self, apart_bytes: usize) -> ChunkSize {
+        let entry_bytes = (self.bytes.len() - self.start + apart_bytes) / self.len.max(1);
+        ChunkSize { entries: self.len, entry_bytes, name_bytes: self.names }
     }
 
     pub fn is_full(&self) -> bool {

@@ -8,16 +8,20 @@ mod body;
 mod chunk;
 mod range;
 mod record;
+mod writers;
 
+pub use chunk::ChunkSize;
 pub use range::{Entry, Range};
 
 use super::{EntryId, PartKind, PartName, StreamPart};
-use crate::base::{Name, Replica, Stamp};
+use crate::base::{Name, Replica, Tag};
 use crate::crdt::{Member, Series};
 use chunk::Chunk;
+use either::{Left, Right};
 use std::collections::BTreeMap;
 use std::collections::btree_map::OccupiedEntry;
 use std::ops::RangeInclusive;
+use writers::Writers;
 
 /// The live entries of a stream.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +29,7 @@ pub struct Entries {
     /// The chunks, by an id that precedes all their entries or is that of the first one.
     chunks: BTreeMap<EntryId, Chunk>,
     len: usize,
-    /// The writers of entries, to which the records refer by index.
-    writers: Vec<Replica>,
+    writers: Writers,
     /// Entries that several replicas have written, or of which a part is forgotten.
     apart: BTreeMap<EntryId, Member<StreamPart>>,
 }
@@ -37,11 +40,44 @@ fn id_of(name: &[u8]) -> Option<EntryId> {
     is_entry.then(|| EntryId::of_bytes(&name[1..]))
 }
 
+/// The key of the chunk into which an id falls, or the id itself if it precedes all chunks.
+fn key_of(chunks: &BTreeMap<EntryId, Chunk>, id: EntryId) -> EntryId {
+    chunks.range(..=id).next_back().map_or(id, |(key, _)| *key)
+}
+
 impl Entries {
     /// The entries within a range of ids, from either end.
     #[must_use]
     pub fn range(&self, ids: RangeInclusive<EntryId>) -> Range<'_> {
         Range::new(self, ids)
+    }
+
+    /// The entries of one writer within a range of ids, which must not be empty. Chunks without
+    /// such entries are not read.
+    pub fn written_by(
+        &self,
+        writer: Replica,
+        ids: RangeInclusive<EntryId>,
+    ) -> impl Iterator<Item = Entry<'_>> {
+        let candidates = match self.writers.chunks_of(writer) {
+            None => Left(self.range(ids)),
+            Some(keys) => {
+                let keys = keys.range(key_of(&self.chunks, *ids.start())..=*ids.end());
+                let chunks = keys.filter_map(|key| self.chunks.get(key));
+                let records = chunks.flat_map(|chunk| chunk.records(self.writers.all()));
+                let records = records.filter(move |record| ids.contains(&record.id));
+                Right(records.map(|record| Entry { entries: self, record }))
+            }
+        };
+        candidates.filter(move |entry| entry.tag().replica == writer)
+    }
+
+    /// The sizes of the chunks, from the oldest on.
+    pub fn chunk_sizes(&self) -> impl Iterator<Item = ChunkSize> {
+        self.chunks.iter().map(|(key, chunk)| {
+            let apart = self.apart.range(*key..=chunk.last_id());
+            chunk.size(apart.map(|(_, member)| member.value.body().len()).sum())
+        })
     }
 
     #[must_use]
@@ -55,19 +91,29 @@ impl Entries {
         if chunk.last_id() < id {
             return None;
         }
-        let mut records = chunk.records(&self.writers);
+        let mut records = chunk.records(self.writers.all());
         let record = records.find(|record| record.id >= id).filter(|record| record.id == id)?;
         Some(Entry { entries: self, record })
     }
 
-    /// Number of entries with higher ids than this one.
+    /// Number of entries with higher ids than this one. The chunks are counted from the nearer end.
     #[must_use]
     pub fn count_after(&self, id: EntryId) -> usize {
         let Some(from) = id.next() else { return 0 };
-        let of_id = self.chunks.range(..from).next_back().map(|(_, chunk)| chunk);
-        let records = of_id.into_iter().flat_map(|chunk| chunk.records(&self.writers));
-        let later: usize = self.chunks.range(from..).map(|(_, chunk)| chunk.len()).sum();
-        records.filter(|record| record.id >= from).count() + later
+        let (mut earlier, mut later) = (self.chunks.range(..from), self.chunks.range(from..));
+        let of_id = earlier.clone().next_back().map(|(_, chunk)| chunk);
+        let records = of_id.into_iter().flat_map(|chunk| chunk.records(self.writers.all()));
+        let in_chunk = records.filter(|record| record.id >= from).count();
+        let (mut in_earlier, mut in_later) = (0, 0);
+        loop {
+            match (earlier.next(), later.next()) {
+                (None, _) => return in_chunk + self.len - in_earlier,
+                (_, None) => return in_chunk + in_later,
+                (Some((_, one)), Some((_, other))) => {
+                    (in_earlier, in_later) = (in_earlier + one.len(), in_later + other.len());
+                }
+            }
+        }
     }
 
     /// The highest id of any entry.
@@ -76,20 +122,15 @@ impl Entries {
         self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
     }
 
-    fn index_of(&mut self, writer: Replica) -> usize {
-        let known = self.writers.iter().rposition(|known| *known == writer);
-        known.unwrap_or_else(|| {
-            self.writers.push(writer);
-            self.writers.len() - 1
-        })
-    }
-
     /// Puts an entry into its chunk. `body` is `None` if the entry stands apart.
-    fn put_record(&mut self, id: EntryId, stamp: Stamp, writer: usize, body: Option<&[u8]>) {
+    fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
+        let writer = self.writers.index_of(tag.replica, self.chunks.keys().copied());
         if self.chunks.first_key_value().is_some_and(|(first, _)| id < *first)
-            && let Some((_, first)) = self.chunks.pop_first()
+            && let Some((key, first)) = self.chunks.pop_first()
         {
             self.chunks.insert(id, first);
+            self.writers.note_move(key, id);
+            self.writers.note_removal(key);
         }
         let is_last = self.chunks.last_key_value().is_some_and(|(first, _)| *first <= id);
         let before = match is_last {
@@ -105,10 +146,12 @@ impl Entries {
             }
         };
         let len = chunk.len();
-        chunk.put(id, stamp, writer, body, &self.writers);
+        chunk.put(id, tag.stamp, writer, body, self.writers.all());
         self.len = self.len + chunk.len() - len;
-        if chunk.is_overfull() {
-            let (first, right) = chunk.split(&self.writers);
+        let right = chunk.is_overfull().then(|| chunk.split(self.writers.all()));
+        self.writers.note_entry(writer, || key_of(&self.chunks, id));
+        if let Some((first, right)) = right {
+            self.writers.note_move(key_of(&self.chunks, id), first);
             self.chunks.insert(first, right);
         }
     }
@@ -139,12 +182,9 @@ impl Series<StreamPart> for Entries {
         let tag = member.only_tag();
         let tag = tag.filter(|tag| member.value.has_one_writer() && *tag == member.value.tag());
         match tag {
-            Some(tag) => {
-                let writer = self.index_of(tag.replica);
-                self.put_record(id, tag.stamp, writer, Some(member.value.body()));
-            }
+            Some(tag) => self.put_record(id, tag, Some(member.value.body())),
             None => {
-                self.put_record(id, member.value.tag().stamp, 0, None);
+                self.put_record(id, member.value.tag(), None);
                 self.apart.insert(id, member);
             }
         }
@@ -154,10 +194,11 @@ impl Series<StreamPart> for Entries {
         let Some(id) = id_of(name) else { return };
         let Some((first, chunk)) = self.chunks.range_mut(..=id).next_back() else { return };
         let (first, len) = (*first, chunk.len());
-        chunk.remove(id, &self.writers);
+        chunk.remove(id, self.writers.all());
         self.len -= len - chunk.len();
         if chunk.len() == 0 {
             self.chunks.remove(&first);
+            self.writers.note_removal(first);
         }
         if !self.apart.is_empty() {
             self.apart.remove(&id);
@@ -185,6 +226,6 @@ impl Series<StreamPart> for Entries {
         chunks * size_of::<(EntryId, Chunk)>()
             + sample * chunks / chunks.clamp(1, SAMPLE)
             + self.apart.len() * apart
-            + self.writers.capacity() * size_of::<Replica>()
+            + self.writers.heap_bytes()
     }
 }

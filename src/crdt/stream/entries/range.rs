@@ -27,7 +27,7 @@ impl<'s> Entry<'s> {
     pub fn tag(&self) -> Tag {
         match self.apart() {
             Some(member) => member.value.tag(),
-            None => self.record.tag(&self.entries.writers),
+            None => self.record.tag(self.entries.writers.all()),
         }
     }
 
@@ -107,7 +107,7 @@ impl<'s> Iterator for Range<'s> {
                 Some(record) => record,
                 None => match self.chunks.next() {
                     Some((_, chunk)) => {
-                        self.front = chunk.records(&self.entries.writers);
+                        self.front = chunk.records(self.entries.writers.all());
                         continue;
                     }
                     None => self.back.pop_front()?,
@@ -127,7 +127,7 @@ impl DoubleEndedIterator for Range<'_> {
                 Some(record) => record,
                 None => {
                     let chunk = self.chunks.next_back();
-                    let records = chunk.map(|(_, chunk)| chunk.records(&self.entries.writers));
+                    let records = chunk.map(|(_, chunk)| chunk.records(self.entries.writers.all()));
                     let records = records.unwrap_or_else(|| std::mem::take(&mut self.front));
                     self.back = records.collect();
                     self.back.pop_back()?

@@ -1,0 +1,65 @@
+//! The writers of a stream's entries, and the chunks in which each has some.
+
+use crate::base::Replica;
+use crate::crdt::EntryId;
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, Default)]
+pub struct Writers {
+    /// The records refer to their writers by the index in this list.
+    all: Vec<Replica>,
+    /// For each writer, the keys of the chunks that may have entries of it. Empty as long as there
+    /// is only one writer.
+    chunks: Vec<BTreeSet<EntryId>>,
+}
+
+impl Writers {
+    pub fn all(&self) -> &[Replica] {
+        &self.all
+    }
+
+    /// Returns the index of a writer, which is added if it is new. `chunks` are the keys of all
+    /// chunks.
+    pub fn index_of(&mut self, writer: Replica, chunks: impl Iterator<Item = EntryId>) -> usize {
+        self.all.iter().rposition(|known| *known == writer).unwrap_or_else(|| {
+            self.all.push(writer);
+            match self.all.len() {
+                1 => {}
+                2 => self.chunks = vec![chunks.collect(), BTreeSet::new()],
+                _ => self.chunks.push(BTreeSet::new()),
+            }
+            self.all.len() - 1
+        })
+    }
+
+    /// The keys of the chunks that may have entries of a writer; `None` if any chunk may.
+    pub fn chunks_of(&self, writer: Replica) -> Option<&BTreeSet<EntryId>> {
+        self.chunks.get(self.all.iter().position(|known| *known == writer)?)
+    }
+
+    /// Notes that the writer with this index has an entry in the chunk whose key `chunk` returns.
+    pub fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
+        if let Some(chunks) = self.chunks.get_mut(writer) {
+            chunks.insert(chunk());
+        }
+    }
+
+    /// Notes that entries of the chunk with the key `from` have moved to that with the key `to`.
+    pub fn note_move(&mut self, from: EntryId, to: EntryId) {
+        for chunks in self.chunks.iter_mut().filter(|chunks| chunks.contains(&from)) {
+            chunks.insert(to);
+        }
+    }
+
+    /// Notes that no chunk has this key any more.
+    pub fn note_removal(&mut self, chunk: EntryId) {
+        self.chunks.iter_mut().for_each(|chunks| _ = chunks.remove(&chunk));
+    }
+
+    pub fn heap_bytes(&self) -> usize {
+        let keys: usize = self.chunks.iter().map(BTreeSet::len).sum();
+        self.all.capacity() * size_of::<Replica>()
+            + self.chunks.capacity() * size_of::<BTreeSet<EntryId>>()
+            + keys * size_of::<EntryId>()
+    }
+}

@@ -1,0 +1,56 @@
+//! The idempotency tokens of each producer, from the oldest on.
+
+use super::EntryId;
+use crate::base::Name;
+use crate::base::rank_tree::RankTree;
+
+/// A token: its producer, the id of its entry, and its text.
+type Token = (Name, EntryId, Name);
+
+/// The tokens of a stream.
+#[derive(Clone, Debug, Default)]
+pub struct TokenIndex {
+    tokens: RankTree<Token>,
+    /// Number of producers that have tokens.
+    producers: usize,
+}
+
+impl TokenIndex {
+    pub(super) fn add(&mut self, producer: &[u8], token: &[u8], id: EntryId) {
+        let is_first = self.of_producer(producer).len() == 0;
+        self.producers += usize::from(is_first);
+        self.tokens.insert((Name::from_slice(producer), id, Name::from_slice(token)));
+    }
+
+    pub(super) fn remove(&mut self, producer: &[u8], token: &[u8], id: EntryId) {
+        let removed = self.tokens.remove(|it| (&*it.0, it.1, &*it.2).cmp(&(producer, id, token)));
+        let was_last = removed.is_some() && self.of_producer(producer).len() == 0;
+        self.producers -= usize::from(was_last);
+    }
+
+    /// The tokens of a producer, in the order of their entries.
+    pub fn of_producer<'s>(
+        &'s self,
+        producer: &[u8],
+    ) -> impl ExactSizeIterator<Item = &'s Name> + use<'s> {
+        let first = self.tokens.partition_point(|(known, ..)| **known < *producer);
+        let end = self.tokens.partition_point(|(known, ..)| **known <= *producer);
+        self.tokens.range(first..end).map(|(.., token)| token)
+    }
+
+    /// Number of producers that have tokens.
+    #[must_use]
+    pub fn producer_count(&self) -> usize {
+        self.producers
+    }
+
+    /// Number of the tokens of all producers.
+    #[must_use]
+    pub fn token_count(&self) -> usize {
+        self.tokens.len()
+    }
+
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.tokens.heap_bytes()
+    }
+}

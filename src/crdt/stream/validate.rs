@@ -1,0 +1,57 @@
+//! Checks the parts of a stream that a client has sent. Decoding takes their names and contents as
+//! mere bytes.
+
+use super::{
+    Activity, EntryId, NodeLedger, PartKind, PartName, Pending, Progress, Stream, TokenSettings,
+};
+use crate::base::codec::{Malformed, Reader};
+
+impl Stream {
+    /// Checks every write of every live part.
+    ///
+    /// The parts are not compared with each other, because merges leave pending entries without
+    /// their group or consumer, and tokens without their entry.
+    ///
+    /// # Errors
+    /// A part is damaged.
+    pub fn validate(&self) -> Result<(), Malformed> {
+        let entries = self.ids().map(|id| PartName::Entry(id).to_name());
+        for name in entries.chain(self.index().with_prefix(&[]).cloned()) {
+            let part = self.get(&name).unwrap_or_default();
+            part.writes().try_for_each(|(_, body)| validate_part(&name, body))?;
+        }
+        Ok(())
+    }
+}
+
+/// Checks the name and the contents of a part. Kinds of parts that a later release may add pass.
+///
+/// # Errors
+/// The part is damaged.
+pub fn validate_part(name: &[u8], body: &[u8]) -> Result<(), Malformed> {
+    if name.first().is_some_and(|kind| *kind > PartKind::Token as u8) {
+        return Ok(());
+    }
+    let known = PartName::of(name).filter(|known| *known.to_name() == *name);
+    match known.ok_or(Malformed("the name of a stream's part"))? {
+        PartName::Entry(EntryId::MIN) => Err(Malformed("an entry with the id 0-0")),
+        PartName::Entry(_) => validate_fields(body),
+        PartName::Ledger { .. } => NodeLedger::of_body(body).map(drop),
+        PartName::Group { .. } | PartName::Progress { .. } => Progress::of_body(body).map(drop),
+        PartName::Consumer { .. } => Activity::of_body(body).map(drop),
+        PartName::Pending { .. } => Pending::of_body(body).map(drop),
+        PartName::Settings => TokenSettings::of_body(body).map(drop),
+        PartName::Token { .. } => Reader::new(body).array::<{ EntryId::BYTES }>().map(drop),
+    }
+}
+
+/// Checks that an entry consists of one or more fields, each with its value.
+fn validate_fields(body: &[u8]) -> Result<(), Malformed> {
+    let mut reader = Reader::new(body);
+    loop {
+        let (_field, _value) = (reader.bytes()?, reader.bytes()?);
+        if reader.is_empty() {
+            return Ok(());
+        }
+    }
+}
