@@ -1,59 +1,42 @@
 //! Counters.
 
 use super::error::Failure;
+use super::inputs::Inputs;
 use super::json::{of_reply, ok};
-use super::link::unexpected;
-use super::parameters::{Path, Query};
+use super::link::{Link, unexpected};
+use super::parameters::Path;
 use super::routes::Commands;
 use crate::base::number::parse_i64;
 use crate::client::Reply;
-use axum::Json;
-use axum::extract::rejection::JsonRejection;
-use axum::http::HeaderMap;
+use axum::http::StatusCode;
 use axum::response::Response;
-use serde::de::Error;
-use serde::{Deserialize, Deserializer};
-use serde_json::{Number, Value, json};
+use serde_json::{Value, json};
 
 /// The counter of the paths that name none.
 const DEFAULT: &str = "counter";
-/// Up to this number, a double represents every integer exactly.
-const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
-
-/// By how much to count: in the query or in the body.
-#[derive(Default, Deserialize)]
-pub struct Step {
-    by: Option<i64>,
-}
-
-/// A step in JSON, where some languages write integers as `1.0`.
-#[derive(Default, Deserialize)]
-pub struct JsonStep {
-    #[serde(default, deserialize_with = "integer")]
-    by: Option<i64>,
-}
-
-fn integer<'de, D: Deserializer<'de>>(input: D) -> Result<Option<i64>, D::Error> {
-    let exact = |number: &f64| number.fract() == 0.0 && number.abs() <= EXACT_MAX;
-    let read = |number: Number| {
-        let whole = number.as_f64().filter(exact).map(|number| number as i64);
-        number.as_i64().or(whole).ok_or_else(|| D::Error::custom("expected an integer of 64 bits"))
-    };
-    Option::<Number>::deserialize(input)?.map(read).transpose()
-}
-
-pub type StepBody = Result<Option<Json<JsonStep>>, JsonRejection>;
+const OVERFLOW: &[u8] = b"ERR increment or decrement would overflow";
 
 /// Returns the value of a counter. One that does not exist has not counted anything, so it is 0.
 pub async fn get(key: Option<Path<String>>, mut commands: Commands) -> Result<Response, Failure> {
     let key = name(key);
     let value = match commands.link.call(&[b"GET", key.as_bytes()]).await? {
-        Reply::Null => 0,
+        Reply::Null => return Ok(counted(&key, 0, None)),
         Reply::Bulk(text) => parse_i64(&text)
             .ok_or_else(|| Failure::of_reply(b"ERR value is not an integer or out of range"))?,
         other => return Err(unexpected(&other)),
     };
-    Ok(counted(&key, value))
+    let ttl_ms = match time_left_ms(&mut commands.link, &key).await {
+        // A user who may run only GET still gets the value.
+        Err(failure) if failure.status == StatusCode::FORBIDDEN => None,
+        ttl_ms => ttl_ms?,
+    };
+    Ok(counted(&key, value, ttl_ms))
+}
+
+/// Returns the milliseconds until a counter that has just been seen expires, if it has an expiry.
+async fn time_left_ms(link: &mut Link, key: &str) -> Result<Option<i64>, Failure> {
+    let ttl_ms = link.integer(&[b"PTTL", key.as_bytes()]).await?;
+    Ok((ttl_ms != -1).then_some(ttl_ms.max(0)))
 }
 
 /// Returns how much each node has counted, and what is not confirmed yet.
@@ -88,59 +71,81 @@ fn numbers(value: &mut Value) {
     }
 }
 
+#[derive(Clone, Copy)]
+enum Direction {
+    Up,
+    Down,
+}
+
 pub async fn increment(
     key: Option<Path<String>>,
-    Query(step): Query<Step>,
-    headers: HeaderMap,
-    commands: Commands,
-    body: StepBody,
+    inputs: Inputs,
+    mut commands: Commands,
 ) -> Result<Response, Failure> {
-    count(b"INCRBY", name(key), by(step, body)?, &headers, commands).await
+    count(Direction::Up, &name(key), &inputs, &mut commands.link).await
 }
 
 pub async fn decrement(
     key: Option<Path<String>>,
-    Query(step): Query<Step>,
-    headers: HeaderMap,
-    commands: Commands,
-    body: StepBody,
+    inputs: Inputs,
+    mut commands: Commands,
 ) -> Result<Response, Failure> {
-    count(b"DECRBY", name(key), by(step, body)?, &headers, commands).await
+    count(Direction::Down, &name(key), &inputs, &mut commands.link).await
 }
 
 fn name(key: Option<Path<String>>) -> String {
     key.map_or_else(|| DEFAULT.to_owned(), |Path(key)| key)
 }
 
-fn by(in_query: Step, body: StepBody) -> Result<i64, Failure> {
-    let in_body = body.map_err(|error| Failure::new(error.status(), error.body_text()))?;
-    let in_body = in_body.map(|Json(step)| step).unwrap_or_default();
-    match (in_query.by, in_body.by) {
-        (Some(_), Some(_)) => Err(Failure::bad_request("`by` is in the query and in the body")),
-        (by, None) | (None, by) => Ok(by.unwrap_or(1)),
-    }
+async fn count(
+    direction: Direction,
+    key: &str,
+    inputs: &Inputs,
+    link: &mut Link,
+) -> Result<Response, Failure> {
+    let by = inputs.integer("by", i64::MIN..=i64::MAX)?.unwrap_or(1);
+    let (command, added) = match direction {
+        Direction::Up => (b"INCRBY", Some(by)),
+        Direction::Down => (b"DECRBY", by.checked_neg()),
+    };
+    let Some(ttl_s) = inputs.ttl_s()? else {
+        let by = by.to_string();
+        let value = link.integer(&inputs.once(&[command, key.as_bytes(), by.as_bytes()])).await?;
+        return Ok(counted(key, value, None));
+    };
+    let added = added.ok_or_else(|| Failure::of_reply(OVERFLOW))?;
+    let value = add_with_expiry(key, added, ttl_s, inputs, link).await?;
+    // The request has counted, so it must not fail any more.
+    Ok(counted(key, value, time_left_ms(link, key).await.unwrap_or_default()))
 }
 
-/// Counts. With an `Idempotency-Key`, a request that is repeated counts once.
-async fn count(
-    command: &[u8],
-    key: String,
-    by: i64,
-    headers: &HeaderMap,
-    mut commands: Commands,
-) -> Result<Response, Failure> {
-    let by = by.to_string();
-    let mut words = Vec::new();
-    if let Some(token) = headers.get("idempotency-key") {
-        words.extend([b"ONCE", token.as_bytes()]);
+/// Counts, and in the same command gives the counter an expiry unless it has one. A quota would
+/// never begin again if each request extended it.
+async fn add_with_expiry(
+    key: &str,
+    added: i64,
+    ttl_s: u32,
+    inputs: &Inputs,
+    link: &mut Link,
+) -> Result<i64, Failure> {
+    let (by, ttl) = (added.to_string(), ttl_s.to_string());
+    let words = [b"INCREX", key.as_bytes(), b"BYINT", by.as_bytes(), b"EX", ttl.as_bytes(), b"ENX"];
+    let reply = link.call(&inputs.once(&words)).await?;
+    let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
+    match parts[..] {
+        [Reply::Integer(value), Reply::Integer(applied)] if applied == added => Ok(value),
+        // INCREX adds nothing where INCRBY returns an error.
+        [Reply::Integer(_), Reply::Integer(_)] => Err(Failure::of_reply(OVERFLOW)),
+        _ => Err(unexpected(&reply)),
     }
-    words.extend([command, key.as_bytes(), by.as_bytes()]);
-    let value = commands.link.integer(&words).await?;
-    Ok(counted(&key, value))
 }
 
 /// Creates the response with the value of a counter. JavaScript rounds numbers beyond 2^53, so
 /// `text` has the exact digits.
-fn counted(key: &str, value: i64) -> Response {
-    ok(&json!({ "key": key, "value": value, "text": value.to_string() }))
+fn counted(key: &str, value: i64, ttl_ms: Option<i64>) -> Response {
+    let mut counter = json!({ "key": key, "value": value, "text": value.to_string() });
+    if let Some(ttl_ms) = ttl_ms {
+        counter["ttl_ms"] = ttl_ms.into();
+    }
+    ok(&counter)
 }

@@ -35,7 +35,7 @@ impl Failure {
                 StatusCode::CONFLICT
             }
             "ERR" if reason.contains("under this token") => StatusCode::UNPROCESSABLE_ENTITY,
-            "ERR" if reason.contains("once-tokens-max") => StatusCode::INSUFFICIENT_STORAGE,
+            "ERR" if reason.contains("-tokens-max") => StatusCode::INSUFFICIENT_STORAGE,
             "ERR" => StatusCode::BAD_REQUEST,
             // LOADING, BUSY, MISCONF, NOQUORUM, CLUSTERDOWN, UNAVAILABLE, UNKNOWN and the like: a
             // later attempt may succeed.

@@ -54,7 +54,7 @@ pub async fn stream(
     Query(pairs): Query<Vec<(String, String)>>,
     mut request: Parts,
 ) -> Result<Response, Failure> {
-    let keys = pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, key)| key).collect();
+    let keys = pairs.into_iter().map(|(_, key)| key).collect();
     let accepts = request.headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
     if !accepts.is_some_and(|accepted| accepted.contains("text/event-stream")) {
         return start(app, keys, &mut request).await;

@@ -2,9 +2,9 @@
 
 use super::error::Failure;
 use super::json::{of_reply, ok, text};
+use super::parameters::Path;
 use super::routes::Commands;
 use crate::client::Reply;
-use axum::extract::Path;
 use axum::response::Response;
 use serde_json::{Value, json};
 use std::cmp::Reverse;

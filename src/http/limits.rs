@@ -1,102 +1,174 @@
 //! Limits: LIMIT, with the header fields of draft-ietf-httpapi-ratelimit-headers.
 
 use super::error::Failure;
+use super::inputs::Inputs;
 use super::json::encode;
-use super::link::unexpected;
-use super::parameters::{Path, Query};
+use super::link::{Link, unexpected};
+use super::parameters::Path;
 use super::routes::Commands;
 use crate::client::Reply;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use serde::Deserialize;
 use serde_json::json;
 
 /// What a quoted string in a header field cannot contain.
 const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
+/// Begins the name that holds an amount for an `Idempotency-Key`, so that it differs from any `id`
+/// with the same text.
+const TOKEN_PREFIX: &[u8] = b"once:";
 
-#[derive(Deserialize)]
-pub struct Parameters {
-    max: u64,
+/// The arguments of LIMIT.
+struct Request<'a> {
+    key: &'a str,
+    max: i64,
     seconds: f64,
-    by: Option<u64>,
-    id: Option<String>,
-    #[serde(default)]
-    force: bool,
+    by: i64,
+    id: Option<Vec<u8>>,
+    is_forced: bool,
+}
+
+/// The reply of LIMIT.
+struct Answer {
+    taken: i64,
+    left: i64,
+    /// Milliseconds until the request can pass, or `None` if it never will.
+    retry_ms: Option<i64>,
+    free_ms: i64,
 }
 
 /// Returns what is left, and takes nothing.
 pub async fn ask(
     Path(key): Path<String>,
-    Query(of): Query<Parameters>,
-    commands: Commands,
+    inputs: Inputs,
+    mut commands: Commands,
 ) -> Result<Response, Failure> {
-    call(commands, &key, &Parameters { by: Some(0), id: None, force: false, ..of }).await
+    let request = Request { by: 0, ..Request::of(&key, &inputs)? };
+    let answer = request.send(&mut commands.link, &inputs).await?;
+    Ok(request.respond(&mut commands.link, &answer).await)
 }
 
 /// Takes an amount. The status is 429 if the limit does not allow it.
+///
+/// With an `Idempotency-Key`, ONCE repeats the first reply, and refuses another request under the
+/// same token. But ONCE would also repeat a refusal after `Retry-After` has passed, and a retry on
+/// a node that lacks the record would take again. So the amount is held by a name that the token
+/// gives, with which LIMIT itself counts once, and a refused request is repeated without ONCE.
 pub async fn take(
     Path(key): Path<String>,
-    Query(of): Query<Parameters>,
-    commands: Commands,
+    inputs: Inputs,
+    mut commands: Commands,
 ) -> Result<Response, Failure> {
-    call(commands, &key, &of).await
+    let mut request = Request::of(&key, &inputs)?;
+    if request.id.is_none() && request.by > 0 {
+        request.id = inputs.token.as_ref().map(|token| [TOKEN_PREFIX, token].concat());
+    }
+    let mut answer = request.send(&mut commands.link, &inputs).await?;
+    if inputs.token.is_some() && request.is_refused(&answer) {
+        answer = request.send(&mut commands.link, &Inputs::default()).await?;
+    }
+    Ok(request.respond(&mut commands.link, &answer).await)
 }
 
 /// Gives back what an id holds.
 pub async fn give_back(
     Path(key): Path<String>,
-    Query(of): Query<Parameters>,
-    commands: Commands,
+    inputs: Inputs,
+    mut commands: Commands,
 ) -> Result<Response, Failure> {
-    if of.id.is_none() {
+    let request = Request { by: 0, ..Request::of(&key, &inputs)? };
+    if request.id.is_none() {
         return Err(Failure::bad_request("`id` is missing: only what an id holds can be returned"));
     }
-    call(commands, &key, &Parameters { by: Some(0), force: false, ..of }).await
+    let answer = request.send(&mut commands.link, &inputs).await?;
+    Ok(request.respond(&mut commands.link, &answer).await)
 }
 
-async fn call(mut commands: Commands, key: &str, of: &Parameters) -> Result<Response, Failure> {
-    let by = of.by.unwrap_or(1);
-    let (max, seconds, amount) = (of.max.to_string(), of.seconds.to_string(), by.to_string());
-    let mut words: Vec<&[u8]> = vec![b"LIMIT", key.as_bytes(), max.as_bytes(), seconds.as_bytes()];
-    words.extend([b"BY", amount.as_bytes()]);
-    if let Some(id) = &of.id {
-        words.extend([b"ID", id.as_bytes()]);
+impl<'a> Request<'a> {
+    fn of(key: &'a str, inputs: &Inputs) -> Result<Request<'a>, Failure> {
+        let missing = |name| Failure::bad_request(format!("`{name}` is missing"));
+        let is_period = |seconds: &f64| seconds.is_finite() && *seconds > 0.0;
+        let seconds = inputs.get("seconds", "a number above 0", is_period)?;
+        let id = inputs.get("id", "a string that is not empty", |id: &String| !id.is_empty())?;
+        Ok(Request {
+            key,
+            max: inputs.integer("max", 0..=i64::MAX)?.ok_or_else(|| missing("max"))?,
+            seconds: seconds.ok_or_else(|| missing("seconds"))?,
+            by: inputs.integer("by", 0..=i64::MAX)?.unwrap_or(1),
+            id: id.map(String::into_bytes),
+            is_forced: inputs.get("force", "true or false", |_| true)?.unwrap_or(false),
+        })
     }
-    if of.force {
-        words.push(b"FORCE");
+
+    /// Runs LIMIT, once for the token that `inputs` may have.
+    async fn send(&self, link: &mut Link, inputs: &Inputs) -> Result<Answer, Failure> {
+        let (max, seconds, by) =
+            (self.max.to_string(), self.seconds.to_string(), self.by.to_string());
+        let mut words = vec![b"LIMIT", self.key.as_bytes(), max.as_bytes(), seconds.as_bytes()];
+        words.extend([b"BY", by.as_bytes()]);
+        if let Some(id) = &self.id {
+            words.extend([b"ID", id.as_slice()]);
+        }
+        if self.is_forced {
+            words.push(b"FORCE");
+        }
+        let reply = link.call(&inputs.once(&words)).await?;
+        let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
+        let [
+            Reply::Integer(taken),
+            Reply::Integer(left),
+            Reply::Integer(retry_ms),
+            Reply::Integer(free_ms),
+        ] = parts[..]
+        else {
+            return Err(unexpected(&reply));
+        };
+        Ok(Answer { taken, left, retry_ms: Some(retry_ms).filter(|ms| *ms >= 0), free_ms })
     }
-    let reply = commands.link.call(&words).await?;
-    let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
-    let [
-        Reply::Integer(taken),
-        Reply::Integer(left),
-        Reply::Integer(retry_ms),
-        Reply::Integer(free_ms),
-    ] = parts[..]
-    else {
-        return Err(unexpected(&reply));
-    };
-    let is_refused = by > 0 && taken == 0;
-    let retry_ms = Some(retry_ms).filter(|ms| *ms >= 0);
-    let status = if is_refused { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::OK };
-    let body = json!({
-        "key": key, "taken": taken, "left": left, "retry_ms": retry_ms, "free_ms": free_ms,
-    });
-    let mut response = encode(status, &body);
-    let name = utf8_percent_encode(key, UNQUOTED);
-    let policy = format!("\"{name}\";q={max};w={}", of.seconds.ceil());
-    let state = format!("\"{name}\";r={left};t={}", whole_seconds(free_ms));
-    let mut put = |field, value: String| {
-        let value = HeaderValue::try_from(value);
-        value.ok().and_then(|value| response.headers_mut().insert(field, value))
-    };
-    put("ratelimit-policy", policy);
-    put("ratelimit", state);
-    if let Some(retry_ms) = retry_ms.filter(|_| is_refused) {
-        put(header::RETRY_AFTER.as_str(), whole_seconds(retry_ms).to_string());
+
+    fn is_refused(&self, answer: &Answer) -> bool {
+        self.by > 0 && answer.taken == 0
     }
-    Ok(response)
+
+    /// Returns the milliseconds until more is left than now, which are not more than those until a
+    /// refused request can pass.
+    async fn more_left_ms(&self, link: &mut Link, answer: &Answer) -> i64 {
+        let retry_ms = answer.retry_ms.filter(|_| self.is_refused(answer));
+        let latest_ms = retry_ms.unwrap_or(answer.free_ms);
+        let in_use = self.max.saturating_sub(answer.left);
+        let has_one_holder = answer.left > 0 && in_use == answer.taken;
+        let lacks_one = retry_ms.is_some() && self.by - 1 == answer.left;
+        if has_one_holder || lacks_one {
+            return latest_ms;
+        }
+        // A limit whose maximum is what is in use has room as soon as any of that ends.
+        let question = Request { max: in_use, by: 0, id: None, is_forced: false, ..*self };
+        // The request may have taken its amount, so it must not fail any more.
+        let wait_ms = question.send(link, &Inputs::default()).await.ok().and_then(|it| it.retry_ms);
+        wait_ms.map_or(latest_ms, |wait_ms| wait_ms.min(latest_ms))
+    }
+
+    async fn respond(&self, link: &mut Link, answer: &Answer) -> Response {
+        let more_left_s = whole_seconds(self.more_left_ms(link, answer).await);
+        let Answer { taken, left, retry_ms, free_ms } = *answer;
+        let is_refused = self.is_refused(answer);
+        let status = if is_refused { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::OK };
+        let body = json!({
+            "key": self.key, "taken": taken, "left": left, "retry_ms": retry_ms, "free_ms": free_ms,
+        });
+        let mut response = encode(status, &body);
+        let mut put = |field, value: String| {
+            let value = HeaderValue::try_from(value);
+            value.ok().and_then(|value| response.headers_mut().insert(field, value))
+        };
+        let name = utf8_percent_encode(self.key, UNQUOTED);
+        put("ratelimit-policy", format!("\"{name}\";q={};w={}", self.max, self.seconds.ceil()));
+        put("ratelimit", format!("\"{name}\";r={left};t={more_left_s}"));
+        if let Some(retry_ms) = retry_ms.filter(|_| is_refused) {
+            put(header::RETRY_AFTER.as_str(), whole_seconds(retry_ms).to_string());
+        }
+        response
+    }
 }
 
 /// Rounds up, so that a client that waits for so long is not too early.

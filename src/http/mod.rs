@@ -3,6 +3,7 @@
 //! It runs on a thread of its own, and executes commands as a client of this server. `link` is the
 //! connection to the server, `access` checks each request, and `routes` lists the paths.
 
+mod accepted;
 mod access;
 mod counters;
 mod counts;
@@ -11,6 +12,7 @@ mod events;
 mod health;
 mod history;
 mod hot_keys;
+mod inputs;
 mod json;
 mod keys;
 mod limits;

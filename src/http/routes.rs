@@ -11,8 +11,8 @@ use super::monitor::Monitoring;
 use super::places::{Activity, Place, Places};
 use super::problems::{self, Board};
 use super::{
-    counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online, overview,
-    pages, slow_log,
+    accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
+    overview, pages, slow_log,
 };
 use crate::node::{InternalConnector, Node};
 use axum::Router;
@@ -90,11 +90,10 @@ pub fn client_address(request: &Parts) -> String {
     request.extensions.get::<Peer>().map(|peer| shown(peer.address)).unwrap_or_default()
 }
 
-/// All paths but those of health checks are subject to [`check`].
+/// All paths but those of health checks are subject to [`check`]. A route gets only the
+/// parameters that [`accepted`] lists for it.
 pub fn router(app: Arc<App>) -> Router {
     Router::new()
-        .route("/", get(pages::dashboard))
-        .route("/dashboard/{file}", get(pages::dashboard_file))
         .route("/openapi.json", get(pages::openapi))
         .route("/counter", get(counters::get))
         .route("/increment", post(counters::increment))
@@ -116,14 +115,18 @@ pub fn router(app: Arc<App>) -> Router {
         .route("/keys", get(keys::largest))
         .route("/keys/{key}", get(keys::describe))
         .route("/hotkeys", post(hot_keys::find))
+        .route_layer(from_fn(accepted::check))
+        // Other sites add parameters of their own to the links that lead to a page.
+        .route("/", get(pages::dashboard))
+        .route("/dashboard/{file}", get(pages::dashboard_file))
         .fallback(|| async {
             Failure::new(StatusCode::NOT_FOUND, "no such path: /openapi.json lists all")
         })
         .method_not_allowed_fallback(other_method)
         .layer(from_fn_with_state(app.clone(), check))
         .layer(from_fn(pages::without_dialog))
-        .route("/health", get(health::health))
-        .route("/ready", get(health::ready))
+        .route("/health", get(health::health).route_layer(from_fn(accepted::check)))
+        .route("/ready", get(health::ready).route_layer(from_fn(accepted::check)))
         .method_not_allowed_fallback(other_method)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn_with_state(TIME_MAX, limit_time))

@@ -94,3 +94,21 @@ fn a_group_that_does_not_answer_holds_up_only_its_own_keys() {
         late.await_count("own{b}", count);
     }
 }
+
+#[test]
+fn expiry_and_retries_work_through_another_group() {
+    let (_cluster, port) = start("2000");
+    let body = |line: &str, headers: &str| {
+        let text = Response::to(port, line, headers).line_with("{\"");
+        serde_json::from_str::<serde_json::Value>(&text).expect("JSON")
+    };
+    for _ in 0..2 {
+        let counted = body("POST /counters/far{a}/increment?ttl=900", "Idempotency-Key: a\r\n");
+        for counter in [counted, body("GET /counters/far{a}", "")] {
+            assert_eq!(counter["value"], 2, "{counter}");
+            assert!(counter["ttl_ms"].as_u64().is_some_and(|ms| ms <= 900_000), "{counter}");
+        }
+        let limit = body("POST /limits/rate{a}?max=3&seconds=900", "Idempotency-Key: b\r\n");
+        assert_eq!(limit["left"], 2, "{limit}");
+    }
+}

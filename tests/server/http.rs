@@ -1,6 +1,9 @@
 //! The HTTP server: its paths, who may use them, and the examples in docs/http.md.
 
 mod connections;
+mod expiry;
+mod inputs;
+mod limits;
 mod names;
 mod readiness;
 
