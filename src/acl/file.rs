@@ -1,4 +1,5 @@
-//! The ACL file, which has one line for each user.
+//! The ACL file, which has one line for each user. As in Redis 8.8, lines that begin with `#` are
+//! comments.
 
 use super::catalog::Catalog;
 use super::rules::{RuleContext, RuleError, is_valid_name, merge_selectors};
@@ -17,7 +18,7 @@ pub fn parse_file(text: &[u8], path: &str, context: RuleContext<'_>) -> Result<U
     let (mut users, mut errors) = (Users::new(), String::new());
     for (number, line) in (1..).zip(text.split(|byte| *byte == b'\n')) {
         let line = line.trim_ascii();
-        if line.is_empty() {
+        if line.is_empty() || line.starts_with(b"#") {
             continue;
         }
         match parse_line(line, &users, path, number, context) {
@@ -40,7 +41,8 @@ fn parse_line(
     number: usize,
     context: RuleContext<'_>,
 ) -> Result<(Vec<u8>, User), String> {
-    let words: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
+    let words: Vec<&[u8]> =
+        line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     let [b"user", name, words @ ..] = words.as_slice() else {
         let should = "should start with user keyword followed by the username. ";
         return Err(format!("{path}:{number} {should}"));
@@ -113,13 +115,22 @@ mod tests {
         assert_eq!(write_file(users, &catalog()), text.as_bytes());
     }
 
+    #[test]
+    fn comments_and_any_blanks_separate_users_and_rules() {
+        let written = |text| {
+            let users = parse(text).expect("it is right");
+            write_file(users.iter().map(|(name, user)| (name.as_slice(), user)), &catalog())
+        };
+        assert_eq!(written("# a\n\t# b\nuser  ann\ton  >p\t~*"), written("user ann on >p ~*"));
+    }
+
     // The expected texts are those of redis-server 7.0.15.
     #[test]
     fn all_errors_are_told() {
         let error = |text| parse(text).expect_err("it is wrong");
         let end = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
         assert_eq!(
-            error("user ann on\nuser ann on\n# no comments\nuser bob +nosuch >a <b <c"),
+            error("user ann on\nuser ann on\nno user\nuser bob +nosuch >a <b <c"),
             format!(
                 "WARNING: Duplicate user 'ann' found on line 2. u.acl:3 should start with user keyword \
                  followed by the username. u.acl:4: Error in applying operation '+nosuch': Unknown command \
