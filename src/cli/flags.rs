@@ -20,7 +20,8 @@ pub struct Plan<'a> {
 ///
 /// The first argument after a flag is its value even if it begins with `--` (`--requirepass --x`
 /// sets a password). After that, the next `--name` is a new flag. `--save` without a value means
-/// `--save ""`. `-` stands for standard input if it is the first or the last argument.
+/// `--save ""`. `-` stands for standard input if it is the first or the last argument. Unlike
+/// redis-server, this also reads `--name=value`.
 pub fn plan<'a>(arguments: &[&'a [u8]]) -> Plan<'a> {
     let mut plan = Plan::default();
     let rest = match arguments {
@@ -53,7 +54,12 @@ fn push_flag(lines: &mut String, name: &[u8], next: Option<&[u8]>) -> bool {
     if !lines.is_empty() {
         lines.push('\n');
     }
-    lines.push_str(&String::from_utf8_lossy(name));
+    let (before, value) = split_value(name);
+    if let Some(value) = value.filter(|_| !before.iter().any(u8::is_ascii_whitespace)) {
+        lines.push_str(&format!("{} {} ", written_name(before), quote(value)));
+        return true;
+    }
+    lines.push_str(&written_name(name));
     lines.push(' ');
     // An argument such as `"--port 7001"` contains its own value.
     if split_words(name).is_ok_and(|words| words.len() != 1) {
@@ -65,6 +71,20 @@ fn push_flag(lines: &mut String, name: &[u8], next: Option<&[u8]>) -> bool {
         lines.push_str("\"\"");
     }
     empty_save
+}
+
+/// Formats the name of a flag so that its line is not a comment.
+fn written_name(name: &[u8]) -> String {
+    match name.trim_ascii_start() {
+        [b'#', ..] => quote(name),
+        _ => String::from_utf8_lossy(name).into_owned(),
+    }
+}
+
+/// Splits `name=value` at the first `=`.
+pub fn split_value(argument: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let mut parts = argument.splitn(2, |byte| *byte == b'=');
+    (parts.next().unwrap_or_default(), parts.next())
 }
 
 #[cfg(test)]

@@ -27,7 +27,9 @@ impl KeyMap {
         match option {
             b"--db-map" => {
                 let (from, to) = pair(value).ok_or("--db-map takes two numbers, as in 0:3")?;
-                self.databases.insert(from, to);
+                if self.databases.insert(from, to).is_some_and(|earlier| earlier != to) {
+                    return Err(format!("--db-map names database {from} twice"));
+                }
             }
             b"--pattern" => self.pattern = Some(value.to_vec()),
             b"--prefix" => self.prefix = value.to_vec(),

@@ -46,7 +46,7 @@ impl LoginOptions {
         match option {
             _ if take_tls(&mut self.tls, option, b"--", value) => {}
             b"--user" => self.user = Some(value.to_vec()),
-            b"--pass" | b"-a" => self.password = Some(value.to_vec()),
+            b"--pass" => self.password = Some(value.to_vec()),
             _ => return self.target.take(option, value),
         }
         Ok(true)
@@ -64,7 +64,14 @@ impl LoginOptions {
         if !uses_tls && tls != ClientTls::default() {
             return Err("--cacert, --cert and the like need --tls".to_owned());
         }
-        Ok(Login { target: target.target()?, user, password, tls: uses_tls.then_some(tls) })
+        if tls.is_insecure && (tls.ca_cert_file.is_some() || tls.ca_cert_dir.is_some()) {
+            return Err("--insecure cannot be combined with --cacert or --cacertdir".to_owned());
+        }
+        let target = target.target()?;
+        if uses_tls && matches!(target, Target::Unix(_)) {
+            return Err("--tls cannot be combined with --socket".to_owned());
+        }
+        Ok(Login { target, user, password, tls: uses_tls.then_some(tls) })
     }
 }
 

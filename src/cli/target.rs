@@ -33,16 +33,15 @@ pub struct TargetOptions {
 }
 
 impl TargetOptions {
-    /// Parses an option with its value. Returns `false` if the option is not one of these. The
-    /// short forms are those of redis-cli.
+    /// Parses an option with its value. Returns `false` if the option is not one of these.
     ///
     /// # Errors
     /// Returns an error message if the value is invalid.
     pub fn take(&mut self, option: &[u8], value: &[u8]) -> Result<bool, String> {
         match option {
-            b"--host" | b"-h" => self.host = Some(String::from_utf8_lossy(value).into_owned()),
-            b"--port" | b"-p" => self.port = Some(parse_port(value)?),
-            b"--socket" | b"-s" => self.socket = Some(PathBuf::from(OsStr::from_bytes(value))),
+            b"--host" => self.host = Some(String::from_utf8_lossy(value).into_owned()),
+            b"--port" => self.port = Some(parse_port(value)?),
+            b"--socket" => self.socket = Some(PathBuf::from(OsStr::from_bytes(value))),
             _ => return Ok(false),
         }
         Ok(true)
