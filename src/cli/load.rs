@@ -10,7 +10,7 @@ use glob::{GlobError, MatchOptions, glob_with};
 
 use super::error::{CliError, Place, Source};
 use crate::command::registry;
-use crate::config::{Config, Line, lines, plain_text, table};
+use crate::config::{Config, Form, Line, lines, plain_text, quote, table};
 
 /// Maximum nesting depth of `include`, which also stops files that include themselves.
 const MAX_INCLUDE_DEPTH: usize = 16;
@@ -50,6 +50,19 @@ impl Loader {
             let place = self.places_of(refusal.directive).last().cloned();
             return Err(refused(place, refusal.reason));
         }
+        for (directive, path) in
+            [("dir", &self.config.dir), ("backup-dir", &self.config.backups.dir)]
+        {
+            // Joining an absolute path replaces the one before it.
+            let base = if directive == "dir" { Path::new("") } else { &self.config.dir };
+            if looks_mistyped(path) && !base.join(path).is_dir() {
+                let reason = format!(
+                    "the directory {} does not exist, and its name looks like a mistake. If it is none, create the directory",
+                    quote(path.as_os_str().as_bytes())
+                );
+                return Err(refused(self.places_of(directive).last().cloned(), reason));
+            }
+        }
         Ok(self.config)
     }
 
@@ -63,6 +76,8 @@ impl Loader {
         source: &Source,
         depth: usize,
     ) -> Result<(), CliError> {
+        let form = if *source == Source::Flags { Form::Flag } else { Form::File };
+        let mut origins = Vec::new();
         for line in lines(text) {
             let place = || Place::of(source, &line, shown(&line));
             let refuse = |reason: String| place().refuse(reason);
@@ -74,14 +89,39 @@ impl Loader {
                         self.load_at_depth(&text, &Source::Included(path), depth + 1)?;
                     }
                 }
-                [name, arguments @ ..] => {
-                    let applied = self.config.apply(name, arguments);
+                [name, ..] => {
+                    let applied = self.config.apply_line(&line, form);
                     applied.map_err(|error| refuse(error.to_string()))?;
-                    self.places.extend(table::find(name).map(|it| (it.name, place())));
+                    let directive = table::find(name).map(|directive| directive.name);
+                    if directive == Some("http-allow-origin") {
+                        let allowed = &self.config.http.allow_origin;
+                        check_origins(&origins, allowed).map_err(refuse)?;
+                        origins.clone_from(allowed);
+                    }
+                    self.places.extend(directive.map(|name| (name, place())));
                 }
             }
         }
         Ok(())
+    }
+}
+
+/// Whether a path has what a shell or a template has left in it. A missing directory is created, so
+/// the server would start there without its data.
+fn looks_mistyped(path: &Path) -> bool {
+    let path = path.as_os_str().as_bytes();
+    let starts: [&[u8]; 7] = [b"~", b"#", b"--", b"$", b"=", b"\"", b"'"];
+    path.trim_ascii() != path || starts.iter().any(|start| path.starts_with(start))
+}
+
+/// Refuses a line of `http-allow-origin` that drops the origins of an earlier one in the same
+/// source. Its author may have meant to add to them, but adding could allow more than was meant.
+fn check_origins(earlier: &[String], now: &[String]) -> Result<(), String> {
+    match earlier.iter().find(|origin| !now.is_empty() && !now.contains(origin)) {
+        None => Ok(()),
+        Some(origin) => Err(format!(
+            "http-allow-origin is repeated, which would drop {origin}: name all origins at once"
+        )),
     }
 }
 
@@ -95,7 +135,7 @@ fn refused(place: Option<Place>, reason: String) -> CliError {
 /// Returns a line's text for an error message. Secrets are redacted, because error messages end up
 /// in logs.
 fn shown(line: &Line<'_>) -> String {
-    let is_between = |byte: &u8| byte.is_ascii_whitespace() || b"\"'".contains(byte);
+    let is_between = |byte: &u8| byte.is_ascii_whitespace() || b"\"'=:".contains(byte);
     let mut words = line.text.split(is_between).filter(|word| !word.is_empty());
     match table::find(words.next().unwrap_or_default()) {
         Some(directive) if directive.sensitive => format!("{} (redacted)", directive.name),
@@ -141,7 +181,13 @@ mod tests {
 
     #[test]
     fn a_refused_secret_is_not_shown() {
-        for text in ["hz x", "Requirepass a b", "cluster-secret \"a b", "'cluster-secret' a b"] {
+        for text in [
+            "hz x",
+            "Requirepass a b",
+            "cluster-secret \"a b",
+            "'cluster-secret' a b",
+            "requirepass=a b",
+        ] {
             let error = Loader::default().load_text(text.as_bytes(), &Source::Flags);
             let error = error.expect_err(text).to_string();
             assert!(!error.contains("a b"), "{error}");

@@ -5,6 +5,7 @@ use super::choice::AppendFsync;
 use super::modules::loaded_modules;
 use super::settings::Config;
 use super::share::Share;
+use super::signals::OnSignals;
 use super::table::{self, Directive};
 
 /// A directive that prevents the server from starting.
@@ -72,6 +73,8 @@ impl Config {
                 "{name} has no effect: it is a setting of a Redis module, which cannot be loaded"
             )
         }));
+        warnings.extend(self.partly_honoured());
+        warnings.extend(self.values_with_blanks());
         let events = self.notify_keyspace_events.letters();
         let is_part = matches!(self.maxmemory_clients, Share::Percent(_));
         let is_always = self.appendfsync == AppendFsync::Always;
@@ -97,5 +100,37 @@ impl Config {
         let is_so = others.into_iter().filter(|(is_so, _)| *is_so);
         warnings.extend(is_so.map(|(_, warning)| warning.to_owned()));
         warnings
+    }
+
+    /// Returns warnings about values of Redis 8 and Valkey that do less here.
+    fn partly_honoured(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let letters = self.notify_keyspace_events.unpublished();
+        if !letters.is_empty() {
+            warnings.push(format!("notify-keyspace-events publishes nothing for {letters}"));
+        }
+        let (policy, effective) = (self.maxmemory_policy, self.maxmemory_policy.effective());
+        if policy != effective {
+            let (policy, effective) = (policy.name(), effective.name());
+            warnings.push(format!("maxmemory-policy {policy} evicts as {effective} does"));
+        }
+        let OnSignals { sigint, sigterm } = self.shutdown_on;
+        for (name, on) in [("shutdown-on-sigint", sigint), ("shutdown-on-sigterm", sigterm)] {
+            if on.safe || on.failover {
+                warnings.push(format!("{name}: safe and failover have no effect"));
+            }
+        }
+        warnings
+    }
+
+    /// Returns warnings about paths and passwords with blanks around them, which Redis accepts.
+    fn values_with_blanks(&self) -> impl Iterator<Item = String> {
+        let has_blanks = |directive: &&Directive| {
+            let value = directive.show(self);
+            value.trim_ascii() != value
+        };
+        table::directives().filter(has_blanks).map(|directive| {
+            format!("{} begins or ends with a blank, which is part of its value", directive.name)
+        })
     }
 }

@@ -36,9 +36,11 @@ choice! {
         VolatileLfu = "volatile-lfu",
         VolatileRandom = "volatile-random",
         VolatileTtl = "volatile-ttl",
+        VolatileLrm = "volatile-lrm",
         AllkeysLru = "allkeys-lru",
         AllkeysLfu = "allkeys-lfu",
         AllkeysRandom = "allkeys-random",
+        AllkeysLrm = "allkeys-lrm",
         NoEviction = "noeviction",
     }
 }
@@ -161,6 +163,17 @@ impl Permission {
 }
 
 impl MaxmemoryPolicy {
+    /// Returns the policy by which keys are evicted. Keys do not record when they were last
+    /// modified, so their last use stands for that.
+    #[must_use]
+    pub fn effective(self) -> MaxmemoryPolicy {
+        match self {
+            MaxmemoryPolicy::VolatileLrm => MaxmemoryPolicy::VolatileLru,
+            MaxmemoryPolicy::AllkeysLrm => MaxmemoryPolicy::AllkeysLru,
+            other => other,
+        }
+    }
+
     /// Returns whether the policy evicts keys by access frequency.
     #[must_use]
     pub fn is_lfu(self) -> bool {

@@ -78,11 +78,9 @@ pub(super) fn add_addresses(
             all.clear();
             continue;
         }
-        for word in argument.split(|byte| *byte == b' ') {
-            let address = parse_address(word).ok_or(NO_ADDRESS)?;
-            if !all.contains(&address) {
-                all.push(address);
-            }
+        let address = parse_address(argument).ok_or(NO_ADDRESS)?;
+        if !all.contains(&address) {
+            all.push(address);
         }
     }
     *addresses = all;

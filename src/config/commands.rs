@@ -130,14 +130,11 @@ fn is_glob(name: &[u8]) -> bool {
     name.iter().any(|byte| b"[*?".contains(byte))
 }
 
-/// Sets a directive. The value of a directive with several words is split at each space, and quotes
-/// have no meaning.
+/// Replaces the whole value of a directive.
 fn set_value(config: &mut Config, directive: &Directive, value: &[u8]) -> Result<(), ConfigError> {
-    if !directive.takes_words() {
-        return directive.set(config, &[value]);
-    }
-    let words: Vec<&[u8]> =
-        if value.is_empty() { Vec::new() } else { value.split(|&byte| byte == b' ').collect() };
     directive.reset(config);
-    directive.set(config, &words)
+    match value {
+        b"" if directive.takes_words() => directive.set(config, &[]),
+        value => directive.set(config, &[value]),
+    }
 }

@@ -64,12 +64,15 @@ headcount --port 7001 --bind 127.0.0.1 ::1 --save \"\"
 headcount - < headcount.conf               # standard input
 ```
 
-Every directive is also a flag: `--name value value …` up to the next `--`. The file is read first, then
-standard input, then the flags; the last value applies. If a directive or its value is invalid, the server exits
+Every directive is also a flag: `--name value value …` up to the next `--`, or `--name=value`. The file is read first, then
+standard input, then the flags. The last value applies, also for `bind` and `http-bind`, unless a directive says that it may be repeated.
+If a directive or its value is invalid, the server exits
 with code 1, and the message has the line and the reason. A valid value that Headcount does not support is refused
 only after everything has been read, so a flag can override it.
 
-A file has one directive per line: its name in any case, then its arguments. Lines that begin with `#` are comments.
+A file has one directive per line: its name in any case, then its arguments. Lines that begin with `#` are comments;
+a comment after the arguments is refused, so a value that begins with `#` needs quotes unless it is the only argument.
+The words of a list are separated by any blanks, also within quotes, and never by commas.
 Put arguments that contain spaces in quotes. `\"…\"` supports the escapes `\\n \\r \\t \\a \\b \\xHH`, and `'…'`
 only `\\'`. Sizes may have a unit: `1k` is 1000 bytes, `1kb` 1024; likewise `m`, `mb`, `g`, `gb`.
 

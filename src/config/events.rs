@@ -25,6 +25,16 @@ impl EventClasses {
     /// A key that does not exist was accessed.
     pub const KEY_MISS: EventClasses = EventClasses(1 << 13);
 
+    /// Classes and channels of Redis 8 that are accepted, but have no events: arrays, overwritten
+    /// keys, changed types, and the four channels for the fields of hashes.
+    const ARRAY: EventClasses = EventClasses(1 << 14);
+    const OVERWRITTEN: EventClasses = EventClasses(1 << 15);
+    const TYPE_CHANGED: EventClasses = EventClasses(1 << 16);
+    const SUBKEYSPACE: EventClasses = EventClasses(1 << 17);
+    const SUBKEYEVENT: EventClasses = EventClasses(1 << 18);
+    const SUBKEYSPACE_ITEM: EventClasses = EventClasses(1 << 19);
+    const SUBKEYSPACE_EVENT: EventClasses = EventClasses(1 << 20);
+
     /// The classes that the letter `A` stands for.
     const ALL: EventClasses = EventClasses(0b11_1111_1111 << 2);
 
@@ -45,20 +55,29 @@ impl EventClasses {
         })
     }
 
-    /// Returns the letters in Redis's format, in which `A` also hides `n`.
+    /// Returns the letters of events that Redis would publish, and Headcount does not.
+    pub(super) fn unpublished(self) -> String {
+        let letters =
+            LETTERS.iter().filter(|(letter, class)| "ocSTIV".contains(*letter) && self.has(*class));
+        letters.map(|(letter, _)| *letter).collect()
+    }
+
+    /// Returns the letters in Redis's format, in which `A` also hides `a`, `n`, `o` and `c`.
     #[must_use]
     pub fn letters(self) -> String {
         let is_all = self.has(EventClasses::ALL);
-        let swallowed = |class: EventClasses| {
-            is_all && (EventClasses::ALL.has(class) || class == EventClasses::NEW)
+        let is_hidden = |letter: char, class: EventClasses| {
+            is_all && (EventClasses::ALL.has(class) || "anoc".contains(letter))
         };
-        let shown = LETTERS.iter().filter(|(_, class)| self.has(*class) && !swallowed(*class));
+        let shown = LETTERS
+            .iter()
+            .filter(|(letter, class)| self.has(*class) && !is_hidden(*letter, *class));
         let all = is_all.then_some('A').into_iter();
         all.chain(shown.map(|(letter, _)| *letter)).collect()
     }
 }
 
-const LETTERS: [(char, EventClasses); 14] = [
+const LETTERS: [(char, EventClasses); 21] = [
     ('g', EventClasses::GENERIC),
     ('$', EventClasses::STRING),
     ('l', EventClasses::LIST),
@@ -69,17 +88,24 @@ const LETTERS: [(char, EventClasses); 14] = [
     ('e', EventClasses::EVICTED),
     ('t', EventClasses::STREAM),
     ('d', EventClasses::MODULE),
+    ('a', EventClasses::ARRAY),
     ('n', EventClasses::NEW),
+    ('o', EventClasses::OVERWRITTEN),
+    ('c', EventClasses::TYPE_CHANGED),
     ('K', EventClasses::KEYSPACE),
     ('E', EventClasses::KEYEVENT),
     ('m', EventClasses::KEY_MISS),
+    ('S', EventClasses::SUBKEYSPACE),
+    ('T', EventClasses::SUBKEYEVENT),
+    ('I', EventClasses::SUBKEYSPACE_ITEM),
+    ('V', EventClasses::SUBKEYSPACE_EVENT),
 ];
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    // The expected letters are those of redis-server 7.0.15.
+    // The expected letters are those of redis-server 7.0.15, and of 8.8 for letters that are new.
     #[test]
     fn letters_are_shown_in_the_order_of_redis() {
         let shown = [
@@ -91,6 +117,9 @@ mod tests {
             ("n$KE", "$nKE"),
             ("g$lshzxetdK", "AK"),
             ("mE", "Em"),
+            ("VITSEKcoamnd", "danocKEmSTIV"),
+            ("AKEnmoc", "AKEm"),
+            ("g$lshzxetdaK", "AK"),
         ];
         for (letters, expected) in shown {
             let classes = EventClasses::parse(letters.as_bytes()).expect("known letters");

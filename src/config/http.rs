@@ -1,5 +1,6 @@
 //! Settings of the HTTP server.
 
+use super::cluster::parse_address;
 use super::settings::{BindAddress, default_bind};
 use super::tls::TlsFiles;
 
@@ -36,18 +37,28 @@ impl Http {
     /// Sets `http-allow-origin`.
     pub(super) fn set_allow_origin(&mut self, arguments: &[&[u8]]) -> Result<(), &'static str> {
         const INVALID: &str = "argument must be origins such as https://example.org:8443, or *";
-        let origin = |argument: &&[u8]| {
-            let text = std::str::from_utf8(argument).ok()?.trim_end_matches('/').to_lowercase();
-            let host = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
-            let is_host = |host: &str| {
-                !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'/')
-            };
-            (text == "*" || host.is_some_and(is_host)).then_some(text)
-        };
+        let origin = |argument: &&[u8]| parse_origin(argument);
         self.allow_origin = match arguments {
             [b""] => Vec::new(),
             origins => origins.iter().map(origin).collect::<Option<_>>().ok_or(INVALID)?,
         };
         Ok(())
     }
+}
+
+/// Returns an origin as browsers send it: in lower case, and without the scheme's usual port.
+fn parse_origin(argument: &[u8]) -> Option<String> {
+    let text = std::str::from_utf8(argument).ok()?.trim_end_matches('/').to_lowercase();
+    if text == "*" {
+        return Some(text);
+    }
+    let (scheme, host) = text.split_once("://")?;
+    let usual_port = match scheme {
+        "http" => ":80",
+        "https" => ":443",
+        _ => return None,
+    };
+    let address = parse_address(host.as_bytes())
+        .or_else(|| parse_address(format!("{host}{usual_port}").as_bytes()))?;
+    Some(format!("{scheme}://{}", address.strip_suffix(usual_port).unwrap_or(&address)))
 }

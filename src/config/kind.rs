@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::line::quote;
+use super::line::{is_blank, quote};
 use super::number::{Unit, parse_memory};
 use super::users::written;
 use super::{Config, ConfigError};
@@ -68,8 +68,9 @@ pub enum Kind {
     Text { get: fn(&Config) -> Vec<u8>, set: fn(&mut Config, &[u8]) -> Result<(), &'static str> },
     /// Several words.
     Words(Words),
-    /// A value that is stored and returned but has no effect.
-    Inert { default: &'static str },
+    /// A value that is stored and returned but has no effect. Only a list may consist of several
+    /// arguments.
+    Inert { default: &'static str, is_list: bool },
 }
 
 /// A directive with a syntax of its own.
@@ -147,12 +148,42 @@ impl Directive {
     /// Fails if the arguments are invalid, and leaves `config` unchanged.
     pub fn set(&self, config: &mut Config, arguments: &[&[u8]]) -> Result<(), ConfigError> {
         match self.kind {
-            Kind::Inert { default } => {
+            Kind::Inert { default, is_list } if is_list || arguments.len() == 1 => {
                 self.set_inert(config, default, &arguments.join(&b' '));
                 Ok(())
             }
-            _ => self.kind.set(config, arguments),
+            _ => self.kind.set(config, &self.words(arguments)?),
         }
+    }
+
+    /// Whether an argument may contain several words, as in Redis. CONFIG SET requires this form,
+    /// so directives that can be set only in files and flags do not have it.
+    fn splits(&self) -> bool {
+        self.takes_words() && self.visibility != Visibility::FilesOnly
+    }
+
+    /// Returns the words of an argument. An empty argument is one word.
+    pub(super) fn split<'a>(&self, argument: &'a [u8]) -> Vec<&'a [u8]> {
+        if !self.splits() || argument.is_empty() {
+            return vec![argument];
+        }
+        argument.split(|byte| is_blank(*byte)).filter(|word| !word.is_empty()).collect()
+    }
+
+    /// Returns the words of all arguments. An empty argument clears a list, so it must not follow
+    /// other words, and must not be the result of blanks.
+    fn words<'a>(&self, arguments: &[&'a [u8]]) -> Result<Vec<&'a [u8]>, ConfigError> {
+        let mut words = Vec::new();
+        for argument in arguments {
+            match self.split(argument).as_slice() {
+                [] => return Err(ConfigError::invalid("an argument consists only of blanks")),
+                [b""] if self.splits() && !words.is_empty() => {
+                    return Err(ConfigError::invalid("an empty argument follows other ones"));
+                }
+                more => words.extend_from_slice(more),
+            }
+        }
+        Ok(words)
     }
 
     /// Returns the reason why the server cannot honour the current value, if there is one.
@@ -192,7 +223,7 @@ impl Directive {
             Kind::Choice { get, .. } => get(config).into(),
             Kind::Text { get, .. } => get(config),
             Kind::Words(words) => (words.show)(config).into(),
-            Kind::Inert { default } => {
+            Kind::Inert { default, .. } => {
                 config.inert.values.get(self.name).cloned().unwrap_or_else(|| (*default).into())
             }
         }
@@ -216,7 +247,9 @@ impl Directive {
     #[must_use]
     pub fn syntax(&self) -> String {
         match &self.kind {
-            Kind::Inert { default } if self.only_default.is_some() => written(default.as_bytes()),
+            Kind::Inert { default, .. } if self.only_default.is_some() => {
+                written(default.as_bytes())
+            }
             Kind::YesNo { .. } => "yes|no".to_owned(),
             Kind::Choice { names, .. } => names.join("|"),
             Kind::Number { unit, range, .. } => number_syntax(*unit, range),

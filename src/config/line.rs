@@ -13,6 +13,18 @@ pub struct Line<'a> {
     pub words: Result<Vec<Vec<u8>>, ConfigError>,
 }
 
+impl Line<'_> {
+    /// Returns for each word whether it is in quotes.
+    pub(super) fn quoted(&self) -> Vec<bool> {
+        let (mut quoted, mut rest) = (Vec::new(), skip_blanks(self.text));
+        while let (Some(first), Ok((_, after))) = (rest.first(), take_word(rest)) {
+            quoted.push(b"\"'".contains(first));
+            rest = skip_blanks(after);
+        }
+        quoted
+    }
+}
+
 /// Returns the lines of a configuration text, without empty lines and comments.
 pub fn lines(text: &[u8]) -> impl Iterator<Item = Line<'_>> {
     text.split(|&byte| byte == b'\n').zip(1..).filter_map(|(line, number)| {
@@ -46,7 +58,7 @@ pub fn split_words(line: &[u8]) -> Result<Vec<Vec<u8>>, ConfigError> {
     Ok(words)
 }
 
-fn is_blank(byte: u8) -> bool {
+pub(super) fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | 0x0b | 0x0c)
 }
 

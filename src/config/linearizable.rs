@@ -2,6 +2,7 @@
 
 use super::cluster::{add_addresses, lines_of};
 use super::kind::Words;
+use super::line::quote;
 use super::settings::Config;
 
 /// Settings of linearizable keys.
@@ -49,9 +50,9 @@ impl Linearizable {
 pub(super) const PREFIX: Words = Words {
     syntax: "prefix …",
     show: |config| shown(config).join(" "),
-    lines: |config| match shown(config) {
-        prefixes if prefixes.is_empty() => vec!["\"\"".to_owned()],
-        prefixes => prefixes,
+    lines: |config| match config.linearizable.prefixes.as_slice() {
+        [] => vec!["\"\"".to_owned()],
+        prefixes => prefixes.iter().map(|prefix| written(prefix)).collect(),
     },
     set: add_prefixes,
     reset: |_| {},
@@ -62,6 +63,19 @@ fn shown(config: &Config) -> Vec<String> {
     prefixes.map(|prefix| String::from_utf8_lossy(prefix).into_owned()).collect()
 }
 
+/// Whether a word is more likely a comment, a separator, a pattern, a variable, a flag or the
+/// configuration file than a prefix.
+pub(super) fn needs_quotes(prefix: &[u8]) -> bool {
+    let starts: [&[u8]; 6] = [b"-", b"=", b"[", b"//", b"${", b"$("];
+    prefix.iter().any(|byte| b"#,;*'\\".contains(byte))
+        || starts.iter().any(|start| prefix.starts_with(start))
+        || prefix.ends_with(b".conf")
+}
+
+fn written(prefix: &[u8]) -> String {
+    if needs_quotes(prefix) { quote(prefix) } else { String::from_utf8_lossy(prefix).into_owned() }
+}
+
 fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static str> {
     let mut prefixes = config.linearizable.prefixes.clone();
     for argument in arguments {
@@ -69,14 +83,18 @@ fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static
             prefixes.clear();
             continue;
         }
-        for word in argument.split(|byte| *byte == b' ') {
-            let is_plain = !word.is_empty() && word.iter().all(u8::is_ascii_graphic);
-            if !is_plain || word.contains(&b'"') {
-                return Err("argument must be printable ASCII without blanks and quotes");
-            }
-            if !prefixes.iter().any(|known| known == word) {
-                prefixes.push(word.to_vec());
-            }
+        if !argument.iter().all(|byte| byte.is_ascii_graphic() && *byte != b'"') {
+            return Err("argument must be printable ASCII without blanks and quotes");
+        }
+        // People put these in quotes without meaning them literally.
+        if argument.ends_with(b"*") {
+            return Err("a prefix is not a pattern: leave out the *");
+        }
+        if argument.ends_with(b",") || argument.windows(2).any(|pair| pair == b":,") {
+            return Err("prefixes are separated by blanks, not by commas");
+        }
+        if !prefixes.iter().any(|known| known == argument) {
+            prefixes.push(argument.to_vec());
         }
     }
     config.linearizable.prefixes = prefixes;

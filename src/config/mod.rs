@@ -16,6 +16,7 @@ mod kind;
 mod latency;
 mod line;
 mod linearizable;
+mod mistakes;
 mod modules;
 mod number;
 mod once;
@@ -45,6 +46,7 @@ pub use http::Http;
 pub use latency::{Latency, percentile_text};
 pub use line::{Line, lines, quote, split_words};
 pub use linearizable::Linearizable;
+pub use mistakes::Form;
 pub use number::parse_memory;
 pub use plain_text::plain_text;
 pub use renaming::RenamedCommand;
@@ -54,7 +56,6 @@ pub use settings::{
 };
 pub use share::Share;
 pub use signals::{OnSignal, OnSignals};
-use table::Visibility;
 pub use tls::{Tls, TlsFiles};
 pub use users::{UserLine, Users};
 
@@ -64,7 +65,7 @@ pub enum ConfigError {
     /// There is no directive of this name. The text may suggest a similar name.
     #[error("Bad directive or wrong number of arguments{0}")]
     UnknownDirective(String),
-    /// The directive takes exactly one argument.
+    /// The directive has too many or too few arguments.
     #[error("wrong number of arguments")]
     WrongNumberOfArguments,
     /// A quote is not closed, or a closing quote is not followed by a blank.
@@ -105,16 +106,14 @@ impl Config {
             }
             return Err(ConfigError::unknown(name));
         };
-        let mut arguments: Vec<&[u8]> = arguments.iter().map(AsRef::as_ref).collect();
-        // As in Redis, several words can be given as one quoted argument, which is the form that
-        // CONFIG SET requires. Directives that can be set only in files and flags do not need it.
-        if let [words] = arguments[..]
-            && !words.is_empty()
-            && directive.takes_words()
-            && directive.visibility != Visibility::FilesOnly
+        // Redis accepts these without arguments.
+        let is_optional =
+            ["bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "save"];
+        if arguments.is_empty() && directive.takes_words() && !is_optional.contains(&directive.name)
         {
-            arguments = words.split(|&byte| byte == b' ').collect();
+            return Err(ConfigError::WrongNumberOfArguments);
         }
+        let arguments: Vec<&[u8]> = arguments.iter().map(AsRef::as_ref).collect();
         directive.set(self, &arguments)
     }
 }

@@ -1,20 +1,25 @@
-//! The directive `loadmodule`, and the settings of the modules that Redis 8 contains. Modules
+//! The directive `loadmodule`, and the settings of the modules of Redis 8 and Valkey. Modules
 //! cannot be loaded, but configuration files that name them are accepted.
 
 use super::kind::Words;
 use super::settings::Config;
+use super::table;
 use super::users::written;
 
 const NAME: &str = "loadmodule";
-/// How the settings of modules begin: search, time series, Bloom and cuckoo filters, vector sets.
-const SETTINGS: &[&str] = &["search-", "ts-", "bf-", "cf-", "vset-"];
+/// How the settings of modules begin: search, time series, Bloom and cuckoo filters and vector sets
+/// of Redis, and the modules of Valkey.
+const SETTINGS: &[&str] =
+    &["search-", "ts-", "bf-", "cf-", "vset-", "search.", "bf.", "json.", "ldap."];
 
 /// Whether a directive that Headcount lacks is a setting of a module.
 pub(super) fn is_setting(name: &[u8]) -> bool {
-    let begins = |start: &&str| {
-        name.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))
-    };
-    SETTINGS.iter().any(begins)
+    let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+    // `ts-port` is a misspelt `tls-port`, and no setting of time series.
+    let is_misspelt = name
+        .strip_prefix("ts-")
+        .is_some_and(|rest| table::find(format!("tls-{rest}").as_bytes()).is_some());
+    SETTINGS.iter().any(|start| name.starts_with(start)) && !is_misspelt
 }
 
 /// The lines are kept as written, so that CONFIG REWRITE preserves them.

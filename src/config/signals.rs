@@ -12,6 +12,10 @@ pub struct OnSignal {
     pub now: bool,
     /// Shut down even if data could not be saved.
     pub force: bool,
+    /// Valkey's `safe` and `failover` protect the slots of a primary. They are kept only to be
+    /// shown, because the other nodes of a group serve its slots without a failover.
+    pub safe: bool,
+    pub failover: bool,
 }
 
 /// Modifiers for each of the two signals.
@@ -46,6 +50,8 @@ impl OnSignal {
             ("nosave", self.nosave),
             ("now", self.now),
             ("force", self.force),
+            ("safe", self.safe),
+            ("failover", self.failover),
         ];
         let said: Vec<&str> = words.iter().filter(|word| word.1).map(|word| word.0).collect();
         if said.is_empty() { "default".to_owned() } else { said.join(" ") }
@@ -60,6 +66,8 @@ impl OnSignal {
                 b"nosave" => on_signal.nosave = true,
                 b"now" => on_signal.now = true,
                 b"force" => on_signal.force = true,
+                b"safe" => on_signal.safe = true,
+                b"failover" => on_signal.failover = true,
                 _ => return None,
             }
         }

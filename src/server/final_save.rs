@@ -19,7 +19,7 @@ impl FinalSave {
     /// `shutdown-on-sigterm`. A second SIGINT stops the server without the snapshot.
     pub fn handle_signal(&mut self, node: &Arc<Node>, signal: &str) {
         let (on, is_interrupt) = (node.config().shutdown_on, signal == "SIGINT");
-        let OnSignal { save, nosave, now, force } =
+        let OnSignal { save, nosave, now, force, .. } =
             if is_interrupt { on.sigint } else { on.sigterm };
         let request = ShutdownRequest { now, force, ..ShutdownRequest::default() };
         if !node.saves_at_end(save, nosave) {

@@ -3,6 +3,7 @@
 
 mod any;
 mod judged;
+mod spellings;
 
 use any::{any_config, any_line};
 use headcount::config::table::{self, Change, Directive, Kind, SECTIONS, Visibility};

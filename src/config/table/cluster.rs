@@ -88,7 +88,7 @@ If empty, a random ID is generated and stored in `dir`, in the file node-<cluste
             AtRunTime,
             number!(cluster_node_timeout_ms, Plain, 100..=INT_MAX),
             "Milliseconds of silence after which a peer is considered unreachable.
-There is no failover, and no command is refused: this node only reports the peer and keeps trying to
+There is no failover: this node reports the peer and keeps trying to
 reconnect. A starting node that cannot fetch the data from any peer within this time serves clients
 without it.",
         ),

@@ -73,6 +73,7 @@ Headcount's own snapshots have other names.",
                 },
             },
             "Working directory, which holds all persistent data. It is created if it is missing.
+A name that has blanks around it, or begins with `~`, `#`, `$`, `=`, `--` or a quote, has to exist.
 Only one server can store its data in a directory, and CONFIG SET cannot change `dir` while the
 server does so. If `dir` is not set, a server without persistence and without a cluster-port stays
 in the directory in which it was started.",

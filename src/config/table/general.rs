@@ -30,7 +30,7 @@ Set `logfile` too, because standard output is closed. Ignored under a service ma
         Directive::new(
             "io-threads",
             AtStart,
-            number!(io_threads, Plain, 0..=128),
+            number!(io_threads, Plain, 0..=256),
             "Number of threads that serve clients; 0 for one less than the number of cores.
 In Redis, I/O threads only read and write; in Headcount, they also execute commands.",
         ),
@@ -69,13 +69,15 @@ In Redis, I/O threads only read and write; in Headcount, they also execute comma
             "shutdown-on-sigint",
             AtRunTime,
             Kind::Words(ON_SIGINT),
-            "Options of SHUTDOWN that apply when the server receives SIGINT.",
+            "Options of SHUTDOWN that apply when the server receives SIGINT.
+Valkey's `safe` and `failover` are accepted, but have no effect.",
         ),
         Directive::new(
             "shutdown-on-sigterm",
             AtRunTime,
             Kind::Words(ON_SIGTERM),
-            "Options of SHUTDOWN that apply when the server receives SIGTERM.",
+            "Options of SHUTDOWN that apply when the server receives SIGTERM.
+Valkey's `safe` and `failover` are accepted, but have no effect.",
         ),
         Directive::new(
             "supervised",

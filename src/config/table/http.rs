@@ -17,7 +17,7 @@ pub const HTTP: Section = Section {
             Kind::Words(HTTP_ALLOW_ORIGIN),
             "Origins whose web pages may use the HTTP server, such as https://example.org; `*` for all.
 Without a password, requests also have to call the server by a name that it knows: an IP address, the name of this machine, a private
-name, such as one without a dot, or the host of one of these origins.",
+name, such as one without a dot, or the host of one of these origins. Name all origins in one line or flag.",
         ),
         Directive::new(
             "http-bind",

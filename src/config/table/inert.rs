@@ -7,18 +7,23 @@ use crate::config::special::REPLICA_OF;
 
 /// Defines a directive that accepts any value.
 const fn inert(name: &'static str, default: &'static str) -> Directive {
-    Directive::new(name, AtRunTime, Kind::Inert { default }, "")
+    Directive::new(name, AtRunTime, Kind::Inert { default, is_list: false }, "")
 }
 
 /// Defines a directive that accepts any value, but only before the server starts.
 const fn at_start(name: &'static str, default: &'static str) -> Directive {
-    Directive::new(name, AtStart, Kind::Inert { default }, "")
+    Directive::new(name, AtStart, Kind::Inert { default, is_list: false }, "")
 }
 
 /// Defines a directive that accepts any value and that CONFIG GET finds by its name only, not by a
 /// pattern. In Redis 7.4, these directives are either reserved for its own tests or unknown.
 const fn hidden(name: &'static str, default: &'static str) -> Directive {
     inert(name, default).visibility(Visibility::ByName)
+}
+
+/// Defines a directive that accepts any number of arguments.
+const fn list(name: &'static str, default: &'static str) -> Directive {
+    Directive::new(name, AtRunTime, Kind::Inert { default, is_list: true }, "")
 }
 
 pub const WITHOUT_EFFECT: Section = Section {
@@ -85,7 +90,7 @@ pub const WITHOUT_EFFECT: Section = Section {
         hidden("cluster-slot-migration-max-archived-tasks", "32"),
         hidden("cluster-slot-migration-sync-buffer-drain-timeout", "60000"),
         hidden("cluster-slot-migration-write-pause-timeout", "10000"),
-        hidden("cluster-slot-stats-enabled", "no"),
+        list("cluster-slot-stats-enabled", "no").visibility(Visibility::ByName),
         hidden("commandlog-large-reply-max-len", "128"),
         hidden("commandlog-large-request-max-len", "128"),
         hidden("commandlog-reply-larger-than", "1048576"),
@@ -140,7 +145,7 @@ pub const WITHOUT_EFFECT: Section = Section {
         hidden("mptcp", "no"),
         inert("no-appendfsync-on-rewrite", "no"),
         inert("oom-score-adj", "no"),
-        inert("oom-score-adj-values", "0 200 800"),
+        list("oom-score-adj-values", "0 200 800"),
         hidden("prefetch-batch-max-size", "16"),
         hidden("preload-file", "")
             .only_default("import a Redis snapshot into the running server: headcount import FILE"),
@@ -152,7 +157,7 @@ pub const WITHOUT_EFFECT: Section = Section {
         hidden("rdb-version-check", "strict"),
         inert("rdbchecksum", "yes"),
         inert("rdbcompression", "yes"),
-        hidden("rdma-bind", ""),
+        list("rdma-bind", "").visibility(Visibility::ByName),
         hidden("rdma-completion-vector", "-1"),
         hidden("rdma-port", "0").only_default("RDMA is not supported"),
         hidden("rdma-rx-size", "1048576"),
@@ -197,7 +202,7 @@ pub const WITHOUT_EFFECT: Section = Section {
         hidden("tls-auto-reload-interval", "0"),
         inert("tls-ciphers", ""),
         inert("tls-dh-params-file", ""),
-        hidden("tls-expected-peer-name", ""),
+        list("tls-expected-peer-name", "").visibility(Visibility::ByName),
         inert("tls-prefer-server-ciphers", "no"),
         inert("tls-replication", "no"),
         inert("tls-session-cache-size", "20480"),

@@ -23,7 +23,9 @@ voters may run up to 1 % faster or slower than those of owners.",
             "Keys whose names start with this prefix are linearizable.
 No two INCRs of such a key get the same reply, whichever nodes the clients use. The line may be
 repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes, and
-`appendonly yes`.",
+`appendonly yes`. Prefixes are separated by blanks, and are not patterns. One that contains any of
+`# , ; * ' \\`, begins with `-`, `=`, `[`, `//`, `${` or `$(`, or ends with `.conf` has to be in quotes
+in a file. None may end with `*` or `,`, or contain `:,`.",
         ),
         Directive::new(
             "linearizable-read-quorum",

@@ -48,7 +48,8 @@ are closed, except those with CLIENT NO-EVICT on.",
             "What happens to writes when maxmemory is reached.
 noeviction refuses the write. The other policies evict keys, either among those with an expiration
 time (volatile) or among all (allkeys): the least recently used (lru), the least frequently used
-(lfu), the next to expire (ttl) or random ones (random). With a cluster-port nothing is evicted,
+(lfu), the next to expire (ttl) or random ones (random). The least recently modified (lrm) is
+taken to be the least recently used. With a cluster-port nothing is evicted,
 whatever the policy, because the keys would disappear from all nodes.",
         ),
         Directive::new(

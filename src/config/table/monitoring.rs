@@ -41,8 +41,8 @@ pub const MONITORING: Section = Section {
             "Keyspace events that are published on this node's channels, as letters; none by default.
 At least one of K (publish on `__keyspace@<db>__:<key>`) and E (on `__keyevent@<db>__:<event>`), and
 classes of events: g generic, $ strings, l lists, s sets, h hashes, z sorted sets, x expired,
-t streams, e evicted, n new keys, m key misses; A all except n and m. d (modules) is accepted,
-but has no events.",
+t streams, d limits, e evicted, n new keys, m key misses; A all except n and m. Redis 8's a, o, c,
+S, T, I and V are accepted, but publish nothing.",
         ),
         Directive::new(
             "slowlog-log-slower-than",
@@ -66,7 +66,7 @@ fn show_events(config: &Config) -> Vec<u8> {
 }
 
 fn set_events(config: &mut Config, letters: &[u8]) -> Result<(), &'static str> {
-    let unknown = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
+    let unknown = "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.";
     config.notify_keyspace_events = EventClasses::parse(letters).ok_or(unknown)?;
     Ok(())
 }

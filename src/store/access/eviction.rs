@@ -22,14 +22,14 @@ fn only_volatile(policy: MaxmemoryPolicy) -> bool {
 /// have confirmed it: evicting until there is room would evict everything.
 fn policy(config: &Config) -> MaxmemoryPolicy {
     match config.cluster_port {
-        0 => config.maxmemory_policy,
+        0 => config.maxmemory_policy.effective(),
         _ => MaxmemoryPolicy::NoEviction,
     }
 }
 
 /// Packs a time in milliseconds and a policy into one word.
 fn moment(policy: MaxmemoryPolicy, now_ms: u64) -> u64 {
-    now_ms << 3 | policy as u64
+    now_ms << 4 | policy as u64
 }
 
 /// Number of random shards tried for one candidate before all shards are searched.
@@ -90,7 +90,7 @@ impl Keyspace {
     pub fn is_exhausted(&self, config: &Config, uncounted_bytes: u64) -> bool {
         let exhausted_at = self.eviction.exhausted_at.load(Ordering::Relaxed);
         let has_failed =
-            |policy| exhausted_at != 0 && moment(policy, exhausted_at >> 3) == exhausted_at;
+            |policy| exhausted_at != 0 && moment(policy, exhausted_at >> 4) == exhausted_at;
         config.maxmemory_bytes != 0
             && used_bytes() > config.maxmemory_bytes.saturating_add(uncounted_bytes)
             && match policy(config) {

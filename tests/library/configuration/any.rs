@@ -57,11 +57,11 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
         }
         Kind::Text { .. } => any::<Vec<u8>>().prop_map(|bytes| vec![bytes]).boxed(),
         Kind::Words(_) => match directive.name {
-            "http-allow-origin" => proptest::collection::vec("https?://[a-z]{1,9}(:[1-9])?", 0..4)
+            "http-allow-origin" => proptest::collection::vec("https?://[a-z]{1,9}(:[1-9])?", 1..4)
                 .prop_map(words)
                 .boxed(),
             "bind" | "http-bind" => {
-                proptest::collection::vec("-?[0-9a-z:.*%_]{1,9}", 0..4).prop_map(words).boxed()
+                proptest::collection::vec("-?[0-9a-z:.*%_]{1,9}", 1..4).prop_map(words).boxed()
             }
             "client-output-buffer-limit" => ("normal|replica|slave|pubsub", any::<[u32; 3]>())
                 .prop_map(move |(class, [hard, soft, seconds])| {
@@ -70,10 +70,10 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
                 })
                 .boxed(),
             "linearizable-prefix" => {
-                proptest::collection::vec("[a-z]{1,9}:", 0..4).prop_map(words).boxed()
+                proptest::collection::vec("[a-z]{1,9}:", 1..4).prop_map(words).boxed()
             }
             "cluster-peer" | "linearizable-voters" => {
-                proptest::collection::vec("[a-z]{1,9}:[1-9][0-9]{0,3}", 0..4)
+                proptest::collection::vec("[a-z]{1,9}:[1-9][0-9]{0,3}", 1..4)
                     .prop_map(words)
                     .boxed()
             }

@@ -70,6 +70,12 @@ fn directives_without_their_counterpart_are_noticed() {
             "appendonly no\nappendfsync always",
             "appendfsync always has no effect without appendonly",
         ),
+        ("notify-keyspace-events KEAaocS", "notify-keyspace-events publishes nothing for ocS"),
+        ("maxmemory-policy allkeys-lrm", "maxmemory-policy allkeys-lrm evicts as allkeys-lru"),
+        ("maxmemory-policy volatile-lrm", "maxmemory-policy volatile-lrm evicts as volatile-lru"),
+        ("shutdown-on-sigterm safe failover", "shutdown-on-sigterm: safe and failover have no"),
+        ("cluster-port 1\ncluster-secret \"x\\n\"", "cluster-secret begins or ends with a blank"),
+        ("json.max-path-limit 9", "json.max-path-limit has no effect"),
         ("loadmodule a.so b", "loadmodule a.so b: modules cannot be loaded"),
         ("search-timeout 500", "search-timeout has no effect: it is a setting of a Redis module"),
     ] {

@@ -1,0 +1,101 @@
+//! Refuses lines that would be valid, but would mean something else than their author thinks.
+
+use super::linearizable::needs_quotes;
+use super::table::{self, Directive};
+use super::{Config, ConfigError, Line};
+
+/// Where a line comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    File,
+    /// The line was made from a flag, so its quotes are not the author's.
+    Flag,
+}
+
+/// A word among the arguments of a line.
+struct Word<'a> {
+    text: &'a [u8],
+    /// Whether the author has put this word, and nothing else, in quotes.
+    is_quoted: bool,
+}
+
+impl Config {
+    /// Sets the directive of a line.
+    ///
+    /// # Errors
+    /// Fails if the line is invalid or misleading, and leaves `self` unchanged.
+    pub fn apply_line(&mut self, line: &Line<'_>, form: Form) -> Result<(), ConfigError> {
+        let words = line.words.as_ref().map_err(Clone::clone)?;
+        let [name, arguments @ ..] = words.as_slice() else { return Ok(()) };
+        let directive = table::find(name);
+        if let Some(directive) = directive {
+            let words = words_of(directive, arguments, line, form);
+            check_comment(directive, &words)?;
+            if directive.name == "linearizable-prefix" {
+                check_prefixes(&words, form)?;
+            }
+        }
+        if let [first, _, ..] = arguments
+            && form == Form::Flag
+            && first.starts_with(b"--")
+        {
+            return Err(ConfigError::invalid("the flag has no value: another flag follows it"));
+        }
+        self.apply(name, arguments)
+    }
+}
+
+fn words_of<'a>(
+    directive: &Directive,
+    arguments: &'a [Vec<u8>],
+    line: &Line<'_>,
+    form: Form,
+) -> Vec<Word<'a>> {
+    let mut words = Vec::new();
+    for (argument, is_quoted) in arguments.iter().zip(line.quoted().into_iter().skip(1)) {
+        let parts = directive.split(argument);
+        let is_quoted = is_quoted && form == Form::File && parts.len() == 1;
+        words.extend(parts.into_iter().map(|text| Word { text, is_quoted }));
+    }
+    words
+}
+
+/// Refuses a comment after the arguments. It cannot be removed instead, because Redis has values
+/// that begin with `#`.
+fn check_comment(directive: &Directive, words: &[Word<'_>]) -> Result<(), ConfigError> {
+    let is_value = |index: usize, word: &Word<'_>| match directive.name {
+        "loadmodule" => true,
+        // The hash of a password begins with `#`.
+        "user" => word.text.len() > 1,
+        "rename-command" => words.len() == 2,
+        _ => index == 0 && (words.len() == 1 || word.text.len() > 1),
+    };
+    let is_comment = |(index, word): (usize, &Word<'_>)| {
+        word.text.starts_with(b"#") && !word.is_quoted && !is_value(index, word)
+    };
+    if words.iter().enumerate().any(is_comment) {
+        return Err(ConfigError::invalid(
+            "a comment needs a line of its own. A value that begins with # needs quotes in a file, \
+             or a flag of its own",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses prefixes that look like the syntax of another format. Every word is a valid prefix, and
+/// with a wrong one the keys would not be linearizable although nothing fails.
+fn check_prefixes(words: &[Word<'_>], form: Form) -> Result<(), ConfigError> {
+    // A shell passes on a leading `#` only if it is in quotes.
+    let is_meant = |word: &Word<'_>| match word.text {
+        [b'#', rest @ ..] if form == Form::Flag => !needs_quotes(rest),
+        text => word.is_quoted || !needs_quotes(text),
+    };
+    match words.iter().find(|word| !is_meant(word)) {
+        None => Ok(()),
+        Some(word) => Err(ConfigError::invalid(format!(
+            "{} does not look like a prefix: prefixes are separated by blanks, and have no \
+             wildcards. If it is one, put it in quotes in a configuration file",
+            super::quote(word.text)
+        ))),
+    }
+}
