@@ -28,6 +28,10 @@ pub enum BackupError {
          please report it"
     )]
     InvalidBlock { name: String, offset: u64 },
+    #[error("There is no group '{group}'. The groups are {known}")]
+    NoGroup { group: String, known: String },
+    #[error("Group '{0}' has no slots, so none of the keys belongs to it")]
+    NoSlots(String),
     #[error(transparent)]
     Remote(#[from] RemoteError),
     #[error("The backup cannot be written: {0}")]

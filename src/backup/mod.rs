@@ -5,6 +5,7 @@ mod check;
 mod dump;
 mod error;
 mod file;
+mod groups;
 mod restore;
 mod retry;
 mod schedule;

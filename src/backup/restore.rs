@@ -1,4 +1,4 @@
-//! `headcount restore`: writes all keys of a backup to a running server.
+//! `headcount restore`: writes the keys of a backup to a running server.
 
 use std::io::{self, IsTerminal, Write};
 use std::ops::Range;
@@ -6,14 +6,17 @@ use std::time::Instant;
 
 use super::error::BackupError;
 use super::file::{BackupReader, Input, Saved};
+use super::groups;
 use super::retry::Retry;
 use super::summary::Summary;
+use crate::base::key_slot;
 use crate::cli::RestoreOptions;
 use crate::client::{Client, Reply};
 use crate::node::clock::unix_ms;
 use crate::remote::{self, Progress, RemoteError, is_lasting, longest_argument};
 use crate::replication::Payload;
 use crate::resp::{Protocol, ReplyWriter};
+use crate::store::SlotSet;
 
 /// Number of keys at which a batch is sent. `BATCH_BYTES` is the same limit in bytes.
 const BATCH_KEYS: usize = 512;
@@ -21,7 +24,13 @@ const BATCH_BYTES: usize = 256 * 1024;
 
 const NO_DATABASE: &str = "the server has no such database";
 const TOO_LONG: &str = "it is longer than the server's proto-max-bulk-len";
-const TRY_AGAIN: &[u8] = b"TRYAGAIN ";
+/// Codes of errors that say that nothing was done, and that may pass in a moment. All but the first
+/// are given while the new nodes of a group are starting.
+const PASSING: [&[u8]; 4] = [b"TRYAGAIN ", b"LOADING ", b"CLUSTERDOWN ", b"UNAVAILABLE "];
+/// Beginning of the error of a node that needs the report of each member before it merges.
+const UNINFORMED: &[u8] = b"TRYAGAIN this node has yet to learn";
+const MEMBER_AWAY: &str = "the server has not heard from all members. Start those that are down, or remove them by \
+    CLUSTER FORGET. If the keys' group has lost its data, name it with --group";
 /// Beginning of the error of a server that has dropped tombstones since the backup. It refuses keys
 /// that it does not have, because they may have been deleted.
 const STALE: &[u8] = b"STALE the payload may";
@@ -44,10 +53,13 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     input.verify()?;
     let mut client = remote::connect(&options.login)?;
     let argument_bytes_max = longest_argument(&mut client)?;
+    let is_selective = !options.groups.is_empty();
+    let slots = is_selective.then(|| groups::slots_of(&mut client, &options.groups)).transpose()?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let mut restore = Restore {
         client,
         is_new: options.new,
+        slots,
         argument_bytes_max,
         database: None,
         filling: Batch::default(),
@@ -86,6 +98,8 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
 struct Restore {
     client: Client,
     is_new: bool,
+    /// The slots of the groups that have lost their data; `None` if all keys are restored.
+    slots: Option<SlotSet>,
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
     database: Option<(u64, bool)>,
@@ -109,18 +123,24 @@ struct Sent {
     commands: Range<usize>,
     payload: Range<usize>,
     name: Vec<u8>,
+    /// The error because of which the commands are sent again; empty the first time.
+    error: Vec<u8>,
 }
 
 impl Restore {
     fn key(&mut self, key: Saved<'_>) -> Result<(), BackupError> {
-        if !self.select(key.db)? {
+        if self.slots.as_ref().is_some_and(|slots| !slots.contains(key_slot(key.name))) {
+            self.summary.skipped += 1;
+        } else if !self.select(key.db)? {
             self.summary.refuse(key.name, NO_DATABASE);
         } else if key.name.len().max(key.payload.len()) > self.argument_bytes_max {
             self.summary.refuse(key.name, TOO_LONG);
-        } else if !self.is_new {
-            self.filling.push((key.name, b"0", key.payload), &[b"MERGE"]);
-        } else {
+        } else if self.is_new {
             self.write_anew(key);
+        } else if self.slots.is_some() {
+            self.filling.push((key.name, b"0", key.payload), &[b"MERGE", b"LOST"]);
+        } else {
+            self.filling.push((key.name, b"0", key.payload), &[b"MERGE"]);
         }
         match self.filling.is_full() {
             true => self.send(),
@@ -175,7 +195,9 @@ impl Restore {
             let batch = std::mem::take(&mut self.in_flight);
             let more = self.read_replies(&batch)?;
             self.try_again(again)?;
-            self.try_again(more)?;
+            if !more.keys.is_empty() {
+                self.try_again(more)?;
+            }
         }
         Ok(())
     }
@@ -188,14 +210,11 @@ impl Restore {
             let (before, restored, after) = (receive()?, receive()?, receive()?);
             let name = &sent.name;
             match (restored, after) {
-                (Reply::Error(text), _) if text.starts_with(TRY_AGAIN) => {
-                    again.push_again(sent, batch)
+                (Reply::Error(text), _) if self.may_pass(&text) => {
+                    again.push_again(sent, batch, text);
                 }
                 (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
-                    return Err(BackupError::Stopped {
-                        key: remote::shown(name),
-                        reason: String::from_utf8_lossy(&text).into_owned(),
-                    });
+                    return Err(stopped(name, &text));
                 }
                 (Reply::Error(text), _) if text.starts_with(STALE) => {
                     self.summary.leave_deleted(name)
@@ -215,16 +234,37 @@ impl Restore {
         Ok(again)
     }
 
+    /// Whether a key is sent again after this error. A group that is down is waited for only if
+    /// the user has named it, and so has probably just started its nodes.
+    fn may_pass(&self, error: &[u8]) -> bool {
+        let codes = if self.slots.is_some() { &PASSING[..] } else { &PASSING[..1] };
+        codes.iter().any(|code| error.starts_with(code))
+    }
+
     fn try_again(&mut self, mut batch: Batch) -> Result<(), BackupError> {
         while !batch.keys.is_empty() && self.retry.pause() {
             self.client.send_raw(&batch.bytes).map_err(RemoteError::Broken)?;
             batch = self.read_replies(&batch)?;
         }
-        for sent in &batch.keys {
-            self.summary.refuse(&sent.name, "the server has not heard from its peers");
+        if batch.keys.is_empty() {
+            self.retry.succeed();
+        }
+        for Sent { name, error, .. } in &batch.keys {
+            if is_lasting(error) {
+                return Err(stopped(name, error));
+            } else if error.starts_with(UNINFORMED) {
+                self.summary.refuse(name, MEMBER_AWAY);
+            } else {
+                self.summary.refuse(name, &String::from_utf8_lossy(error));
+            }
         }
         Ok(())
     }
+}
+
+fn stopped(name: &[u8], error: &[u8]) -> BackupError {
+    let reason = String::from_utf8_lossy(error).into_owned();
+    BackupError::Stopped { key: remote::shown(name), reason }
 }
 
 impl Batch {
@@ -252,11 +292,12 @@ impl Batch {
             commands: start..self.bytes.len(),
             payload: payload_end - payload.len()..payload_end,
             name: name.to_vec(),
+            error: Vec::new(),
         });
     }
 
     /// Copies the commands for a key from another batch.
-    fn push_again(&mut self, sent: &Sent, from: &Batch) {
+    fn push_again(&mut self, sent: &Sent, from: &Batch, error: Vec<u8>) {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(from.bytes.get(sent.commands.clone()).unwrap_or_default());
         let payload_start = start + (sent.payload.start - sent.commands.start);
@@ -264,6 +305,7 @@ impl Batch {
             commands: start..self.bytes.len(),
             payload: payload_start..payload_start + sent.payload.len(),
             name: sent.name.clone(),
+            error,
         });
     }
 

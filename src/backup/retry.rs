@@ -1,8 +1,8 @@
-//! Retries of keys that the server cannot merge yet, because it has to hear from its peers first.
+//! Retries of keys that the server cannot take yet, because it has to hear from its peers first.
 
 use std::time::{Duration, Instant};
 
-/// Total time to wait. The peers are considered unreachable after that.
+/// Time to wait without a success. The peers are considered unreachable after that.
 const PATIENCE: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -13,7 +13,7 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Waits before the next attempt. Returns `false` if the total time is used up.
+    /// Waits before the next attempt. Returns `false` if the time is used up.
     pub fn pause(&mut self) -> bool {
         let begun = *self.begun.get_or_insert_with(Instant::now);
         if begun.elapsed() >= PATIENCE {
@@ -21,5 +21,10 @@ impl Retry {
         }
         std::thread::sleep(PAUSE);
         true
+    }
+
+    /// Records that a retry has succeeded, so that a later wait gets the whole time again.
+    pub fn succeed(&mut self) {
+        self.begun = None;
     }
 }

@@ -12,7 +12,7 @@ const NAMED: usize = 5;
 const REASONS: usize = 50;
 
 const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
-    again";
+    again. If their group has lost its data, name it with --group instead";
 
 /// Counts of what happened to the keys of a backup.
 #[derive(Debug, Default)]
@@ -25,6 +25,8 @@ pub struct Summary {
     pub changed: u64,
     /// Number of keys whose deadline has passed since the backup.
     pub expired: u64,
+    /// Number of keys that belong to other groups than the chosen ones.
+    pub skipped: u64,
     refused: BTreeMap<String, Refused>,
 }
 
@@ -79,6 +81,13 @@ impl Summary {
         }
         if self.expired > 0 {
             let _ = writeln!(text, "Expired since the backup: {}", keys(self.expired));
+        }
+        if self.skipped > 0 {
+            let _ = writeln!(
+                text,
+                "Left alone, because other groups have them: {}",
+                keys(self.skipped)
+            );
         }
         for (reason, Refused { keys: count, names }) in &self.refused {
             let dots = if *count > names.len() as u64 { ", …" } else { "" };

@@ -7,7 +7,8 @@ use super::login::Login;
 use super::usage;
 use super::walk::{Walked, walk};
 
-const TO_STDOUT: &str = "dump takes neither a file nor --new: it writes to standard output";
+const TO_STDOUT: &str =
+    "dump takes neither a file, --new nor --group: it writes all keys to standard output";
 
 /// Options of `headcount restore`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub struct RestoreOptions {
     pub file: Option<PathBuf>,
     /// Whether keys are written as new values that replace existing ones, instead of being merged.
     pub new: bool,
+    /// The groups that have lost their data. If there are any, only their keys are restored.
+    pub groups: Vec<String>,
 }
 
 /// Parses the options of `dump`.
@@ -25,7 +28,9 @@ pub struct RestoreOptions {
 /// Fails if an option is unknown or invalid, lacks its value, or contradicts another one.
 pub fn parse_dump(arguments: &[&[u8]]) -> Result<Login, CliError> {
     match read(arguments) {
-        Ok(RestoreOptions { login, file: None, new: false }) => Ok(login),
+        Ok(RestoreOptions { login, file: None, new: false, groups }) if groups.is_empty() => {
+            Ok(login)
+        }
         Ok(_) => Err(usage::wrong(TO_STDOUT, usage::DUMP)),
         Err(problem) => Err(usage::wrong(&problem, usage::DUMP)),
     }
@@ -40,9 +45,15 @@ pub fn parse_restore(arguments: &[&[u8]]) -> Result<RestoreOptions, CliError> {
 }
 
 fn read(arguments: &[&[u8]]) -> Result<RestoreOptions, String> {
-    let Walked { login, file, switches } = walk(arguments, &[b"--new"], |_, _| Ok(false))?;
+    let mut groups = Vec::new();
+    let own = |option: &[u8], value: &[u8]| {
+        let is_group = option == b"--group";
+        groups.extend(is_group.then(|| String::from_utf8_lossy(value).into_owned()));
+        Ok(is_group)
+    };
+    let Walked { login, file, switches } = walk(arguments, &[b"--new"], own)?;
     let file = file.filter(|file| file.as_os_str() != "-");
-    Ok(RestoreOptions { login, file, new: !switches.is_empty() })
+    Ok(RestoreOptions { login, file, new: !switches.is_empty(), groups })
 }
 
 #[cfg(test)]
@@ -56,12 +67,14 @@ mod tests {
 
     #[test]
     fn options_may_precede_or_follow_the_file() {
-        let parsed = parse_restore(&words("--new --port 7001 f --pass p")).expect("options");
+        let parsed =
+            parse_restore(&words("--new --group b --port 7001 f --pass p")).expect("options");
+        let groups = vec!["b".to_owned()];
         let target = Target::Tcp { host: "127.0.0.1".to_owned(), port: 7001 };
         let login = Login { target, user: None, password: Some(b"p".to_vec()), tls: None };
         assert_eq!(
             parsed,
-            RestoreOptions { login: login.clone(), file: Some("f".into()), new: true }
+            RestoreOptions { login: login.clone(), file: Some("f".into()), new: true, groups }
         );
         assert_eq!(parse_dump(&words("--port 7001 --pass p")).expect("options"), login);
         assert_eq!(parse_restore(&[]).expect("nothing").file, None);
@@ -73,6 +86,7 @@ mod tests {
         for (arguments, problem) in [
             ("a b", "unexpected argument 'b'"),
             ("--port", "--port needs a value"),
+            ("--group", "--group needs a value"),
             ("--what", "unknown option '--what'"),
             ("--what x", "unknown option '--what'"),
             ("--user u", "--user needs"),
@@ -80,7 +94,7 @@ mod tests {
             let error = parse_restore(&words(arguments)).expect_err(arguments).to_string();
             assert!(error.starts_with(problem) && error.contains("\nUsage: "), "{error}");
         }
-        for arguments in ["f", "--new"] {
+        for arguments in ["f", "--new", "--group b"] {
             let error = parse_dump(&words(arguments)).expect_err(arguments).to_string();
             assert!(error.starts_with("dump takes neither"), "{error}");
         }

@@ -113,9 +113,16 @@ const SUBCOMMANDS: &[Subcommand] = &[
         options: &[
             ("FILE", "The backup. Without it, or with -, standard input is read."),
             ("--new", "Overwrite existing keys with those of the backup, instead of merging."),
+            (
+                "--group GROUP",
+                "Restore only the keys of this group, which has lost its data. May be repeated.",
+            ),
         ],
         notes: "",
-        examples: &["headcount restore counts.hcb --port 7001"],
+        examples: &[
+            "headcount restore counts.hcb --port 7001",
+            "headcount restore counts.hcb --group b --port 7001",
+        ],
     },
     Subcommand {
         name: "rebalance",

@@ -29,7 +29,7 @@ mod wire;
 
 pub use caller::{Dial, Fault, LinkId, Now};
 pub use engine::Engine;
-pub use garbage::{Collected, NotAdmitted};
+pub use garbage::{Collected, Loss, NotAdmitted};
 pub use groups::{
     HandingOver, Home, Owner, Owners, Phase, Run as SlotRun, Sender, SlotMap, SlotTable,
 };

@@ -41,6 +41,7 @@ mod once;
 mod peer_nodes;
 mod peer_port;
 mod rebalance;
+mod recovery;
 mod removals;
 mod secret;
 mod status;

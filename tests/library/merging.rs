@@ -28,7 +28,7 @@ fn merge(
 ) -> Result<(), NotMerged<NotAdmitted>> {
     let (key, collected) = (KeyRef::new(0, name), node.engine.collected());
     let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-    keys.merge(key, payload.state.clone(), &collected.writers(), |upto| {
+    keys.merge(key, payload.state.clone(), &collected.writers(false), |upto| {
         collected.admit(&payload.origin, upto, at(ms))
     })
 }

@@ -6,7 +6,7 @@ use crate::base::number::parse_i64;
 use crate::command::shared::known_types::check_type;
 use crate::command::table::{Command, Flags, KeySpec, Route};
 use crate::command::{Args, Call, CommandError};
-use crate::replication::{NotAdmitted, Payload, PayloadError};
+use crate::replication::{Loss, NotAdmitted, Payload, PayloadError};
 use crate::store::{EventClasses, KeyRef, Kind, NotMerged, Value};
 
 pub const RESTORE: Command = Command {
@@ -17,7 +17,7 @@ pub const RESTORE: Command = Command {
     since: "2.6.0",
     summary: "Creates a key from the serialized representation of a value.",
     complexity: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the number of objects composing the value and M their average size.",
-    syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [MERGE]",
+    syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [MERGE] [LOST]",
     run: restore,
     ..Command::routed(Route::ByKey)
 };
@@ -49,7 +49,8 @@ const MERGED_TTL: CommandError =
 const NEEDS_TOMBSTONES: CommandError = CommandError::fixed(
     "ERR MERGE needs a node that keeps tombstones: set appendonly or cluster-port",
 );
-// `headcount restore` recognises the first words of this error and of `NEEDS_TOMBSTONES`.
+// `headcount restore` recognises the first words of this error, of `NEEDS_TOMBSTONES` and of
+// `UNKNOWN_DELETIONS`.
 const STALE_PAYLOAD: CommandError = CommandError::fixed(
     "STALE the payload may bring back deleted data, because it is too old to merge. RESTORE without \
      MERGE writes it as new data",
@@ -70,6 +71,7 @@ struct Options {
     idle_seconds: Option<u64>,
     frequency: Option<u8>,
     merge: bool,
+    loss: Loss,
 }
 
 impl Options {
@@ -82,6 +84,8 @@ impl Options {
                 parsed.replace = true;
             } else if is("merge") {
                 parsed.merge = true;
+            } else if is("lost") {
+                parsed.loss = Loss::Stated;
             } else if is("absttl") {
                 parsed.absolute = true;
             } else if is("idletime") && rest.len() > 0 && parsed.frequency.is_none() {
@@ -96,10 +100,14 @@ impl Options {
                 return Err(CommandError::SYNTAX);
             }
         }
+        let is_lost = parsed.loss == Loss::Stated;
         match parsed {
-            // MERGE takes the deadline and everything else from the payload, so no other option
-            // applies.
-            Options { merge: true, .. } if options.len() > 1 => Err(CommandError::SYNTAX),
+            // MERGE takes the deadline and everything else from the payload, so no option other
+            // than LOST applies.
+            Options { merge: true, .. } if options.len() > 1 + usize::from(is_lost) => {
+                Err(CommandError::SYNTAX)
+            }
+            Options { merge: false, .. } if is_lost => Err(CommandError::SYNTAX),
             parsed => Ok(parsed),
         }
     }
@@ -112,7 +120,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     let options = Options::parse(call.args.from(4))?;
     if options.merge {
-        return merge(call);
+        return merge(call, options.loss);
     }
     let key = call.key(1);
     if !options.replace && call.keys.exists(key)? {
@@ -193,13 +201,15 @@ pub(super) fn value_in(bytes: &[u8], name: &[u8]) -> Result<Option<Value>, Comma
 
 /// Implements RESTORE … MERGE: merges the CRDT state in the payload, with the contributions of all
 /// nodes. Merging is idempotent, so repeating the command is harmless.
-fn merge(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
     let key = call.key(1);
     if call.integer(2)? != 0 {
         return Err(MERGED_TTL);
     }
-    let Payload { origin, state, .. } = checked(redis_payload::read_state(&call.args[3]))?;
+    let payload = checked(redis_payload::read_state(&call.args[3]))?;
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
+    let has_lost = engine.collected.has_lost(&payload, loss);
+    let Payload { origin, state, .. } = payload;
     let limit_ms = call.node.config().cluster_max_stamp_ahead_ms;
     let here_ms = call.now_ms().max(call.node.keyspace.last_stamp().ms());
     let ahead_ms = state.max_stamp().ms().saturating_sub(here_ms);
@@ -209,8 +219,14 @@ fn merge(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         )));
     }
     let now = engine.now();
-    let writers = engine.collected.writers();
-    let admits = |upto| engine.collected.admit(&origin, upto, now);
+    let writers = engine.collected.writers(has_lost);
+    let admits = |upto| {
+        if has_lost {
+            engine.collected.admit_after_loss(&origin, now);
+            return Ok(());
+        }
+        engine.collected.admit(&origin, upto, now)
+    };
     call.keys.merge(key, state, &writers, admits).map_err(|why| match why {
         NotMerged::Forgetful => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,

@@ -225,7 +225,7 @@ impl Engine {
     }
 
     fn restored(settings: Settings, replica_state: ReplicaState, seed: u64, now: Now) -> Engine {
-        let mut engine = Engine::new(settings, seed, now);
+        let mut engine = Engine { empty_start: None, ..Engine::new(settings, seed, now) };
         replica_state.view.iter().for_each(|entry| engine.admit(entry, now));
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.begin_anew();

@@ -349,6 +349,7 @@ impl Engine {
             met: self.peers.met(),
             parted: Appended(self.peers.parted(self.view.others())),
             move_progress: Appended(self.move_progress()),
+            empty_start: Appended(self.empty_start),
         }
     }
 
@@ -380,8 +381,7 @@ impl Engine {
         let is_known = has_met && self.view.others().all(|entry| has_reported(entry.node));
         let forgotten = entries.iter().filter(|entry| entry.forgotten > 0);
         let forgotten = forgotten.map(|entry| (entry.node, entry.forgotten));
-        let writers = self.peers.values().filter(|peer| peer.is_up()).filter_map(Peer::replica);
-        self.collector.record().note_members(is_known, forgotten, writers);
+        self.collector.record().note_members(is_known, forgotten, self.survivors());
     }
 }
 

@@ -20,6 +20,7 @@ mod identity;
 mod incoming;
 mod links;
 mod moves;
+mod survivors;
 mod ticks;
 
 use super::anti_entropy::Companions;
@@ -38,6 +39,7 @@ use super::service::{Gate, Notices, Readiness};
 use super::settings::Settings;
 use super::status::Health;
 use super::versions::{DeadStreams, VersionReports, Versions};
+use super::wire::message::{EmptyStart, Finding};
 use super::wire::{SealedFrame, Standing, VersionVector};
 use crate::base::Replica;
 use crate::store::Keyspace;
@@ -70,6 +72,8 @@ pub struct Engine {
     merger: Merger,
     companions: Companions,
     collector: Collector,
+    /// When this node's group started from nothing; `None` if the group may have earlier data.
+    empty_start: Option<EmptyStart>,
     rejoining: Rejoining,
     /// Records for the disk; `None` on a node that keeps nothing on disk.
     journal: Option<Journal>,
@@ -121,6 +125,7 @@ impl Engine {
             merger: Merger::default(),
             companions: Companions::default(),
             collector: Collector::default(),
+            empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
             rejoining: Rejoining::default(),
             journal: None,
             division: None,
@@ -190,6 +195,7 @@ impl Engine {
         self.peers.begin_round(self.versions.holds(), interval_ms, now);
         self.open_if_alone(now);
         self.advance_moves(keyspace, now);
+        self.review_empty_start();
         self.send_notice(now);
         self.send_acks(now);
         self.report_progress();

@@ -5,15 +5,15 @@
 //! cannot bring back what they deleted. The payload also carries an upper bound of its own
 //! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
 
+use super::survivors::{Loss, Survivors};
 use crate::base::Replica;
 use crate::crdt::GcEpoch;
 use crate::replication::caller::Now;
 use crate::replication::wire::vector::{covers, join};
-use crate::replication::wire::{Origin, VersionVector};
+use crate::replication::wire::{Origin, Payload, VersionVector};
 use crate::store::MERGING_MS;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use thiserror::Error;
 
 /// Maximum number of GC epochs that are remembered. A payload for a shard whose last collected GC
@@ -45,8 +45,7 @@ struct Inner {
     /// Whether all members have reported what they had collected before they needed this node's
     /// consent.
     is_known: bool,
-    /// Replica ids under which the connected members write.
-    writers: Arc<[Replica]>,
+    survivors: Survivors,
     /// Upper bound of what other members had collected without this node's consent, and of what
     /// this node had collected before it started.
     floor: VersionVector,
@@ -56,13 +55,33 @@ struct Inner {
     merged_ms: Option<u64>,
 }
 
+impl Inner {
+    /// Records that a payload is about to be merged.
+    fn note_merged(&mut self, origin: &Origin, now: Now) {
+        join(&mut self.merged, &origin.holds);
+        join(&mut self.merged, &origin.may);
+        self.merged_ms = Some(now.mono_ms);
+    }
+}
+
 impl Collected {
+    /// Whether this node's group has lost its data since the payload was written.
+    #[must_use]
+    pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
+        self.0.lock().survivors.have_lost(payload, loss)
+    }
+
     /// Returns the replica ids under which the connected members write. What these have counted has
     /// been sent to this node; a payload may be the only source of what another replica has
-    /// counted.
+    /// counted. `has_lost` is the result of [`Collected::has_lost`].
     #[must_use]
-    pub fn writers(&self) -> Arc<[Replica]> {
-        self.0.lock().writers.clone()
+    pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
+        self.0.lock().survivors.writers(has_lost)
+    }
+
+    /// Admits a payload for which [`Collected::has_lost`] holds.
+    pub fn admit_after_loss(&self, origin: &Origin, now: Now) {
+        self.0.lock().note_merged(origin, now);
     }
 
     /// Decides whether a payload may be merged into a shard in which GC epochs up to `upto` were
@@ -90,10 +109,13 @@ impl Collected {
         if let Some((node, _)) = origin.met.iter().find(is_forgotten) {
             return Err(NotAdmitted::Forgotten(*node));
         }
-        join(&mut inner.merged, &origin.holds);
-        join(&mut inner.merged, &origin.may);
-        inner.merged_ms = Some(now.mono_ms);
+        inner.note_merged(origin, now);
         Ok(())
+    }
+
+    /// Whether a payload was merged since this node started.
+    pub(in crate::replication) fn has_merged(&self) -> bool {
+        self.0.lock().merged_ms.is_some()
     }
 
     /// Whether a payload was merged so recently that more of the same backup may follow, which has
@@ -135,19 +157,17 @@ impl Collected {
 
     /// Updates what commands see of the other members. `is_known` indicates whether all of them
     /// have reported what they had collected. `forgotten` has the latest forgotten incarnation of
-    /// each node, and `writers` the replicas as which the connected members write.
+    /// each node.
     pub(in crate::replication) fn note_members(
         &self,
         is_known: bool,
         forgotten: impl Iterator<Item = (u32, u64)>,
-        writers: impl Iterator<Item = Replica> + Clone,
+        survivors: Survivors,
     ) {
         let mut inner = self.0.lock();
         inner.is_known = is_known;
         inner.forgotten = forgotten.collect();
-        if !inner.writers.iter().copied().eq(writers.clone()) {
-            inner.writers = writers.collect();
-        }
+        inner.survivors = survivors;
     }
 
     /// Carries the record over to an emptied store, whose shards no longer know what was collected

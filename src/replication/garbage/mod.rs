@@ -3,6 +3,8 @@
 
 mod collected;
 mod collector;
+mod survivors;
 
 pub use collected::{Collected, NotAdmitted};
 pub use collector::{Collector, Ended, Keys, Members};
+pub use survivors::{LiveNode, Loss, Survivors};

@@ -7,6 +7,7 @@ use super::frame::SealedFrame;
 use super::member::Entry;
 use super::vector::VersionVector;
 use serde::{Deserialize, Deserializer, Serialize};
+use std::cmp::Reverse;
 
 /// Frame kind: a control [`Message`]. The handshake has kinds of its own (`handshake`).
 pub const KIND_CONTROL: u8 = 1;
@@ -81,6 +82,37 @@ pub struct Holds {
     /// How far the sender has come with the present step of all moves of slots, under the same
     /// view.
     pub move_progress: Appended<MoveProgress>,
+    /// When the sender's group started from nothing; `None` if the group may have earlier data.
+    pub empty_start: Appended<Option<EmptyStart>>,
+}
+
+/// The start of a group's first node that had no data, and has got none from its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmptyStart {
+    /// Unix time in milliseconds.
+    pub at_ms: u64,
+    pub finding: Finding,
+}
+
+/// What an empty start means for the group's data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Finding {
+    /// The node knows of no move of slots yet.
+    Pending,
+    /// The group had no slots yet, or no slots had moved before its start.
+    New,
+    /// The group had slots already, so it has lost their keys.
+    Lost,
+    /// The group has lost its keys, and has merged a backup since.
+    Restored,
+}
+
+impl EmptyStart {
+    /// Combines what two nodes of a group know: the earlier start counts, with its latest finding.
+    #[must_use]
+    pub fn join(self, other: EmptyStart) -> EmptyStart {
+        std::cmp::max_by_key(self, other, |start| (Reverse(start.at_ms), start.finding))
+    }
 }
 
 /// How far a node has come with a step of all moves of key slots (docs/design/groups.md).

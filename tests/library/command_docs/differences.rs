@@ -24,12 +24,20 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
         &["argument pattern:block multiple (pattern:pattern)"],
         &["argument pattern:pattern multiple"],
     ),
-    ("restore", &[], &["argument merge:pure-token=MERGE optional"]),
+    (
+        "restore",
+        &[],
+        &["argument merge:pure-token=MERGE optional", "argument lost:pure-token=LOST optional"],
+    ),
     ("zinter", &[AGGREGATE], &[AGGREGATE_WITH_COUNT]),
     ("zinterstore", &[AGGREGATE], &[AGGREGATE_WITH_COUNT]),
     ("zunion", &[AGGREGATE], &[AGGREGATE_WITH_COUNT]),
     ("zunionstore", &[AGGREGATE], &[AGGREGATE_WITH_COUNT]),
-    ("restore-asking", &[], &["argument merge:pure-token=MERGE optional"]),
+    (
+        "restore-asking",
+        &[],
+        &["argument merge:pure-token=MERGE optional", "argument lost:pure-token=LOST optional"],
+    ),
     (
         "set",
         &["argument condition:oneof+2.6.12 optional (nx:pure-token=NX, xx:pure-token=XX)"],

@@ -1,0 +1,54 @@
+//! Finds out whether this node's group has lost its data, so that operators hear of it and a backup
+//! may be merged into it (`garbage::Survivors`).
+//!
+//! A node that starts without data assumes that its group has started from nothing, and says so in
+//! its version reports. It stops assuming it once a node of its group says otherwise, or its group
+//! gets slots from another one. Nothing is stored: after a restart of one of the group's nodes, the
+//! operator has to state the loss.
+
+use super::Engine;
+use crate::base::Stamp;
+use crate::replication::garbage::{LiveNode, Survivors};
+use crate::replication::groups::Home;
+use crate::replication::wire::message::{EmptyStart, Finding};
+
+impl Engine {
+    /// Revises whether this node's group has started from nothing, and what it has found then.
+    pub(super) fn review_empty_start(&mut self) {
+        let Some(mut own) = self.empty_start else { return };
+        let (group, slot_map) = (&self.settings().group, self.view.slot_map());
+        let has_home = |is_met: &dyn Fn(&Home) -> bool| slot_map.runs().any(|run| is_met(run.home));
+        if own.finding == Finding::Pending && slot_map.latest() != Stamp::NEVER {
+            // Moves need the consent of all members, so one that is over preceded this node.
+            let is_over = |home: &Home| !home.is_moving() && home.from() != home.to();
+            let is_lost = has_home(&is_over) && has_home(&|home| home.owner() == group);
+            own.finding = if is_lost { Finding::Lost } else { Finding::New };
+        }
+        let peers = self.peers.iter().filter(|(node, _)| self.view.is_in_my_group(**node));
+        let mut reports = peers.filter_map(|(_, peer)| peer.version_report());
+        let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
+        let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
+        self.empty_start = joined.filter(|_| !gets_slots);
+        if let Some(start) = self.empty_start.as_mut().filter(|it| it.finding == Finding::Lost)
+            && self.collector.record().has_merged()
+        {
+            start.finding = Finding::Restored;
+        }
+    }
+
+    pub(super) fn survivors(&self) -> Survivors {
+        let incarnation = self.settings().incarnation;
+        let me = LiveNode { writer: self.me(), incarnation, is_in_my_group: true };
+        let peers = self.peers.iter().filter(|(_, peer)| peer.is_up());
+        let others = peers.filter_map(|(node, peer)| {
+            Some(LiveNode {
+                writer: peer.replica()?,
+                incarnation: self.view.get(*node).map_or(0, |entry| entry.incarnation),
+                is_in_my_group: self.view.is_in_my_group(*node),
+            })
+        });
+        let lost = self.empty_start.filter(|start| start.finding >= Finding::Lost);
+        let lost_ms = lost.map(|EmptyStart { at_ms, .. }| at_ms);
+        Survivors { nodes: others.chain([me]).collect(), lost_ms }
+    }
+}

@@ -1,0 +1,95 @@
+//! Tells whether this node's group has lost its data since a payload of DUMP was written.
+//!
+//! The deletions since the payload were lost with the data, so such a group cannot respect them,
+//! and merges the payload whatever was collected. docs/design/backup.md has the argument.
+
+use crate::base::Replica;
+use crate::replication::wire::Payload;
+
+/// What the sender of a payload says about the group that is to merge it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Loss {
+    /// The sender says nothing, so the node goes by what it has seen itself.
+    #[default]
+    Unstated,
+    /// The group has lost its data since the payload was written.
+    Stated,
+}
+
+/// This node, or a member that is connected to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LiveNode {
+    pub writer: Replica,
+    pub incarnation: u64,
+    pub is_in_my_group: bool,
+}
+
+/// The nodes that are running, as far as this node knows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Survivors {
+    pub nodes: Vec<LiveNode>,
+    /// The Unix time in milliseconds at which this node's group started again without its data, if
+    /// the group knows of such a loss.
+    pub lost_ms: Option<u64>,
+}
+
+impl Survivors {
+    /// Whether this node's group has lost its data since the payload was written. It has not, no
+    /// matter what the sender says, if one of its nodes was a member then.
+    #[must_use]
+    pub fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
+        let was_member =
+            |it: &LiveNode| payload.origin.met.contains(&(it.writer.node, it.incarnation));
+        let has_survivor = self.nodes.iter().any(|node| node.is_in_my_group && was_member(node));
+        let is_evident = self.lost_ms.is_some_and(|lost_ms| payload.read_ms < lost_ms);
+        !has_survivor && (loss == Loss::Stated || is_evident)
+    }
+
+    /// The replicas whose counts have all been sent to this node. A group that has lost its data
+    /// has also lost what the other groups had counted before they handed their slots over.
+    #[must_use]
+    pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
+        let nodes = self.nodes.iter().filter(|node| node.is_in_my_group || !has_lost);
+        nodes.map(|node| node.writer).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::crdt::Key;
+    use crate::replication::wire::Origin;
+
+    /// Node 1 is in another group than node 2.
+    fn survivors(lost_ms: Option<u64>) -> Survivors {
+        let node = |node| LiveNode {
+            writer: Replica { node, epoch: 1 },
+            incarnation: 10,
+            is_in_my_group: node == 2,
+        };
+        Survivors { nodes: vec![node(1), node(2)], lost_ms }
+    }
+
+    fn payload(read_ms: u64, met: &[(u32, u64)]) -> Payload {
+        let origin = Origin { met: met.to_vec(), ..Origin::default() };
+        Payload { read_ms, origin, state: Key::default() }
+    }
+
+    #[test]
+    fn a_loss_is_evident_for_payloads_from_before_it() {
+        let is_evident = |lost_ms, read_ms, met: &[(u32, u64)]| {
+            survivors(lost_ms).have_lost(&payload(read_ms, met), Loss::Unstated)
+        };
+        assert!(is_evident(Some(100), 99, &[(1, 10), (3, 10)]));
+        assert!(is_evident(Some(100), 99, &[(1, 10), (2, 9)]), "the same id on an empty disk");
+        assert!(!is_evident(None, 99, &[(1, 10), (3, 10)]), "the nodes were replaced in turn");
+        assert!(!is_evident(Some(100), 100, &[(1, 10), (3, 10)]), "a later backup");
+    }
+
+    #[test]
+    fn a_group_with_a_node_from_before_has_lost_nothing() {
+        let (before, after) = (payload(99, &[(1, 10), (3, 10)]), payload(99, &[(1, 10), (2, 10)]));
+        assert!(survivors(None).have_lost(&before, Loss::Stated));
+        assert!(!survivors(Some(100)).have_lost(&after, Loss::Stated));
+    }
+}
