@@ -10,15 +10,19 @@ use headcount::rdb::value_and_state;
 use samples::{GENERIC, SAMPLES, Sample};
 use std::collections::BTreeSet;
 
-/// The ways to damage a byte. Each byte gets as many of them as the effort says, in turn.
-const DAMAGES: [fn(u8) -> u8; 7] = [
-    |_| 0xff,
-    |byte| byte.wrapping_add(1),
-    |_| 0x7f,
-    |byte| byte.wrapping_sub(1),
-    |_| 0,
-    |byte| byte ^ 0x80,
-    |byte| byte ^ 0x40,
+/// What replaces a byte. Each byte gets as many of these as the effort says, in turn.
+const DAMAGES: [fn(u8) -> Vec<u8>; 10] = [
+    |_| vec![0xff],
+    |byte| vec![byte.wrapping_add(1)],
+    |_| vec![0x7f],
+    |byte| vec![byte.wrapping_sub(1)],
+    |_| vec![0],
+    |byte| vec![byte ^ 0x80],
+    |byte| vec![byte ^ 0x40],
+    // The highest numbers as a varint, with and without a sign, and as a length of Redis.
+    |_| [&[0xff; 9][..], &[1]].concat(),
+    |_| [&[0xfe][..], &[0xff; 8], &[1]].concat(),
+    |_| [&[0x81][..], &[0xff; 8]].concat(),
 ];
 
 #[derive(Clone, Copy, Debug)]
@@ -92,8 +96,8 @@ fn damage_all(source: &Server, format: Format, target: &Server, option: &str) {
         assert_eq!(print::redis_cli(&reply), "OK", "{} without damage", sample.name);
         let turns = 0..DAMAGES.len().min(effort() as usize);
         for (at, turn) in (0..body.len()).flat_map(|at| turns.clone().map(move |it| (at, it))) {
-            let mut damaged = body.clone();
-            damaged[at] = DAMAGES[(at + turn) % DAMAGES.len()](body[at]);
+            let damage = DAMAGES[(at + turn) % DAMAGES.len()](body[at]);
+            let damaged = [&body[..at], &damage, &body[at + 1..]].concat();
             let key = format!("{}:{at}:{turn}", sample.name);
             check(&mut target, sample, &key, &format.with_checksum(&damaged), option);
         }
