@@ -118,6 +118,11 @@ pub fn parse(
             rebalance::parse(arguments).map(|options| Invocation::Rebalance(Box::new(options)))
         }
         [b"check", path] => Ok(Invocation::Check(path_of(path))),
+        // The directory would be created under the name of the option.
+        [b"repair", _, option] if option.starts_with(b"--") => {
+            let problem = format!("unknown option '{}'", option.escape_ascii());
+            Err(usage::wrong(&problem, usage::REPAIR))
+        }
         [b"repair", from, into] => {
             Ok(Invocation::Repair { from: path_of(from), into: path_of(into) })
         }

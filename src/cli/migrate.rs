@@ -82,7 +82,8 @@ fn read(arguments: &[&[u8]], switches: &[&[u8]]) -> Result<MigrateOptions, Strin
     let walked = walk(arguments, switches, |option, value| {
         match option {
             b"--sample" if !follows => {
-                sample = Some(parse_u64(value).ok_or("--sample takes a number of keys")?);
+                let count = parse_u64(value).filter(|count| *count > 0);
+                sample = Some(count.ok_or("--sample takes a number of keys, at least 1")?);
             }
             b"--memory" if follows => {
                 let size = parse_memory(value).ok_or("--memory takes a size such as 500mb")?;

@@ -1,4 +1,4 @@
-//! HTTP clients of a node while another group is down or does not answer.
+//! HTTP clients of a cluster, also while another node is down or does not answer.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpStream};
@@ -50,6 +50,10 @@ impl Response {
         self.line_with("HTTP/1.1 ")[9..12].to_owned()
     }
 
+    fn json(&mut self) -> serde_json::Value {
+        serde_json::from_str(&self.line_with("{\"")).expect("JSON")
+    }
+
     fn await_count(&mut self, key: &str, count: i64) {
         self.line_with(&format!(r#"data: {{"count":{count},"key":"{key}""#));
     }
@@ -98,10 +102,7 @@ fn a_group_that_does_not_answer_holds_up_only_its_own_keys() {
 #[test]
 fn expiry_and_retries_work_through_another_group() {
     let (_cluster, port) = start("2000");
-    let body = |line: &str, headers: &str| {
-        let text = Response::to(port, line, headers).line_with("{\"");
-        serde_json::from_str::<serde_json::Value>(&text).expect("JSON")
-    };
+    let body = |line, headers| Response::to(port, line, headers).json();
     for _ in 0..2 {
         let counted = body("POST /counters/far{a}/increment?ttl=900", "Idempotency-Key: a\r\n");
         for counter in [counted, body("GET /counters/far{a}", "")] {
@@ -110,5 +111,30 @@ fn expiry_and_retries_work_through_another_group() {
         }
         let limit = body("POST /limits/rate{a}?max=3&seconds=900", "Idempotency-Key: b\r\n");
         assert_eq!(limit["left"], 2, "{limit}");
+    }
+}
+
+#[test]
+fn a_retry_on_the_other_side_of_a_partition_counts_once() {
+    let (mut cluster, ports) = (Cluster::planned(&[]), [free_port(), free_port()]);
+    let first = cluster.network.address(0).to_string();
+    for (node, port) in ports.iter().enumerate() {
+        cluster.run_with(node, &["--cluster-peer", &first, "--http-port", &port.to_string()]);
+    }
+    cluster.wait_for_links();
+    let body = |port, line, headers| Response::to(port, line, headers).json();
+    cluster.between(&[0], &[1], Way::Reset);
+    for port in ports {
+        let counter = body(port, "POST /counters/a/increment?ttl=900", "Idempotency-Key: a\r\n");
+        let limit = body(port, "POST /limits/b?max=3&seconds=900", "Idempotency-Key: b\r\n");
+        assert!(counter["value"] == 1 && limit["left"] == 2, "{counter} {limit}");
+    }
+    cluster.heal().converge();
+    for port in ports {
+        eventually("the repeated count is cancelled", || {
+            let counter = body(port, "GET /counters/a", "");
+            counter["value"] == 1 && counter["ttl_ms"].is_u64()
+        });
+        assert_eq!(body(port, "GET /limits/b?max=3&seconds=900", "")["left"], 2);
     }
 }

@@ -148,7 +148,7 @@ fn the_only_key_that_may_go_goes() {
 fn the_only_one_goes(server: &Server) {
     let mut client = server.connect();
     fill(&mut client, 5_000, "");
-    for policy in ["volatile-lru", "volatile-ttl", "volatile-random"] {
+    for policy in ["volatile-lru", "volatile-lrm", "volatile-ttl", "volatile-random"] {
         client.call(&["SET", "volatile", &"v".repeat(1 << 23), "EX", "1000"]).expect("SET");
         wait_for_disk(server, &mut client);
         let limit = number(server, "used_memory") - (1 << 22);
@@ -163,7 +163,7 @@ fn the_only_one_goes(server: &Server) {
 #[test]
 fn the_least_recently_used_and_the_next_to_expire_go_first() {
     const KEYS: usize = 10_000;
-    let policies = ["allkeys-lru", "volatile-lru", "volatile-ttl"];
+    let policies = ["allkeys-lru", "allkeys-lrm", "volatile-lru", "volatile-ttl"];
     for (policy, flags) in policies.into_iter().flat_map(|policy| BOTH.map(|flags| (policy, flags)))
     {
         let server = Server::headcount(flags);

@@ -276,6 +276,17 @@ fn subcommands_and_their_help_are_parsed() {
 }
 
 #[test]
+fn subcommands_refuse_what_would_make_them_do_something_else() {
+    for (arguments, problem) in [
+        (&["repair", "data", "--force"][..], "unknown option '--force'"),
+        (&["compare", "redis://old", "--sample", "0"], "--sample takes a number"),
+    ] {
+        let error = parse(arguments).expect_err(problem).to_string();
+        assert!(error.starts_with(problem), "{error}");
+    }
+}
+
+#[test]
 fn help_lists_every_flag() {
     let help = cli::help();
     for directive in headcount::config::table::SECTIONS.iter().flat_map(|it| it.directives) {
