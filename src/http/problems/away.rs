@@ -107,10 +107,10 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Commands on {percent} % of the key slots fail with CLUSTERDOWN or UNAVAILABLE."
         ))
         .advice(
-            "Start a node of that group, with its data. If all of it is lost, start an empty one, \
-             and restore a backup.",
+            "Start a node of that group, with its data. If all of it is lost, start an empty one \
+             with the same `cluster-group`, and run `headcount restore BACKUP --group NAME`.",
         )
-        .docs("cluster/groups.md#which-nodes-have-which-keys");
+        .docs("recovery.md#a-group-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
 
