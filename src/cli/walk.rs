@@ -18,7 +18,7 @@ pub struct Walked<'a> {
 }
 
 /// Options that may be repeated with different values.
-const REPEATABLE: &[&[u8]] = &[b"--db-map", b"--drain", b"--weight"];
+const REPEATABLE: &[&[u8]] = &[b"--db-map", b"--drain", b"--group", b"--weight"];
 /// Options whose value may be empty.
 const MAY_BE_EMPTY: &[&[u8]] = &[b"--pass", b"--prefix"];
 
