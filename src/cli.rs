@@ -118,20 +118,24 @@ pub fn parse(
             rebalance::parse(arguments).map(|options| Invocation::Rebalance(Box::new(options)))
         }
         [b"check", path] => Ok(Invocation::Check(path_of(path))),
+        [b"check", ..] => Err(usage::wrong("check needs one directory or file", usage::CHECK)),
+        [b"repair", arguments @ ..] => parse_repair(arguments),
+        words => serve(words, stdin),
+    }
+}
+
+fn parse_repair(arguments: &[&[u8]]) -> Result<Invocation, CliError> {
+    match arguments {
         // The directory would be created under the name of the option.
-        [b"repair", _, option] if option.starts_with(b"--") => {
+        [_, option] if option.starts_with(b"--") => {
             let problem = format!("unknown option '{}'", option.escape_ascii());
             Err(usage::wrong(&problem, usage::REPAIR))
         }
-        [b"repair", from, into] => {
-            Ok(Invocation::Repair { from: path_of(from), into: path_of(into) })
-        }
-        [b"check", ..] => Err(usage::wrong("check needs one directory or file", usage::CHECK)),
-        [b"repair", ..] => {
+        [from, into] => Ok(Invocation::Repair { from: path_of(from), into: path_of(into) }),
+        _ => {
             let problem = "repair needs two directories: the damaged one, and one to create";
             Err(usage::wrong(problem, usage::REPAIR))
         }
-        words => serve(words, stdin),
     }
 }
 
