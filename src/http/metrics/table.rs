@@ -75,6 +75,8 @@ pub const TABLE: &[Metric] = &[
     counter("expired_keys", "headcount_keys_expired_total", "Keys that have expired."),
     counter("expired_subkeys", "headcount_members_expired_total", "Members and fields that have expired."),
     counter("evicted_keys", "headcount_keys_evicted_total", "Keys that were removed because of maxmemory."),
+    counter("headcount_limits_allowed", "headcount_limits_allowed_total", "Requests that a limit has allowed."),
+    counter("headcount_limits_refused", "headcount_limits_refused_total", "Requests that a limit has refused."),
     gauge("lazyfree_pending_objects", "headcount_lazyfree_pending_objects", "Values that wait for their memory to be freed."),
     gauge("loading", "headcount_loading", "1 while the data is loaded."),
     gauge("rdb_changes_since_last_save", "headcount_changes_since_snapshot", "Writes since the last snapshot."),
