@@ -209,6 +209,8 @@ struct Work {
     node: u64,
     /// When the figures for INFO were last updated.
     figures_updated: Instant,
+    /// The number of the configuration that CLUSTER VOTER LIST shows; `None` before the first.
+    listed_configuration: Option<u64>,
     has_failed: bool,
 }
 
@@ -225,6 +227,7 @@ impl Work {
             last_batch: 0,
             node,
             figures_updated: Instant::now(),
+            listed_configuration: None,
             has_failed: false,
         }
     }
@@ -251,6 +254,7 @@ impl Work {
                 self.router.tick(now(&self.consensus));
             }
             self.router.flush(now(&self.consensus));
+            self.publish_configuration();
             self.run_effects();
             self.answer_changes();
             self.update_figures();
@@ -293,6 +297,14 @@ impl Work {
         self.changes_pending.insert(batch, done);
         let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         self.router.change(batch, &change, now.elapsed_ms.saturating_add(timeout_ms), now);
+    }
+
+    /// Publishes a new configuration before any command is answered under it.
+    fn publish_configuration(&mut self) {
+        let number = self.router.engine().map(|engine| engine.configuration().number);
+        if std::mem::replace(&mut self.listed_configuration, number) != number {
+            self.consensus.set_figures(self.figures());
+        }
     }
 
     fn answer_changes(&mut self) {

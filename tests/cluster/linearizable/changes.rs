@@ -110,6 +110,14 @@ fn a_wiped_voter_that_is_back_at_once_is_replaced_too() {
 }
 
 #[test]
+fn a_node_that_has_answered_a_command_lists_the_voters() {
+    for _ in 0..5 {
+        let voters = Voters::start(3, &[]);
+        assert_eq!([0, 1, 2].map(|node| voters.list(node).len()), [3; 3]);
+    }
+}
+
+#[test]
 fn a_lost_voter_is_removed_by_its_id() {
     let mut voters = Voters::start(3, &["--linearizable-timeout", "2000"]);
     assert_eq!(ask::<i64>(&mut voters.connect(1), "INCR exact:paid"), 1);
