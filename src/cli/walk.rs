@@ -1,6 +1,5 @@
 //! Parses the arguments of subcommands that need a file and a server.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
@@ -17,8 +16,6 @@ pub struct Walked<'a> {
     pub switches: Vec<&'a [u8]>,
 }
 
-/// Options that may be repeated with different values.
-const REPEATABLE: &[&[u8]] = &[b"--db-map", b"--drain", b"--group", b"--weight"];
 /// Options whose value may be empty.
 const MAY_BE_EMPTY: &[&[u8]] = &[b"--pass", b"--prefix"];
 
@@ -36,7 +33,7 @@ pub fn walk<'a>(
 ) -> Result<Walked<'a>, String> {
     let mut login = LoginOptions::default();
     let (mut file, mut switches) = (None, Vec::new());
-    let mut values: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
+    let mut pattern = None;
     let is_switch =
         |word: &[u8]| known.contains(&word) || LoginOptions::default().take_switch(word);
     let mut arguments = arguments.iter().copied();
@@ -75,8 +72,8 @@ pub fn walk<'a>(
         }
         let value = value.ok_or_else(|| format!("{name} needs a value"))?;
         taken?;
-        let earlier = values.insert(option, value);
-        if earlier.is_some_and(|earlier| earlier != value) && !REPEATABLE.contains(&option) {
+        // A later value overrides an earlier one, but two patterns would be meant as their union.
+        if option == b"--pattern" && pattern.replace(value).is_some_and(|first| first != value) {
             return Err(format!("{name} is repeated with another value"));
         }
     }
@@ -112,6 +109,7 @@ mod tests {
         for (arguments, plain) in [
             ("--port=7001 --prefix=a=b", "--port 7001 --prefix a=b"),
             ("-p 7001 --port 7001 --new --new", "--port 7001"),
+            ("-p 1 -h a --port 2 --host b", "--port 2 --host b"),
             ("--pass=--x --prefix=", "-a --x"),
         ] {
             assert_eq!(parse(arguments), Ok(parse(plain).expect(plain)), "{arguments}");
@@ -122,7 +120,6 @@ mod tests {
     #[test]
     fn what_would_be_ignored_is_refused_by_name() {
         for (arguments, problem) in [
-            ("-p 1 --port 2", "--port is repeated with another value"),
             ("--pattern a* --pattern b*", "--pattern is repeated with another value"),
             ("--db-map 0:1 --db-map 0:2", "--db-map names database 0 twice"),
             ("--prefix --new", "--prefix needs a value"),
