@@ -1,5 +1,5 @@
-//! Finds out whether this node's group has lost its data, so that operators hear of it and a backup
-//! may be merged into it (`garbage::Survivors`).
+//! Finds out whether this node's group has lost its data, so that a backup may be merged into it
+//! (`garbage::Survivors`).
 //!
 //! A node that starts without data assumes that its group has started from nothing, and says so in
 //! its version reports. It stops assuming it once a node of its group says otherwise, or its group
@@ -29,11 +29,6 @@ impl Engine {
         let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
         let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
         self.empty_start = joined.filter(|_| !gets_slots);
-        if let Some(start) = self.empty_start.as_mut().filter(|it| it.finding == Finding::Lost)
-            && self.collector.record().has_merged()
-        {
-            start.finding = Finding::Restored;
-        }
     }
 
     pub(super) fn survivors(&self) -> Survivors {
@@ -47,7 +42,7 @@ impl Engine {
                 is_in_my_group: self.view.is_in_my_group(*node),
             })
         });
-        let lost = self.empty_start.filter(|start| start.finding >= Finding::Lost);
+        let lost = self.empty_start.filter(|start| start.finding == Finding::Lost);
         let lost_ms = lost.map(|EmptyStart { at_ms, .. }| at_ms);
         Survivors { nodes: others.chain([me]).collect(), lost_ms }
     }

@@ -113,11 +113,6 @@ impl Collected {
         Ok(())
     }
 
-    /// Whether a payload was merged since this node started.
-    pub(in crate::replication) fn has_merged(&self) -> bool {
-        self.0.lock().merged_ms.is_some()
-    }
-
     /// Whether a payload was merged so recently that more of the same backup may follow, which has
     /// to find the conditions that its first keys found.
     pub(in crate::replication) fn is_merging(&self, now: Now) -> bool {

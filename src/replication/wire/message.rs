@@ -103,8 +103,6 @@ pub enum Finding {
     New,
     /// The group had slots already, so it has lost their keys.
     Lost,
-    /// The group has lost its keys, and has merged a backup since.
-    Restored,
 }
 
 impl EmptyStart {
