@@ -37,6 +37,10 @@ const STALE: &[u8] = b"STALE the payload may";
 /// Beginning of the error of a server without log and peers. It keeps no tombstones, so it cannot
 /// merge.
 const FORGETFUL: &[u8] = b"ERR MERGE needs";
+/// The error of a server that does not know the option LOST.
+const SYNTAX: &[u8] = b"ERR syntax error";
+const EARLIER_RELEASE: &str = "the group's nodes run an earlier release, which cannot restore a lost group. Upgrade \
+    them, and restore again";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
     --new` writes the keys as new ones";
 
@@ -221,6 +225,9 @@ impl Restore {
                 }
                 (Reply::Error(text), _) if text.starts_with(FORGETFUL) => {
                     self.summary.refuse(name, CANNOT_MERGE);
+                }
+                (Reply::Error(text), _) if text == SYNTAX && self.slots.is_some() => {
+                    self.summary.refuse(name, EARLIER_RELEASE);
                 }
                 (Reply::Error(text), _) => {
                     self.summary.refuse(name, &String::from_utf8_lossy(&text));
