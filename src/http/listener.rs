@@ -40,7 +40,6 @@ pub async fn run(app: Arc<App>, listeners: Listeners, stop: &Notify) {
     let router = super::routes::router(app.clone());
     let (mut tasks, mut connections) = (JoinSet::new(), Connections::default());
     tasks.spawn_local(super::history::record(app.clone()));
-    tasks.spawn_local(super::problems::watch(app.clone()));
     loop {
         tokio::select! {
             () = stop.notified() => break,

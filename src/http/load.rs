@@ -27,7 +27,7 @@ pub struct Load {
     pub time_ms: u64,
     pub commands_per_second: u64,
     errors_per_second: f64,
-    /// Processor time in each second.
+    /// CPU time in each second.
     cpu: f64,
     p50_us: f64,
     p99_us: f64,

@@ -9,7 +9,7 @@ use super::error::Failure;
 use crate::client::{Limits, Reply, read_reply};
 use crate::command::{Args, Batch, Plan, Session};
 use crate::node::clock::unix_ms;
-use crate::node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder};
+use crate::node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder, client_flag};
 use crate::resp::{Protocol, Words};
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -76,6 +76,7 @@ impl Monitor {
 fn session(addr: String, access: &Access) -> Session {
     let new = NewClient { addr, laddr: String::new(), unix_socket: false, created_ms: unix_ms() };
     let mut session = Session::new(Arc::new(ClientHandle::new(0, new)), access);
+    session.client.set_flag(client_flag::MONITORING, true);
     session.set_protocol(Protocol::Resp3);
     session
 }

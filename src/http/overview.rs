@@ -4,10 +4,10 @@ use super::error::Failure;
 use super::json::ok;
 use super::load::Load;
 use super::nodes::describe;
-use super::problems::{free_bytes, report};
 use super::routes::{App, Commands};
 use crate::node::clock::unix_ms;
-use crate::resp::info_text::{field, fields};
+use crate::node::health::free_bytes;
+use crate::resp::info_text::field;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
@@ -31,20 +31,24 @@ pub async fn show(
 ) -> Result<Response, Failure> {
     let Query(After { after_ms }) =
         query.map_err(|error| Failure::bad_request(error.body_text()))?;
-    let info =
-        commands.link.info(&[b"server", b"persistence", b"replication", b"keyspace"]).await?;
+    let info = commands.link.info(&[b"server", b"persistence", b"replication", b"health"]).await?;
     let (now, samples) = app.history.since(&app, after_ms);
-    let mut overview = report(&app);
+    let mut cluster: Value = serde_json::from_str(field(&info, "health")).unwrap_or_default();
+    let mut overview = json!({});
+    for name in ["status", "since_ms", "problems"] {
+        overview[name] = cluster.as_object_mut().and_then(|it| it.remove(name)).into();
+    }
     if let (Some(overview), Value::Object(more)) = (overview.as_object_mut(), describe(&info)) {
         overview.extend(more);
         let peers = overview.get_mut("peers").and_then(Value::as_array_mut);
-        add_loads(&app, peers.into_iter().flatten());
+        add_loads(&cluster, peers.into_iter().flatten());
         overview.insert("time_ms".to_owned(), unix_ms().into());
         overview.insert("started_ms".to_owned(), app.node.started_ms.into());
-        overview.insert("keys".to_owned(), keys(&info).into());
+        overview.insert("keys".to_owned(), cluster["totals"]["keys"].clone());
+        overview.insert("cluster".to_owned(), cluster);
         overview.insert("limits".to_owned(), limits(&app));
         overview.insert("disk".to_owned(), disk(&app, &info));
-        overview.insert("errors".to_owned(), app.problems.errors().into());
+        overview.insert("errors".to_owned(), app.node.health.errors().into());
         overview.insert("load".to_owned(), now.to_json());
         overview.insert("history".to_owned(), samples.iter().map(Load::to_json).collect());
     }
@@ -52,27 +56,19 @@ pub async fn show(
 }
 
 /// Adds to each peer the load that it has reported.
-fn add_loads<'v>(app: &App, peers: impl Iterator<Item = &'v mut Value>) {
-    let Some(cluster) = &app.node.cluster else { return };
-    let vitals = cluster.vitals();
+fn add_loads<'v>(cluster: &Value, peers: impl Iterator<Item = &'v mut Value>) {
     for peer in peers {
-        let id = peer["node"].as_str().and_then(|id| u32::from_str_radix(id, 16).ok());
-        peer["load"] = id.and_then(|id| vitals.get(&id)).map_or(Value::Null, |vitals| {
+        let mut nodes = cluster["nodes"].as_array().into_iter().flatten();
+        let node = nodes.find(|node| node["id"] == peer["node"] && !node["clients"].is_null());
+        peer["load"] = node.map_or(Value::Null, |node| {
             json!({
-                "commands": vitals.commands_per_second,
-                "memory": vitals.memory_bytes,
-                "memory_max": vitals.memory_max_bytes,
-                "clients": vitals.clients,
+                "commands": node["commands_per_second"],
+                "memory": node["memory_bytes"],
+                "memory_max": node["memory_max_bytes"],
+                "clients": node["clients"],
             })
         });
     }
-}
-
-/// Number of keys in all databases.
-fn keys(info: &str) -> u64 {
-    let databases = info.lines().filter_map(|line| line.strip_prefix("db")?.split_once(':'));
-    let count = |(_, line)| fields(line).find(|(name, _)| *name == "keys")?.1.parse::<u64>().ok();
-    databases.filter_map(count).sum()
 }
 
 fn limits(app: &App) -> Value {

@@ -2,7 +2,8 @@
 
 use super::error::Failure;
 use axum::extract::{Path, Request};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 
@@ -56,6 +57,15 @@ pub async fn without_dialog(request: Request, next: Next) -> Response {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
     }
     response
+}
+
+/// Whether a request only watches the server: it is for a path that exists for this, or the
+/// dashboard reads a key by it.
+pub fn is_polling(request: &Parts) -> bool {
+    let first = request.uri.path().split('/').nth(1).unwrap_or_default();
+    let is_dashboard = request.headers.get("x-requested-with").is_some_and(|it| it == "dashboard");
+    let paths = ["overview", "problems", "nodes", "history", "slowlog", "keys"];
+    request.method == Method::GET && (is_dashboard || paths.contains(&first))
 }
 
 pub async fn openapi() -> Response {

@@ -9,10 +9,9 @@ use super::listener::shown;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
 use super::places::{Activity, Place, Places};
-use super::problems::{self, Board};
 use super::{
     accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
-    overview, pages, slow_log,
+    overview, pages, problems, slow_log,
 };
 use crate::node::{InternalConnector, Node};
 use axum::Router;
@@ -38,7 +37,6 @@ pub struct App {
     pub connector: InternalConnector,
     pub watches: Watches,
     pub history: History,
-    pub problems: Board,
     pub last_scrape: LastScrape,
     pub monitoring: Monitoring,
     pub places: Places,
@@ -53,7 +51,6 @@ impl App {
             connector,
             watches: Watches::default(),
             history: History::default(),
-            problems: Board::default(),
             last_scrape: LastScrape::default(),
         }
     }
@@ -80,7 +77,9 @@ impl FromRequestParts<Arc<App>> for Commands {
         let Login(credentials) = Login::from_request_parts(parts, app).await?;
         let activity = parts.extensions.get::<Arc<Activity>>().cloned().unwrap_or_default();
         let place = app.places.take(activity).await;
-        let link = Link::open(&app.connector, client_address(parts), &credentials).await?;
+        let monitoring = pages::is_polling(parts).then(|| app.connector.for_monitoring());
+        let connector = monitoring.as_ref().unwrap_or(&app.connector);
+        let link = Link::open(connector, client_address(parts), &credentials).await?;
         Ok(Commands { link, credentials, place })
     }
 }

@@ -33,3 +33,6 @@ pub const AWAITS_REPLY: u32 = 1 << 13;
 pub const FORWARDED: u32 = 1 << 15;
 /// The client has connected to `tls-port`.
 pub const TLS: u32 = 1 << 14;
+/// The client runs the commands of the dashboard or of a metrics scrape. They stay out of the slow
+/// log, where they would displace those of applications.
+pub const MONITORING: u32 = 1 << 16;

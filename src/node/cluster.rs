@@ -162,10 +162,10 @@ impl Cluster {
         self.wake.notify_one();
     }
 
-    /// How the peers are that have lately said so.
+    /// How the peers are that have lately said so; `None` while the engine is busy.
     #[must_use]
-    pub fn vitals(&self) -> BTreeMap<u32, Vitals> {
-        self.engine.lock().vitals(self.now())
+    pub fn vitals(&self) -> Option<BTreeMap<u32, Vitals>> {
+        Some(self.engine.try_lock_for(STATUS_WAIT)?.vitals(self.now()))
     }
 
     /// Records why the node at `address` could not be joined; `None` if nothing has to be changed

@@ -22,19 +22,31 @@ pub struct InternalClient {
 pub enum Origin {
     /// This process, for the client with this address, which CLIENT LIST shows.
     Process(String),
+    /// Like `Process`, for a client that only watches the server.
+    Monitoring(String),
     Node(Forwarder),
 }
 
 /// Connects clients of this process to its own server.
 #[derive(Clone)]
-pub struct InternalConnector(mpsc::Sender<InternalClient>);
+pub struct InternalConnector {
+    sender: mpsc::Sender<InternalClient>,
+    /// Makes the origin of a client from its address.
+    origin: fn(String) -> Origin,
+}
 
 impl InternalConnector {
     /// Returns a connector, and the receiver from which the acceptor takes the connections.
     #[must_use]
     pub fn new() -> (InternalConnector, mpsc::Receiver<InternalClient>) {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
-        (InternalConnector(sender), receiver)
+        (InternalConnector { sender, origin: Origin::Process }, receiver)
+    }
+
+    /// Returns a connector for clients whose commands stay out of the slow log.
+    #[must_use]
+    pub fn for_monitoring(&self) -> InternalConnector {
+        InternalConnector { sender: self.sender.clone(), origin: Origin::Monitoring }
     }
 
     /// Connects, and returns the client's end of the connection, which does not block.
@@ -42,7 +54,7 @@ impl InternalConnector {
     /// # Errors
     /// The system refuses the sockets, or the server is shutting down.
     pub async fn connect(&self, addr: String) -> io::Result<UnixStream> {
-        self.pair(Origin::Process(addr)).await
+        self.pair((self.origin)(addr)).await
     }
 
     /// As [`InternalConnector::connect`], for another node that forwards commands.
@@ -72,6 +84,6 @@ impl InternalConnector {
 
     async fn send(&self, client: InternalClient) -> io::Result<()> {
         let closed = |_| io::Error::from(io::ErrorKind::ConnectionRefused);
-        self.0.send(client).await.map_err(closed)
+        self.sender.send(client).await.map_err(closed)
     }
 }

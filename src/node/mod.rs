@@ -14,6 +14,7 @@ mod consensus;
 mod cross_slot;
 mod directory;
 mod disk;
+pub mod health;
 mod hot_keys;
 mod inbox;
 mod internal_client;
@@ -59,7 +60,7 @@ pub use pause::{Pause, PauseMode};
 pub use pubsub::{PubSub, Space};
 pub use rates::Rates;
 pub use reconfigure::{CannotListen, Reconfigure};
-pub use scripts::{NotKilled, Scripts};
+pub use scripts::{Kind as ScriptKind, NotKilled, Scripts};
 pub use shutdown::{Shutdown, ShutdownRequest};
 pub use slowlog::SlowLog;
 pub use snapshots::{Snapshot, Snapshots};
@@ -107,6 +108,8 @@ pub struct Node {
     pub stats: Stats,
     /// Statistics of the timers.
     pub background: Background,
+    /// The problems of the node and its cluster.
+    pub health: health::Board,
     pub slowlog: SlowLog,
     /// Limits of what strangers can have logged.
     pub log_limits: LogLimits,
@@ -184,6 +187,7 @@ impl Node {
             clients,
             stats,
             background: Background::default(),
+            health: health::Board::default(),
             slowlog: SlowLog::default(),
             log_limits: LogLimits::default(),
             latency: LatencyMonitor::default(),

@@ -43,6 +43,9 @@ impl SlowLog {
         arguments: impl ExactSizeIterator<Item = &'a [u8]>,
         client: &super::ClientHandle,
     ) {
+        if client.has(super::client_flag::MONITORING) {
+            return;
+        }
         let arguments = shortened(arguments);
         let (client_addr, client_name) = (client.addr.clone(), client.names().name);
         let mut state = self.state.lock();

@@ -43,8 +43,8 @@ pub use service::Readiness;
 pub use settings::Settings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
-    ClientAddress, Entry, Forgotten, Frame, FrameError, FrameReader, Greeting, HEADER_BYTES,
-    KnownStream, Origin, Payload, PayloadError, Post, Refusal, Resume, Run, SealedFrame, Service,
-    Standing, VersionVector, Vitals, Worst,
+    ClientAddress, Details, Entry, Forgotten, Frame, FrameError, FrameReader, Greeting,
+    HEADER_BYTES, KeyCounts, KnownStream, MovingKeys, Origin, Payload, PayloadError, Post, Refusal,
+    Remedy, Resume, Run, SealedFrame, Service, Standing, VersionVector, Vitals, Worst,
 };
 pub use wire::{batch, handshake, message};

@@ -71,6 +71,10 @@ impl Acceptor {
         let client = |registration| Caller::Client { registration, tls: None };
         let caller = match origin {
             Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
+            Origin::Monitoring(addr) => self
+                .register(addr, String::new(), false)
+                .inspect(|it| it.client.set_flag(crate::node::client_flag::MONITORING, true))
+                .map(client),
             Origin::Node(Forwarder { node, is_link: true }) => Some(Caller::Link(node)),
             Origin::Node(Forwarder { node, is_link: false }) => {
                 let stand_in = self.node.clients.register_forwarded(node);

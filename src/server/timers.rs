@@ -26,6 +26,8 @@ const RETRIES: Duration = Duration::from_millis(100);
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which idle clients are closed.
 const IDLE_CHECK: Duration = Duration::from_secs(1);
+/// Interval at which the node looks for problems.
+const HEALTH_CHECK: Duration = Duration::from_secs(1);
 
 /// Interval at which the dates of TLS certificates are checked.
 const CERTIFICATE_CHECK: Duration = Duration::from_secs(86_400);
@@ -40,7 +42,21 @@ pub fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(cancel_repeats(node.clone()));
     timers.spawn_local(close_idle(node.clone()));
     timers.spawn_local(watch_certificates(node.clone()));
+    timers.spawn_local(check_health(node.clone()));
     timers
+}
+
+/// Looks for problems, on a thread that no client waits for.
+async fn check_health(node: Arc<Node>) {
+    let mut ticks = interval(HEALTH_CHECK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        let node = node.clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || node.health.check(&node)).await {
+            tracing::error!("The check for problems has failed. This is a bug: {error}");
+        }
+    }
 }
 
 /// Logs warnings before a TLS certificate expires.

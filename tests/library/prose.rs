@@ -124,7 +124,7 @@ fn links_in_pages_lead_somewhere() {
 #[test]
 fn problems_name_sections_that_exist() {
     let mut count = 0;
-    for file in files(&root().join("src/http/problems"), "rs") {
+    for file in files(&root().join("src/node/health"), "rs") {
         let text = fs::read_to_string(&file).expect("a source file");
         let quoted = text.split('"').filter(|part| part.contains(".md#"));
         for (page, section) in quoted.filter_map(|part| part.split_once('#')) {

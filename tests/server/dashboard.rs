@@ -74,6 +74,32 @@ fn the_dashboard_asks_for_the_password_itself() {
 }
 
 #[test]
+fn polling_stays_out_of_the_slow_log() {
+    let (server, port) = server(&["--slowlog-log-slower-than", "0"]);
+    let mut client = server.connect();
+    assert!(
+        client.call(&["SET", "views", "1"]).is_ok() && client.call(&["SLOWLOG", "RESET"]).is_ok()
+    );
+    for path in [
+        "/overview",
+        "/problems",
+        "/nodes",
+        "/history",
+        "/keys",
+        "/keys/views",
+        "/metrics",
+        "/slowlog",
+    ] {
+        assert_eq!(get(port, path).0, 200, "{path}");
+    }
+    assert_eq!(request(port, "GET /counters/views", &["X-Requested-With: dashboard"], "").0, 200);
+    let entries: serde_json::Value = serde_json::from_str(&get(port, "/slowlog").2).expect("JSON");
+    assert_eq!(entries.as_array().map(Vec::len), Some(1), "only the reset: {entries}");
+    assert_eq!(request(port, "POST /counters/views/increment", &[], "").0, 200);
+    assert!(get(port, "/slowlog").2.contains("views"), "requests of applications are logged");
+}
+
+#[test]
 fn a_key_is_described_by_its_type() {
     let (server, port) = server(&[]);
     let mut client = server.connect();

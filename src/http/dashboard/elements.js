@@ -49,14 +49,17 @@ export function keyLink(key) {
   return link;
 }
 
+/** A name with its value, and perhaps a remark, for a list of facts. */
+export const fact = (name, value, more) => make('div', '', make('dt', '', name), make('dd', '', value, more && make('small', '', more)));
+
 /** A node's name: its address, then its short id. */
 export function nodeName(node) {
-  return make('span', 'node', node.address && shortened(node.address), node.id && make('small', '', node.id));
+  return make('span', 'node', node.address && shortened(node.address, 'span', 6), node.id && make('small', '', node.id));
 }
 
 /**
- * A table. Each column has a `title`, and may be `right` (for numbers), `narrow`, or `extra` (left out
- * on small screens).
+ * A table. Each column has a `title`, and may be `right` (for numbers), `narrow`, `extra` (left out on
+ * phones), or `wide` (shown on large screens only).
  */
 export function table(columns, rows) {
   const row = (cells, name) => make('tr', '', ...cells.map((cell, at) => make(name, columns[at].class || '', cell)));

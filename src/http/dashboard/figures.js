@@ -1,20 +1,20 @@
 // The load of this node, and what it has on disk.
 
 import { Chart } from './chart.js';
-import { $, fill, make } from './elements.js';
+import { $, fact, fill } from './elements.js';
 import { ago, bytes, count, micros, percent, whole } from './format.js';
 
 const one = (of, name) => ({ of, name });
 const rate = value => `${count(value)}/s`;
 const CHARTS = {
   commands: new Chart('Operations', { lines: [one(it => it.commands)], format: rate }),
-  latency: new Chart('Time of an operation in the server', {
-    lines: [one(it => it.p99_us, '99 % below'), one(it => it.p50_us, 'half below')], format: micros,
+  latency: new Chart('Latency in the server', {
+    lines: [one(it => it.p99_us, 'p99'), one(it => it.p50_us, 'p50')], format: micros,
   }),
   errors: new Chart('Errors', { lines: [one(it => it.errors)], format: rate }),
   memory: new Chart('Memory', { lines: [one(it => it.memory)], format: bytes, base: 1024 }),
   clients: new Chart('Clients', { lines: [one(it => it.clients)], format: count }),
-  cpu: new Chart('Processor', { lines: [one(it => it.cpu)], format: cores => percent(cores) }),
+  cpu: new Chart('CPU', { lines: [one(it => it.cpu)], format: cores => percent(cores) }),
 };
 const DURABILITY = {
   always: 'on disk before the reply', everysec: 'on disk every second', no: 'on disk now and then',
@@ -31,7 +31,7 @@ $('charts').append(...Object.values(CHARTS).map(chart => chart.element));
 const memoryNote = (load, limit) => limit
   ? `${percent(load.memory / limit)} of maxmemory, ${bytes(limit)}` : 'no limit (maxmemory)';
 
-export function showFigures({ history, load, limits, disk, keys, started_ms: started, version }) {
+export function showFigures({ history, load, limits, disk, cluster, started_ms: started, version }) {
   samples = [...samples, ...history].filter(sample => sample.time_ms > load.time_ms - HOUR_MS);
   const all = [...samples, load];
   CHARTS.commands.update(all);
@@ -41,15 +41,16 @@ export function showFigures({ history, load, limits, disk, keys, started_ms: sta
   CHARTS.clients.update(all, limits.clients, `of ${whole(limits.clients)} (maxclients)`);
   CHARTS.cpu.update(all, 0, '100 % is one core');
   const hits = all.reduce((sum, it) => sum + it.hits, 0), misses = all.reduce((sum, it) => sum + it.misses, 0);
+  // In a cluster, the keys stand among its totals.
+  const keys = $('nodes-section').hidden ? cluster.totals.keys : null;
   fill($('facts'), { disk, keys, hits, misses, started, version }, facts);
 }
 
 function facts({ disk, keys, hits, misses, started, version }) {
-  const fact = (name, value, more) => make('div', '', make('dt', '', name), make('dd', '', value, more && make('small', '', more)));
   const never = disk.backup_interval_s ? 'none yet' : 'not scheduled';
   return [
-    fact('Keys', whole(keys)),
-    fact('Reads that found a key', hits + misses ? percent(hits / (hits + misses)) : '–'),
+    keys !== null && fact('Keys', whole(keys)),
+    fact('Hit rate', hits + misses ? percent(hits / (hits + misses)) : '–'),
     fact('Writes are', DURABILITY[disk.durability] || disk.durability),
     disk.free_bytes !== null && fact('Free disk', bytes(disk.free_bytes), `data ${bytes(disk.log_bytes + disk.snapshot_bytes)}`),
     fact('Last backup', disk.backup_ms ? ago(disk.backup_ms) : never, disk.backup_interval_s ? '' : 'backup-interval is 0'),

@@ -1,53 +1,70 @@
-// The nodes of the cluster, as this one sees them.
+// The cluster as this node sees it: its totals, moves, groups and nodes.
 
-import { $, fill, make, nodeName, table } from './elements.js';
-import { bytes, count, span, whole } from './format.js';
+import { $, fact, fill, make, nodeName, table } from './elements.js';
+import { ago, bytes, count, percent, span, whole } from './format.js';
 
 const COLUMNS = [
-  { title: 'Node' }, { title: 'State', class: 'state' }, { title: 'Operations', class: 'right extra' }, { title: 'Memory', class: 'right extra' },
-  { title: 'Clients', class: 'right extra' }, { title: 'Behind by', class: 'right' }, { title: 'Clock', class: 'right extra' },
+  { title: 'Node' }, { title: 'State', class: 'state' }, { title: 'Keys', class: 'right' }, { title: 'Memory', class: 'right extra' },
+  { title: 'Operations', class: 'right extra' }, { title: 'Clients', class: 'right wide' }, { title: 'Lag', class: 'right extra' },
+  { title: 'Clock', class: 'right wide' }, { title: 'Version', class: 'right wide' }, { title: 'Last backup', class: 'right wide' },
 ];
-const GROUPS = [{ title: 'Group' }, { title: 'Nodes', class: 'right' }, { title: 'Key slots', class: 'right' }, { title: 'Arriving', class: 'right' }];
+const TONES = { ok: 'good', up: 'good', down: 'bad', 'no-slots': 'soft' };
 
 let known = new Map();
 export const knownNodes = () => known.size;
 /** The node with this id, for its name. */
 export const nodeById = id => known.get(id) || { id };
 
-const STATES = { up: ['good', 'connected'], in: ['bad', 'only receiving'], out: ['bad', 'only sending'], down: ['bad', 'cut off'] };
+const shown = (value, format) => value === null ? make('span', 'soft', '?') : format(value);
+const state = (name, more) => make('span', TONES[name] || 'doubtful', name.replace('-', ' '), more && make('small', '', more));
+const offset = ms => `${ms > 0 ? '+' : ms < 0 ? '−' : '±'}${span(Math.abs(ms)).replace(/^0 s$/, '0 ms')}`;
+const backup = ms => ms ? ago(ms) : 'none';
+const rate = value => `${count(value)}/s`;
 
-function state(peer) {
-  const [kind, text] = peer.health === 'alive' ? STATES[peer.link] : ['bad', 'cut off'];
-  const silentMs = peer.last_contact_ms;
-  return make('span', kind, text, kind === 'bad' && silentMs !== null && ` for ${span(silentMs)}`);
-}
-
-const offset = ms => ms === null ? '?' : `${ms > 0 ? '+' : ms < 0 ? '−' : '±'}${span(Math.abs(ms)).replace(/^0 s$/, '0 ms')}`;
-const load = it => it ? [`${count(it.commands)}/s`, bytes(it.memory), whole(it.clients)] : ['?', '?', '?'];
-
-const row = peer => [
-  state(peer), ...load(peer.load), peer.lag_ms ? span(peer.lag_ms) : '0 ms', offset(peer.clock_offset_ms),
+const groupRow = it => [
+  make('span', 'group', make('strong', '', `Group ${it.name}`), ' ', make('small', '', `${whole(it.slots)} slots`)),
+  state(it.state), shown(it.keys, whole), '', '', '', '', '', '', shown(it.last_backup_ms, backup),
 ];
 
-function groupTables(groups, movesWaitFor) {
+function nodeRow(it) {
+  const isSilent = ['down', 'stopped', 'silent'].includes(it.state) && it.last_contact_ms !== null;
+  const memory = used => bytes(used) + (it.memory_max_bytes ? ` (${percent(Math.round(100 * used / it.memory_max_bytes) / 100)})` : '');
   return [
-    table(GROUPS, groups.map(it => [it.name, whole(it.nodes), whole(it.slots), it.arriving ? whole(it.arriving) : ''])),
-    movesWaitFor && make('p', 'soft', `Key slots are moving, and wait for ${movesWaitFor}.`),
+    nodeName(known.get(it.id)), state(it.state, it.is_self ? 'this node' : isSilent && `for ${span(it.last_contact_ms)}`),
+    shown(it.keys, whole), shown(it.memory_bytes, memory), shown(it.commands_per_second, rate), shown(it.clients, whole),
+    shown(it.lag_ms, ms => ms ? span(ms) : '0 ms'), it.is_self ? '' : shown(it.clock_offset_ms, offset),
+    shown(it.version, String), shown(it.last_backup_ms, backup),
   ];
 }
 
-export function showNodes({ node, address, peers, load: ownLoad, group, groups, moves_wait_for: movesWaitFor }) {
-  const own = { id: node, address: address || location.host };
-  known = new Map([[own.id, own], ...peers.map(peer => [peer.node, { id: peer.node, address: peer.addr }])]);
-  fill($('node'), own, nodeName);
-  $('nodes-section').hidden = !peers.length;
-  peers.sort((a, b) => a.addr.localeCompare(b.addr, 'en', { numeric: true }));
-  const isDivided = groups.length > 1;
-  const name = (node, itsGroup) => nodeName(isDivided ? { ...node, id: `${node.id} in ${itsGroup}` } : node);
-  fill($('nodes'), [own, ownLoad, peers, isDivided], () => table(COLUMNS, [
-    [name(own, group), make('span', 'good', 'this node'), ...load(ownLoad), '', ''],
-    ...peers.map(peer => [name({ address: peer.addr, id: peer.node }, peer.group), ...row(peer)]),
-  ]));
-  $('groups').hidden = !isDivided;
-  fill($('groups'), [groups, movesWaitFor], () => groupTables(groups, movesWaitFor));
+function move(it) {
+  const bar = make('progress', it.stalled_on ? 'stalled' : '');
+  Object.assign(bar, { max: 100, ariaLabel: `Move from ${it.from} to ${it.to}` }, it.percent !== null && { value: it.percent });
+  const parts = [
+    it.percent !== null && `${it.percent} % of ${whole(it.keys)} keys`,
+    it.stalled_on ? 'stalled' : it.phase.replace('-', ' '), it.seconds_left > 0 && `${span(1000 * it.seconds_left)} left`,
+  ];
+  return make('div', 'move', make('span', '', make('strong', '', `${it.from} → ${it.to}`), ` ${whole(it.slots)} slots`), bar,
+    make('span', it.stalled_on ? 'doubtful' : '', parts.filter(Boolean).join(', ')));
+}
+
+function totalFacts(it) {
+  const partly = !it.has_all_nodes && 'without the nodes marked ?';
+  return [
+    fact('Keys', whole(it.keys), !it.has_all_groups && 'without the groups marked ?'), fact('Nodes up', `${it.nodes_up} of ${it.nodes}`),
+    fact('Operations', rate(it.commands_per_second), partly), fact('Memory', bytes(it.memory_bytes), partly),
+  ];
+}
+
+export function showNodes({ cluster: { totals, groups, nodes, moves } }) {
+  known = new Map(nodes.map(it => [it.id ?? '', { id: it.id, address: it.address ?? it.tls_address ?? it.cluster_address ?? location.host }]));
+  const own = nodes.find(it => it.is_self);
+  fill($('node'), known.get(own.id ?? ''), nodeName);
+  $('nodes-section').hidden = nodes.length === 1 && groups.length === 1;
+  if ($('nodes-section').hidden) return;
+  fill($('totals'), totals, totalFacts);
+  fill($('nodes'), [groups, nodes], () => table(COLUMNS,
+    groups.flatMap(group => [groupRow(group), ...nodes.filter(it => it.group === group.name).map(nodeRow)])));
+  $('moves').hidden = !moves.length;
+  fill($('moves'), moves, () => moves.map(move));
 }

@@ -9,7 +9,7 @@ const soft = text => make('p', 'soft', text);
 
 const MEANINGS = {
   ERR: 'wrong request', WRONGTYPE: 'the key has another type', OOM: 'memory is full', MISCONF: 'the disk fails', NOAUTH: 'no login',
-  WRONGPASS: 'wrong password', NOPERM: 'no right', BUSY: 'a script did not end', LOADING: 'the node was starting', NOSCRIPT: 'unknown script',
+  WRONGPASS: 'wrong password', NOPERM: 'no permission', BUSY: 'a script did not end', LOADING: 'the node was starting', NOSCRIPT: 'unknown script',
   NOQUORUM: 'too few voters', EXECABORT: 'aborted transaction', DENIED: 'protected mode', READONLY: 'read only', UNKNOWN: 'the result is unknown',
   CLUSTERDOWN: 'a group cannot be reached', UNAVAILABLE: 'a group cannot be reached',
 };
@@ -37,7 +37,7 @@ const showSlow = limit => entries => {
 export const loadSlow = limit => attempt($('slow'), 'slowlog', showSlow(limit));
 
 export const showErrors = errors => fill($('errors'), errors, () => errors.length
-  ? table([{ title: 'Error' }, { title: 'Number', class: 'right' }, { title: 'Last', class: 'right when' }], errors.slice(0, SHOWN).map(it => [
+  ? table([{ title: 'Error' }, { title: 'Count', class: 'right' }, { title: 'Last', class: 'right when' }], errors.slice(0, SHOWN).map(it => [
     make('span', '', shortened(it.code), MEANINGS[it.code] && make('small', '', MEANINGS[it.code])),
     whole(it.count), it.last_ms ? ago(it.last_ms) : '–']))
   : soft('No command has failed.'));
@@ -52,7 +52,7 @@ $('find-hot').onclick = async event => {
   event.target.disabled = true;
   fill($('hot'), 'wait', () => soft('Watching all commands …'));
   await attempt($('hot'), 'hotkeys', ({ keys, total_cpu_us: all }) => keys.length
-    ? table([{ title: 'Key' }, { title: 'Part of the time', class: 'right' }],
+    ? table([{ title: 'Key' }, { title: 'Share of CPU time', class: 'right' }],
       keys.slice(0, SHOWN).map(it => [keyLink(it.key), percent(it.cpu_us / all)]))
     : soft('No key was used.'), { method: 'POST' });
   event.target.disabled = false;

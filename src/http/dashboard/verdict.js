@@ -15,18 +15,22 @@ const mark = severity => svg('svg', { viewBox: '0 0 24 24', class: `mark ${sever
 
 const since = ms => make('span', 'since', 'since ', clock(ms), ' (', ago(ms, age => age), ')');
 
-const meaning = it => [it.effect && make('p', '', it.effect), make('div', 'advice', make('span', '', it.advice),
+/** Sets what stands between backticks as code. */
+const prose = text => text.split('`').map((part, at) => at % 2 ? make('code', '', part) : part);
+
+const meaning = it => [it.effect && make('p', '', it.effect), make('div', 'advice', make('span', '', ...prose(it.advice)),
   it.command && command(it.command), it.docs && make('small', '', 'docs/' + it.docs))];
 
 const further = it => make('article', `problem ${it.severity}`, mark(it.severity),
   make('div', '', make('h3', '', it.title, ' ', since(it.since_ms)), ...meaning(it)));
 
-const wellness = nodes => nodes > 1 ? `All is well: ${nodes} nodes are connected` : 'All is well';
+const wellness = ({ nodes, nodes_up: up }) => up < nodes ? `${up} of ${nodes} nodes are up`
+  : nodes > 1 ? `All is well: ${nodes} nodes are connected` : 'All is well';
 
-export function showVerdict({ status, since_ms: sinceMs, problems, peers }) {
+export function showVerdict({ status, since_ms: sinceMs, problems, cluster }) {
   const [worst, others] = status === 'ok' ? [null, problems] : [problems[0], problems.slice(1)];
   $('verdict').dataset.status = status;
-  fill($('headline'), [status, worst?.title ?? wellness(peers.length + 1)], ([status, title]) => [mark(status), make('strong', '', title)]);
+  fill($('headline'), [status, worst?.title ?? wellness(cluster.totals)], ([status, title]) => [mark(status), make('strong', '', title)]);
   fill($('problems'), [worst, others, !worst && sinceMs], () => [
     make('div', 'worst', worst ? make('p', '', since(worst.since_ms)) : make('p', 'soft', 'No problem ', since(sinceMs)), ...worst ? meaning(worst) : []),
     ...others.map(further),

@@ -23,4 +23,4 @@ pub use notice::{FIRST_TYPES, Notice, Service};
 pub use payload::{Origin, Payload, PayloadError};
 pub use post::Post;
 pub use vector::VersionVector;
-pub use vitals::{Vitals, Worst};
+pub use vitals::{Details, KeyCounts, MovingKeys, Remedy, Vitals, Worst};

@@ -1,4 +1,4 @@
-//! How the nodes are, so that the dashboard of any one shows the load and the worst problem of all.
+//! How the nodes are, so that any one can show the statistics and the worst problem of all.
 //!
 //! Vitals travel as packets of the failure detector, as notices do (see `notice`): releases that
 //! do not know them drop a packet that they cannot read.
@@ -6,6 +6,7 @@
 use super::frame::SealedFrame;
 use super::message::Message;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Neither a notice nor a packet of the failure detector begins with these bytes.
 const MARK: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0xfe];
@@ -20,6 +21,51 @@ pub struct Vitals {
     pub clients: u64,
     /// The worst problem that the other nodes cannot see themselves, if there is one.
     pub problem: Option<Worst>,
+    /// What follows the other fields in a packet. Earlier releases neither send nor read it.
+    #[serde(skip)]
+    pub details: Option<Details>,
+}
+
+/// The further statistics of a node. Later releases may append fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Details {
+    pub version: String,
+    pub keys: KeyCounts,
+    /// Number of keys that were pulled in anti-entropy rounds. It rises while a move advances.
+    pub keys_pulled: u64,
+    /// When the last scheduled backup was complete, in Unix seconds; 0 if there is none.
+    pub last_backup_s: u64,
+    /// For each peer that lags, the age of the oldest write that it has not confirmed.
+    pub lags_ms: BTreeMap<u32, u64>,
+    /// What to do about [`Vitals::problem`].
+    pub remedy: Option<Remedy>,
+}
+
+/// The keys of a node in all databases.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyCounts {
+    pub held: u64,
+    /// The keys for which the node's group answers.
+    pub owned: u64,
+    pub moving: Vec<MovingKeys>,
+}
+
+/// The keys that a node holds in the slots that move from one group to another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovingKeys {
+    pub from: String,
+    pub to: String,
+    pub keys: u64,
+}
+
+/// The kind of a problem, what it means, what to do, and where the documentation explains it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Remedy {
+    pub kind: String,
+    pub effect: String,
+    pub advice: String,
+    pub command: Option<String>,
+    pub docs: String,
 }
 
 /// The worst problem of a node.
@@ -36,7 +82,7 @@ impl Vitals {
     #[must_use]
     pub fn seal(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
-        let vitals = postcard::to_stdvec(self).unwrap_or_default();
+        let vitals = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
         Message::Gossip([&MARK[..], &vitals].concat()).seal()
     }
 
@@ -44,7 +90,9 @@ impl Vitals {
     #[must_use]
     pub fn read(packet: &[u8]) -> Option<Vitals> {
         let vitals = packet.strip_prefix(&MARK)?;
-        postcard::take_from_bytes(vitals).ok().map(|(vitals, _)| vitals)
+        let (vitals, appended) = postcard::take_from_bytes(vitals).ok()?;
+        let details = postcard::take_from_bytes(appended).map_or(None, |(details, _)| details);
+        Some(Vitals { details, ..vitals })
     }
 }
 
@@ -52,6 +100,20 @@ impl Vitals {
 mod tests {
     use super::*;
     use crate::replication::wire::notice::Notice;
+
+    #[test]
+    fn details_are_appended_to_what_earlier_releases_send() {
+        let earlier = [&MARK[..], &[1, 2, 3, 4, 0]].concat();
+        let vitals = Vitals::read(&earlier).expect("vitals");
+        assert_eq!((vitals.commands_per_second, vitals.clients, &vitals.details), (1, 4, &None));
+        let details = Details { version: "1.2.3".to_owned(), ..Details::default() };
+        let vitals = Vitals { details: Some(details), ..vitals };
+        let Some(Message::Gossip(packet)) = Message::read(vitals.seal().payload()) else {
+            panic!("vitals are gossip")
+        };
+        assert!(packet.starts_with(&earlier), "earlier releases read the beginning");
+        assert_eq!(Vitals::read(&packet), Some(vitals));
+    }
 
     #[test]
     fn vitals_are_no_notice() {

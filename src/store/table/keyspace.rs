@@ -215,6 +215,12 @@ impl Keyspace {
         }
     }
 
+    /// Number of keys that users see in a database. Visits every shard, but no key.
+    #[must_use]
+    pub fn visible_keys(&self, db: u16) -> u64 {
+        self.shards_in_use(db).iter().map(|shard| shard.read().visible() as u64).sum()
+    }
+
     /// Number of keys that were evicted. Takes no locks.
     #[must_use]
     pub fn evicted_keys(&self) -> u64 {

@@ -73,6 +73,13 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         report.begin(section.title);
         (section.write)(call.node, &mut report);
     }
+    // Clients that parse all of INFO expect no JSON, so `all` and `everything` leave this out.
+    if names.iter().any(|name| name.eq_ignore_ascii_case(b"health")) {
+        report.begin("Health");
+        let overview = serde_json::to_string(&call.node.health.overview(call.node));
+        // Serialising plain structures into memory cannot fail.
+        report.field("health", overview.unwrap_or_default());
+    }
     call.reply.verbatim("txt", report.text().as_bytes());
     Ok(())
 }

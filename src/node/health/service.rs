@@ -5,7 +5,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
-use crate::node::scripts::Kind;
+use crate::node::ScriptKind;
 
 pub const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
 
@@ -31,7 +31,7 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
 
 fn busy_script(facts: &Facts, _: &Rises) -> Option<Problem> {
     let (kind, time) = facts.busy_script?;
-    let command = if kind == Kind::Function { "FUNCTION KILL" } else { "SCRIPT KILL" };
+    let command = if kind == ScriptKind::Function { "FUNCTION KILL" } else { "SCRIPT KILL" };
     Some(
         Problem::new(Severity::Critical, "busy-script", "A script blocks the server")
             .effect("Other clients get BUSY errors.")

@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::{listed, name, names, time};
 use super::{Problem, Severity};
-use crate::replication::{PeerStatus, Worst};
+use crate::replication::{PeerStatus, Remedy, Service, Worst};
 
 pub const CHECKS: &[Check] = &[
     forgotten,
@@ -14,6 +14,7 @@ pub const CHECKS: &[Check] = &[
     no_quorum,
     missing_voters,
     peer_problems,
+    loading_peers,
     clocks,
     lagging,
     views,
@@ -46,49 +47,82 @@ fn forgotten(facts: &Facts, _: &Rises) -> Option<Problem> {
     (!awaited.is_empty()).then_some(problem)
 }
 
+/// The worst problem of a peer, as it has reported it. Earlier releases send no remedy.
+struct Reported<'f> {
+    peer: &'f PeerStatus,
+    worst: &'f Worst,
+    remedy: Option<&'f Remedy>,
+}
+
 /// The problems that other nodes have reported.
 fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
     let peers = peers(facts);
-    let reported = |peer: &PeerStatus| facts.vitals.get(&peer.node)?.problem.clone();
-    let reported =
-        peers.iter().filter(|peer| !is_away(peer)).filter_map(|peer| Some((peer, reported(peer)?)));
-    let reported: Vec<(&PeerStatus, Worst)> = reported.collect();
-    let since_ms = reported.iter().map(|(_, worst)| worst.since_ms).min()?;
-    let severity = match reported.iter().any(|(_, worst)| worst.is_critical) {
-        true => Severity::Critical,
-        false => Severity::Warning,
+    // Whether a peer is loading is known sooner from its notices than from its reports.
+    let serving = peers.iter().filter(|peer| !is_away(peer) && peer.service != Service::Loading);
+    let reported = serving.filter_map(|peer| {
+        let vitals = facts.vitals.get(&peer.node)?;
+        let remedy = vitals.details.as_ref().and_then(|details| details.remedy.as_ref());
+        let reported = Reported { peer, worst: vitals.problem.as_ref()?, remedy };
+        remedy.is_none_or(|remedy| remedy.kind != "loading").then_some(reported)
+    });
+    let reported: Vec<Reported<'_>> = reported.collect();
+    let since_ms = reported.iter().map(|it| it.worst.since_ms).min()?;
+    let first = reported.iter().min_by_key(|it| !it.worst.is_critical)?;
+    let (severity, concerned) = match first.worst.is_critical {
+        true => (Severity::Critical, "Clients of that node are affected."),
+        false => (Severity::Warning, "Its clients notice little so far."),
     };
-    let mut lines = reported.iter().map(|(peer, worst)| format!("{}: {}", name(peer), worst.title));
-    let concerned = match severity {
-        Severity::Critical => "Clients of that node are affected.",
-        _ => "Its clients notice little so far.",
-    };
+    let mut lines = reported.iter().map(|it| format!("{}: {}", name(it.peer), it.worst.title));
     let (title, effect) = match reported.len() {
-        1 => (lines.next()?, concerned.to_owned()),
+        1 => (lines.next()?, first.remedy.map_or(concerned, |it| &it.effect).to_owned()),
         count => {
             let title = format!("{count} of {} other nodes have problems", peers.len());
             (title, format!("{}.", lines.collect::<Vec<_>>().join(". ")))
         }
     };
-    Some(
-        Problem::new(severity, "peer-troubled", title)
-            .effect(effect)
+    let problem = Problem::new(severity, "peer-troubled", title).effect(effect).since(since_ms);
+    Some(match first.remedy {
+        Some(Remedy { advice, command, docs, .. }) => {
+            Problem { command: command.clone(), ..problem }
+                .advice(format!("On {}: {advice}", name(first.peer)))
+                .docs(docs.clone())
+        }
+        None => problem
             .advice("The dashboard there, or GET /problems, says what to do.")
-            .docs("monitoring.md#problems")
-            .since(since_ms),
-    )
+            .docs("monitoring.md#problems"),
+    })
+}
+
+fn loading_peers(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let peers = peers(facts);
+    let is_loading = |peer: &&PeerStatus| peer.is_reached() && peer.service == Service::Loading;
+    let loading: Vec<&PeerStatus> = peers.iter().filter(is_loading).collect();
+    let verb = if loading.len() == 1 { "is" } else { "are" };
+    let title = format!("{} {verb} loading data", names(&loading, peers.len()));
+    let problem = Problem::new(Severity::Warning, "peer-loading", title)
+        .effect(format!("Clients there get LOADING errors.{}", listed(&loading, peers.len())))
+        .advice("Wait. `headcount status` on such a node says how far it has come.")
+        .docs("cluster/joining.md#a-node-that-starts")
+        .after(RECONNECT_MS);
+    (!loading.is_empty()).then_some(problem)
 }
 
 fn lagging(facts: &Facts, _: &Rises) -> Option<Problem> {
     let peers = peers(facts);
-    let is_late = |peer: &&PeerStatus| !is_away(peer) && peer.lag_ms > LAG_MS;
+    let is_late = |peer: &&PeerStatus| !is_away(peer) && facts.lag_ms(peer.node) > LAG_MS;
     let late: Vec<&PeerStatus> = peers.iter().filter(is_late).collect();
-    let lag_ms = late.iter().map(|peer| peer.lag_ms).max()?;
-    let title = format!("Writes reach {} {} late", names(&late, peers.len()), time(lag_ms));
+    let (who, lag_ms) = match late.iter().map(|peer| facts.lag_ms(peer.node)).max() {
+        Some(lag_ms) => (names(&late, peers.len()), lag_ms),
+        None => ("this node".to_owned(), facts.lag_ms(facts.cluster.as_ref()?.node)),
+    };
+    if lag_ms <= LAG_MS {
+        return None;
+    }
+    let title = format!("Writes reach {who} {} late", time(lag_ms));
     Some(
         Problem::new(Severity::Warning, "peer-lags", title)
             .effect(format!("Clients there see older counts.{}", listed(&late, peers.len())))
-            .advice("Look for a busy processor, a slow disk or a slow network there.")
+            .advice("Look for a busy CPU, a slow disk or a slow network there.")
             .command("INFO replication")
             .docs("cluster/info.md#peers")
             .since(facts.now_ms.saturating_sub(lag_ms)),
@@ -223,7 +257,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::replication::{ClientAddress, Health, Service, Status, Vitals};
+    use crate::replication::{ClientAddress, Details, Health, Status, Vitals};
 
     pub fn peer(node: u32) -> PeerStatus {
         PeerStatus {
@@ -288,6 +322,17 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn the_lag_that_other_nodes_see_counts_too() {
+        for (late, title) in [(2, "10.0.0.2:8001 (00000002)"), (0, "this node")] {
+            let mut facts = facts(vec![peer(1), peer(2)]);
+            facts
+                .details
+                .insert(1, Details { lags_ms: [(late, 9_000)].into(), ..Details::default() });
+            assert_eq!(found(&facts)[0].title, format!("Writes reach {title} 9 s late"));
+        }
+    }
+
+    #[test]
     fn lag_and_clocks_are_measured() {
         let problems = found(&facts(vec![
             PeerStatus { lag_ms: 7_500, ..peer(1) },
@@ -308,7 +353,10 @@ pub(super) mod tests {
     fn refused_writes_are_told_while_they_wait() {
         let refused = PeerStatus { stamps_refused: true, ..peer(1) };
         let problems = found(&facts(vec![refused.clone(), peer(2)]));
-        assert_eq!((problems[0].kind, problems[0].severity), ("clocks-differ", Severity::Critical));
+        assert_eq!(
+            (problems[0].kind.clone(), problems[0].severity),
+            ("clocks-differ".into(), Severity::Critical)
+        );
         let gone = PeerStatus { last_contact_ms: Some(600_000), ..refused };
         assert!(found(&facts(vec![gone, peer(2)])).is_empty());
         let mut facts = facts(vec![peer(1), peer(2)]);

@@ -1,8 +1,9 @@
-//! Numbers and names in the texts of problems.
+//! Numbers and names in texts for operators.
 
 use crate::replication::PeerStatus;
 
 /// Formats a size in the units of 1,024 bytes that directives use.
+#[must_use]
 pub fn size(bytes: u64) -> String {
     const UNITS: [(u32, &str); 4] = [(40, "TB"), (30, "GB"), (20, "MB"), (10, "kB")];
     match UNITS.iter().find(|(bits, _)| bytes >> bits > 0) {
@@ -18,6 +19,7 @@ pub fn size(bytes: u64) -> String {
 }
 
 /// Formats a time with the precision that operators need.
+#[must_use]
 pub fn time(ms: u64) -> String {
     match ms / 1000 {
         0..2 => format!("{ms} ms"),
@@ -28,13 +30,27 @@ pub fn time(ms: u64) -> String {
     }
 }
 
+/// Formats a number with commas between the thousands.
+#[must_use]
+pub fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::new();
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
 /// Names a node as everywhere on the dashboard: its address first, then its id.
-pub fn name(peer: &PeerStatus) -> String {
+pub(super) fn name(peer: &PeerStatus) -> String {
     format!("{} ({:08x})", peer.address, peer.node)
 }
 
 /// Names one peer, or says how many of all there are.
-pub fn names(some: &[&PeerStatus], all: usize) -> String {
+pub(super) fn names(some: &[&PeerStatus], all: usize) -> String {
     match some {
         [only] => name(only),
         _ if some.len() == all => format!("all {all} other nodes"),
@@ -43,7 +59,7 @@ pub fn names(some: &[&PeerStatus], all: usize) -> String {
 }
 
 /// Lists the peers, as the end of a text, if a title says only how many of all there are.
-pub fn listed(some: &[&PeerStatus], all: usize) -> String {
+pub(super) fn listed(some: &[&PeerStatus], all: usize) -> String {
     let names = || some.iter().map(|peer| name(peer)).collect::<Vec<_>>().join(", ");
     if some.len() > 1 && some.len() < all {
         format!(" These are {}.", names())

@@ -4,16 +4,19 @@ use super::board::Check;
 use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{listed, names};
-use super::{Problem, Severity};
-use crate::base::KEY_SLOTS;
-use crate::replication::{Health, PeerStatus, Service};
+use super::{NodeState, Problem, Severity};
+use crate::replication::{Health, PeerStatus, Service, Status};
 
-pub const CHECKS: &[Check] = &[group_down, silent, refused, replaced, stopped];
+pub const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
 /// Checks for problems that the other nodes cannot see themselves.
-pub const OWN_CHECKS: &[Check] = &[link];
+pub const OWN_CHECKS: &[Check] = &[link, one_way];
 
 /// Time for which a connection may be down while it is made again.
 pub const RECONNECT_MS: u64 = 2_000;
+/// Time without a frame after which a peer has missed several heartbeats.
+const OVERDUE_MS: u64 = 1_000;
+/// Time without a frame after which that is a problem, even if `cluster-node-timeout` is longer.
+const QUIET_MS: u64 = 3_000;
 
 /// Why there is no connection to a member.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,12 +36,38 @@ pub fn is_away(peer: &PeerStatus) -> bool {
     peer.health != Health::Alive || !peer.in_up() && !peer.out_up()
 }
 
+/// Whether the peer is connected and has sent nothing for seconds, like a process that is frozen.
+pub fn is_quiet(peer: &PeerStatus) -> bool {
+    !is_away(peer) && peer.last_contact_ms.is_some_and(|silent_ms| silent_ms >= QUIET_MS)
+}
+
+/// Returns the state in which a peer is shown.
+pub fn state_of(facts: &Facts, peer: &PeerStatus) -> NodeState {
+    match absence(facts, peer) {
+        Some(Absence::Replaced | Absence::Silent) => NodeState::Down,
+        Some(Absence::Stopped) => NodeState::Stopped,
+        Some(Absence::Link) => NodeState::Unreachable,
+        None if peer.last_contact_ms.is_some_and(|ms| ms >= OVERDUE_MS) => NodeState::Silent,
+        None if !peer.is_reached() => NodeState::Unreachable,
+        None => match peer.service {
+            Service::Loading => NodeState::Loading,
+            Service::Since(_) => NodeState::Up,
+            Service::Ending => NodeState::Stopped,
+        },
+    }
+}
+
+/// Returns the group of the node that runs at the address of a member that is away, if one does.
+pub fn successor_group<'s>(status: &'s Status, old: &PeerStatus) -> Option<&'s str> {
+    let peer = status.peers.iter().find(|peer| !is_away(peer) && peer.address == old.address);
+    peer.map(|peer| &*peer.group).or((status.address == old.address).then_some(&*status.group))
+}
+
 fn absence(facts: &Facts, peer: &PeerStatus) -> Option<Absence> {
     let cluster = facts.cluster.as_ref().filter(|_| is_away(peer))?;
-    let mut present = cluster.peers.iter().filter(|other| !is_away(other));
     let timeout_ms = u64::from(facts.config.cluster_node_timeout_ms);
     let is_silent_for_long = peer.last_contact_ms.is_some_and(|silent_ms| silent_ms > timeout_ms);
-    Some(if peer.address == cluster.address || present.any(|other| other.address == peer.address) {
+    Some(if successor_group(cluster, peer).is_some() {
         Absence::Replaced
     } else if peer.service == Service::Ending && !facts.refusals.contains_key(&peer.address) {
         Absence::Stopped
@@ -58,8 +87,12 @@ struct Absent<'a> {
 
 impl Absent<'_> {
     fn of(facts: &Facts, reason: Absence) -> Option<Absent<'_>> {
+        Absent::matching(facts, |peer| absence(facts, peer) == Some(reason))
+    }
+
+    fn matching(facts: &Facts, is_meant: impl Fn(&PeerStatus) -> bool) -> Option<Absent<'_>> {
         let all = &facts.cluster.as_ref()?.peers;
-        let peers = all.iter().filter(|peer| absence(facts, peer) == Some(reason));
+        let peers = all.iter().filter(|peer| is_meant(peer));
         let peers: Vec<&PeerStatus> = peers.collect();
         (!peers.is_empty()).then_some(Absent { peers, all: all.len() })
     }
@@ -93,27 +126,6 @@ impl Absent<'_> {
     }
 }
 
-fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let groups = facts.cluster.as_ref()?.groups_down();
-    let names: Vec<String> = groups.iter().map(|group| format!("'{}'", group.name)).collect();
-    let title = match &names[..] {
-        [] => return None,
-        [name] => format!("No node of group {name} can be reached"),
-        _ => format!("No node of the groups {} can be reached", names.join(", ")),
-    };
-    let percent = (100 * groups.iter().map(|group| group.slots).sum::<usize>()).div_ceil(KEY_SLOTS);
-    let problem = Problem::new(Severity::Critical, "group-down", title)
-        .effect(format!(
-            "Commands on {percent} % of the key slots fail with CLUSTERDOWN or UNAVAILABLE."
-        ))
-        .advice(
-            "Start a node of that group, with its data. If all of it is lost, start an empty one \
-             with the same `cluster-group`, and run `headcount restore BACKUP --group NAME`.",
-        )
-        .docs("recovery.md#a-group-is-lost");
-    Some(problem.after(RECONNECT_MS))
-}
-
 fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
     let away = Absent::of(facts, Absence::Silent)?;
     let title = format!("Cut off from {}", away.names());
@@ -130,6 +142,26 @@ fn link(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Writes still arrive, through the other nodes.");
     let advice = "Check what blocks this machine from its cluster-port, such as a firewall.";
     Some(away.complete(facts, away.advise(facts, problem, advice)))
+}
+
+fn one_way(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let is_half = |peer: &PeerStatus| !is_away(peer) && !is_quiet(peer) && !peer.is_reached();
+    let half = Absent::matching(facts, is_half)?;
+    let title = format!("Connected with {} in one direction only", half.names());
+    let problem = Problem::new(Severity::Warning, "link-one-way", title)
+        .effect("Writes in the other direction arrive late, or not at all.");
+    let advice = "Check that each machine can reach the cluster-port that the other announces.";
+    Some(half.complete(facts, half.advise(facts, problem, advice)))
+}
+
+fn quiet(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let quiet = Absent::matching(facts, is_quiet)?;
+    let problem =
+        Problem::new(Severity::Warning, "peer-silent", format!("No answer from {}", quiet.names()))
+            .effect("Clients there may wait, or see older counts. The other nodes keep counting.");
+    let advice =
+        "Check whether its process is frozen, its machine overloaded, or the network down.";
+    Some(quiet.complete(facts, quiet.advise(facts, problem, advice)))
 }
 
 fn stopped(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -149,8 +181,16 @@ fn replaced(facts: &Facts, _: &Rises) -> Option<Problem> {
     let away = Absent::of(facts, Absence::Replaced)?;
     let old = away.peers.first()?;
     let title = format!("{} was started without its data", old.address);
+    let effect = match successor_group(facts.cluster.as_ref()?, old) {
+        Some(group) if group != old.group => {
+            format!("It has joined group '{group}', so group '{}' has a node less.", old.group)
+        }
+        _ => {
+            "It has fetched the data of the others. Writes that only it had are missing.".to_owned()
+        }
+    };
     let problem = Problem::new(Severity::Warning, "peer-replaced", title)
-        .effect("It has fetched the data of the others. Writes that only it had are missing.")
+        .effect(effect)
         .advice(
             "If its old dir still exists, start it with that. Otherwise wait: the old node is \
              forgotten after a minute.",
@@ -175,7 +215,7 @@ fn refused(facts: &Facts, _: &Rises) -> Option<Problem> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
 
@@ -184,7 +224,7 @@ mod tests {
         checks.iter().filter_map(|check| check(facts, &Rises::default())).collect()
     }
 
-    fn down(node: u32) -> PeerStatus {
+    pub fn down(node: u32) -> PeerStatus {
         let last_contact_ms = Some(40_000 + u64::from(node));
         let (out_age_ms, in_age_ms) = (None, None);
         PeerStatus { health: Health::Down, out_age_ms, in_age_ms, last_contact_ms, ..peer(node) }
@@ -208,19 +248,18 @@ mod tests {
     }
 
     #[test]
-    fn a_group_is_down_once_all_of_its_nodes_are() {
-        let first = |peers| {
-            let mut facts = facts(peers);
-            facts.cluster.as_mut().expect("a cluster").group = "b".to_owned();
-            found(&facts).remove(0)
+    fn a_peer_is_not_up_long_before_it_is_down() {
+        let seen = |peer: PeerStatus| {
+            let facts = facts(vec![peer.clone()]);
+            (state_of(&facts, &peer), found(&facts).pop().map(|problem| problem.kind))
         };
-        assert_eq!(first(vec![peer(1), down(2)]).kind, "peer-away");
-        let problem = first(vec![down(1), down(2)]);
-        assert_eq!(problem.title, "No node of group 'main' can be reached");
-        assert_eq!(
-            problem.effect,
-            "Commands on 100 % of the key slots fail with CLUSTERDOWN or UNAVAILABLE."
-        );
+        let silent = |silent_ms| PeerStatus { last_contact_ms: Some(silent_ms), ..peer(1) };
+        assert_eq!(seen(silent(300)), (NodeState::Up, None));
+        assert_eq!(seen(silent(1_500)), (NodeState::Silent, None));
+        assert_eq!(seen(silent(3_500)), (NodeState::Silent, Some("peer-silent".into())));
+        let half = PeerStatus { out_age_ms: None, ..peer(1) };
+        assert_eq!(seen(half), (NodeState::Unreachable, Some("link-one-way".into())));
+        assert_eq!(seen(down(1)), (NodeState::Down, Some("peer-away".into())));
     }
 
     #[test]
@@ -230,7 +269,7 @@ mod tests {
         facts.refusals.insert("10.0.0.1:8001".to_owned(), reason.to_owned());
         facts.refusals.insert("10.0.0.9:8001".to_owned(), reason.to_owned());
         let problems = found(&facts);
-        let kinds: Vec<_> = problems.iter().map(|problem| problem.kind).collect();
+        let kinds: Vec<_> = problems.iter().map(|problem| &problem.kind).collect();
         assert_eq!(kinds, ["peer-away", "peer-refused"]);
         assert!(problems.iter().all(|problem| problem.advice.contains(reason)), "{problems:?}");
     }
@@ -240,18 +279,21 @@ mod tests {
         let kind = |peers| {
             let problems = found(&facts(peers));
             assert_eq!(problems.len(), 1, "{problems:?}");
-            (problems[0].kind, problems[0].severity)
+            (problems[0].kind.clone(), problems[0].severity)
         };
         // Other nodes still reach the peer, so the failure detector calls it alive.
         let unconnected = PeerStatus { health: Health::Alive, ..down(2) };
-        assert_eq!(kind(vec![peer(1), unconnected.clone()]), ("link-down", Severity::Warning));
+        assert_eq!(
+            kind(vec![peer(1), unconnected.clone()]),
+            ("link-down".into(), Severity::Warning)
+        );
         // It has not had the time yet to find out.
         let lately = PeerStatus { last_contact_ms: Some(3_000), ..unconnected };
-        assert_eq!(kind(vec![peer(1), lately]), ("peer-away", Severity::Critical));
+        assert_eq!(kind(vec![peer(1), lately]), ("peer-away".into(), Severity::Critical));
         let stopped = PeerStatus { service: Service::Ending, ..down(2) };
-        assert_eq!(kind(vec![peer(1), stopped]), ("peer-stopped", Severity::Warning));
+        assert_eq!(kind(vec![peer(1), stopped]), ("peer-stopped".into(), Severity::Warning));
         let replaced = PeerStatus { address: peer(1).address, ..down(2) };
-        assert_eq!(kind(vec![peer(1), replaced]), ("peer-replaced", Severity::Warning));
+        assert_eq!(kind(vec![peer(1), replaced]), ("peer-replaced".into(), Severity::Warning));
     }
 
     #[test]

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
     use crate::config::{Backups, Config};
 
-    fn found(facts: &Facts) -> Vec<(&'static str, Severity)> {
+    fn found(facts: &Facts) -> Vec<(std::borrow::Cow<'static, str>, Severity)> {
         let rises = Rises::default();
         let found = CHECKS.iter().filter_map(|check| check(facts, &rises));
         found.map(|problem| (problem.kind, problem.severity)).collect()
@@ -144,9 +144,9 @@ mod tests {
             free_bytes: Some(0),
             ..Facts::healthy()
         };
-        assert_eq!(found(&facts), [("log-fails", Severity::Critical)]);
+        assert_eq!(found(&facts), [("log-fails".into(), Severity::Critical)]);
         let facts = Facts { disk_failure: failure, has_snapshot_failed: true, ..Facts::healthy() };
-        assert_eq!(found(&facts), [("snapshot-fails", Severity::Critical)]);
+        assert_eq!(found(&facts), [("snapshot-fails".into(), Severity::Critical)]);
     }
 
     #[test]
@@ -157,7 +157,7 @@ mod tests {
             ..Facts::healthy()
         };
         assert_eq!(found(&facts(2 << 30)), []);
-        assert_eq!(found(&facts(1 << 30)), [("disk-nearly-full", Severity::Warning)]);
+        assert_eq!(found(&facts(1 << 30)), [("disk-nearly-full".into(), Severity::Warning)]);
     }
 
     #[test]
@@ -171,14 +171,14 @@ mod tests {
             ..Facts::healthy()
         };
         assert_eq!(found(&facts(200, 0)), []);
-        assert_eq!(found(&facts(201, 0)), [("backup-old", Severity::Warning)]);
+        assert_eq!(found(&facts(201, 0)), [("backup-old".into(), Severity::Warning)]);
         assert_eq!(found(&facts(300, 100)), []);
-        assert_eq!(found(&facts(301, 100)), [("backup-old", Severity::Warning)]);
+        assert_eq!(found(&facts(301, 100)), [("backup-old".into(), Severity::Warning)]);
     }
 
     #[test]
     fn memory_only_is_a_hint() {
         let facts = Facts { has_disk: false, free_bytes: None, ..Facts::healthy() };
-        assert_eq!(found(&facts), [("memory-only", Severity::Hint)]);
+        assert_eq!(found(&facts), [("memory-only".into(), Severity::Hint)]);
     }
 }

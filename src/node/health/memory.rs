@@ -112,7 +112,7 @@ mod tests {
         let facts = Facts { config: config.into(), used_bytes: used_mb << 20, ..Facts::healthy() };
         let rises = Rises::default();
         let found: Vec<_> = CHECKS.iter().filter_map(|check| check(&facts, &rises)).collect();
-        found.iter().map(|problem| problem.kind).collect::<Vec<_>>().join(" ")
+        found.iter().map(|problem| &*problem.kind).collect::<Vec<_>>().join(" ")
     }
 
     #[test]

@@ -1,17 +1,56 @@
 //! What the checks need to know about the node. Nothing here waits for a script or for a key.
 
+use super::away::is_away;
+use super::moves::{Move, Stall};
 use super::rises::Event;
 use crate::config::{Config, MaxmemoryPolicy};
 use crate::metrics::memory;
 use crate::node::clock::unix_ms;
-use crate::node::scripts::Kind;
-use crate::node::{ConsensusFigures, Node, system};
-use crate::replication::{Status, Vitals};
+use crate::node::{ConsensusFigures, Node, ScriptKind, system};
+use crate::replication::{Details, KeyCounts, Status, Vitals};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+
+/// Lag from which on a node reports it to its peers. Less is usual, and changes all the time.
+const REPORTED_LAG_MS: u64 = 100;
+
+/// What cannot be measured at every moment, with its last known value.
+#[derive(Default)]
+pub struct Measured {
+    pub free_bytes: Option<u64>,
+    keys: KeyCounts,
+    /// What the peers have lately reported.
+    vitals: BTreeMap<u32, Vitals>,
+    /// The last details of each member, however old.
+    details: BTreeMap<u32, Details>,
+}
+
+impl Measured {
+    /// Takes the values that could be measured.
+    pub fn update(
+        &mut self,
+        status: Option<&Status>,
+        vitals: Option<BTreeMap<u32, Vitals>>,
+        keys: Option<KeyCounts>,
+    ) {
+        if let Some(keys) = keys {
+            self.keys = keys;
+        }
+        let Some((status, vitals)) = status.zip(vitals) else { return };
+        let details = status.peers.iter().filter_map(|peer| {
+            let details = match vitals.get(&peer.node) {
+                Some(vitals) => vitals.details.as_ref(),
+                None => self.details.get(&peer.node).filter(|_| !peer.is_reached()),
+            };
+            Some((peer.node, details?.clone()))
+        });
+        self.details = details.collect();
+        self.vitals = vitals;
+    }
+}
 
 /// The state of the node at one moment.
 pub struct Facts {
@@ -23,7 +62,7 @@ pub struct Facts {
     /// Bytes that were read from the disk at the start, and how many there are.
     pub loaded_bytes: (u64, u64),
     /// The running script, if other clients get BUSY errors because of it.
-    pub busy_script: Option<(Kind, Duration)>,
+    pub busy_script: Option<(ScriptKind, Duration)>,
     pub clients: usize,
     pub certificate_expires_s: Option<u64>,
     pub used_bytes: u64,
@@ -46,8 +85,14 @@ pub struct Facts {
     pub last_backup_s: u64,
     /// The other nodes; `None` without a `cluster-port`.
     pub cluster: Option<Status>,
-    /// What the other nodes have reported of themselves, by their ids.
+    /// What the nodes have lately reported of themselves, by their ids. This node is among them,
+    /// with id 0 if it has no `cluster-port`.
     pub vitals: BTreeMap<u32, Vitals>,
+    /// The details in these reports, and the last ones of members that are away.
+    pub details: BTreeMap<u32, Details>,
+    /// The moves of slots, and why they have stalled. The board fills in both.
+    pub moves: Vec<Move>,
+    pub stall: Option<Stall>,
     /// Why connections to other nodes were refused, by address.
     pub refusals: BTreeMap<String, String>,
     pub consensus: Option<ConsensusFigures>,
@@ -60,14 +105,17 @@ pub struct Facts {
 impl Facts {
     /// Measures a node.
     #[must_use]
-    pub fn of(node: &Node) -> Facts {
+    pub fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
         let config = node.config();
         let disk = node.disk();
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let figures =
             |read: fn(&crate::node::DiskFigures) -> u64| disk.map_or(0, |disk| read(&disk.figures));
         let errors = node.stats.errors().1;
-        let cluster = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
+        let (me, own) =
+            (cluster.as_ref().map_or(0, |it| it.node), vitals(node, cluster.as_ref(), measured));
+        let mut details = measured.details.clone();
+        details.extend(own.details.clone().map(|own| (me, own)));
         let consensus = node.consensus.as_ref().map(|consensus| consensus.figures());
         Facts {
             now_ms: unix_ms(),
@@ -88,7 +136,7 @@ impl Facts {
             log_failure: disk.and_then(|disk| disk.refusal()),
             disk_failure: disk.and_then(|disk| disk.failure()),
             has_snapshot_failed: snapshot.is_some_and(|last| last.has_last_failed()),
-            free_bytes: disk.and_then(|_| free_bytes(&config.dir)),
+            free_bytes: measured.free_bytes,
             snapshot_bytes: snapshot.map_or(0, |last| last.bytes)
                 + figures(|it| it.log_bytes.load(Relaxed)),
             has_backup_failed: node.has_backup_failed.load(Relaxed),
@@ -96,7 +144,10 @@ impl Facts {
                 .last_backup_s
                 .load(Relaxed)
                 .max(node.backup_unneeded_s.load(Relaxed)),
-            vitals: node.cluster.as_ref().map_or_else(BTreeMap::new, |it| it.vitals()),
+            vitals: measured.vitals.clone().into_iter().chain([(me, own)]).collect(),
+            details,
+            moves: Vec::new(),
+            stall: None,
             refusals: node.cluster.as_ref().map_or_else(BTreeMap::new, |it| it.refusals()),
             events: events(node, consensus.as_ref(), &errors),
             errors,
@@ -104,6 +155,18 @@ impl Facts {
             consensus,
             config,
         }
+    }
+
+    /// Returns the age of the oldest write that a node has not confirmed, among the writes of this
+    /// node and of the peers that answer.
+    #[must_use]
+    pub fn lag_ms(&self, node: u32) -> u64 {
+        let peers = || self.cluster.iter().flat_map(|status| &status.peers);
+        let answering = peers().filter(|peer| !is_away(peer));
+        let reported =
+            answering.filter_map(|peer| self.details.get(&peer.node)?.lags_ms.get(&node));
+        let own = peers().filter(|peer| peer.node == node).map(|peer| peer.lag_ms);
+        reported.copied().chain(own).max().unwrap_or(0)
     }
 
     /// The policy by which keys are evicted. Cluster nodes evict nothing.
@@ -141,6 +204,9 @@ impl Facts {
             last_backup_s: 0,
             cluster: None,
             vitals: BTreeMap::new(),
+            details: BTreeMap::new(),
+            moves: Vec::new(),
+            stall: None,
             refusals: BTreeMap::new(),
             consensus: None,
             errors: BTreeMap::new(),
@@ -149,12 +215,35 @@ impl Facts {
     }
 }
 
-fn busy_script(node: &Node) -> Option<(Kind, Duration)> {
+/// The statistics that this node reports to its peers.
+fn vitals(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals {
+    let peers = cluster.iter().flat_map(|status| &status.peers);
+    let late = peers.filter(|peer| !is_away(peer) && peer.lag_ms >= REPORTED_LAG_MS);
+    let details = Details {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        keys: measured.keys.clone(),
+        keys_pulled: cluster.map_or(0, |status| status.keys_pulled),
+        last_backup_s: node.last_backup_s.load(Relaxed),
+        lags_ms: late.map(|peer| (peer.node, peer.lag_ms)).collect(),
+        remedy: None,
+    };
+    Vitals {
+        commands_per_second: node.stats.rates().commands_per_second,
+        memory_bytes: memory::used_bytes(),
+        memory_max_bytes: node.config().maxmemory_bytes,
+        clients: node.clients.len() as u64,
+        problem: None,
+        details: Some(details),
+    }
+}
+
+fn busy_script(node: &Node) -> Option<(ScriptKind, Duration)> {
     let running = &node.scripts.running;
     Some((running.kind(), running.busy_for()?))
 }
 
 /// Free space for this process in a folder's file system.
+#[must_use]
 pub fn free_bytes(folder: &Path) -> Option<u64> {
     let system = rustix::fs::statvfs(folder).ok()?;
     Some(system.f_bavail.saturating_mul(system.f_frsize))

@@ -1,0 +1,18 @@
+//! What is wrong with the cluster, since when, and what to do about it.
+
+use super::error::Failure;
+use super::json::ok;
+use super::routes::{App, Commands};
+use axum::extract::State;
+use axum::response::Response;
+use serde_json::json;
+use std::sync::Arc;
+
+/// Returns the problems, the worst first. A user needs the permission to use INFO.
+pub async fn list(
+    State(app): State<Arc<App>>,
+    mut commands: Commands,
+) -> Result<Response, Failure> {
+    commands.link.call(&[b"INFO", b"server"]).await?;
+    Ok(ok(&json!(app.node.health.problems())))
+}

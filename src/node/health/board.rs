@@ -1,0 +1,237 @@
+//! The current problems, when each began, and what else has to be remembered between two checks.
+
+use super::facts::{Facts, Measured, free_bytes};
+use super::moves::Tracker;
+use super::overview::Overview;
+use super::problem::{Problems, Severity};
+use super::rises::{Event, Rises, Series};
+use super::{Problem, away, disk, groups, key_counts, memory, peers, service};
+use crate::node::Node;
+use crate::replication::{Remedy, Vitals, Worst};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Longest time between two reports of this node to its peers.
+const REPORTED_EVERY_MS: u64 = 5_000;
+/// Age up to which a connection may be one on which no report was sent yet.
+const NEW_CONNECTION_MS: u64 = 2_000;
+
+/// Returns a problem if there is one of its kind. [`Facts`] has the current state of the node, and
+/// [`Rises`] the latest events.
+pub type Check = fn(&Facts, &Rises) -> Option<Problem>;
+
+/// The problems that were found last.
+#[derive(Default)]
+pub struct Board(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    rises: Rises,
+    /// The errors that clients got, by their codes.
+    errors: Rises<String>,
+    /// When each kind of problem began.
+    since_ms: BTreeMap<Cow<'static, str>, u64>,
+    problems: Problems,
+    /// The limit of the last facts.
+    maxmemory_bytes: u64,
+    measured: Measured,
+    moves: Tracker,
+    /// The last report to the peers, and its time.
+    reported: (Vitals, u64),
+}
+
+impl Board {
+    /// Looks for problems, and reports to the peers if that is due. The server calls this every
+    /// second. It may wait for the disk, for keys and for the replication engine.
+    pub fn check(&self, node: &Node) {
+        let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
+        self.0.lock().measured.free_bytes = free_bytes;
+        let (facts, _) = self.refresh(node);
+        let report = self.0.lock().due_report(&facts);
+        if let Some((cluster, vitals)) = node.cluster.as_ref().zip(report) {
+            cluster.send_vitals(&vitals);
+        }
+    }
+
+    /// Looks for problems, and describes the cluster. The caller must hold no key.
+    #[must_use]
+    pub fn overview(&self, node: &Node) -> Overview {
+        let (facts, problems) = self.refresh(node);
+        Overview::of(&facts, problems)
+    }
+
+    fn refresh(&self, node: &Node) -> (Facts, Problems) {
+        // What may have to wait comes before the lock, which the HTTP thread takes, too.
+        let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
+        let vitals = node.cluster.as_ref().and_then(|cluster| cluster.vitals());
+        let keys = key_counts::count(&node.keyspace, status.as_ref());
+        let mut state = self.0.lock();
+        state.measured.update(status.as_ref(), vitals, keys);
+        let mut facts = Facts::of(node, status, &state.measured);
+        (facts.moves, facts.stall) = state.moves.follow(&facts);
+        state.update(&facts);
+        (facts, state.problems.clone())
+    }
+
+    /// The problems that were found last.
+    #[must_use]
+    pub fn problems(&self) -> Problems {
+        self.0.lock().problems.clone()
+    }
+
+    /// The errors that clients got, by code: how many, and when the last one was noticed. The
+    /// latest come first.
+    #[must_use]
+    pub fn errors(&self) -> Vec<Value> {
+        let state = self.0.lock();
+        let last_ms = |series: Option<Series>| series.map_or(0, |series| series.last_ms);
+        let counts = state.errors.counts();
+        let mut errors: Vec<_> =
+            counts.map(|(code, count, series)| (last_ms(series), count, code)).collect();
+        errors.sort_by_key(|(last_ms, count, _)| Reverse((*last_ms, *count)));
+        let shown = errors.into_iter().map(
+            |(last_ms, count, code)| json!({ "code": code, "count": count, "last_ms": last_ms }),
+        );
+        shown.collect()
+    }
+}
+
+impl State {
+    fn update(&mut self, facts: &Facts) {
+        for (code, count) in &facts.errors {
+            self.errors.note(code.clone(), *count, facts.now_ms);
+        }
+        for (event, count) in &facts.events {
+            self.rises.note(*event, *count, facts.now_ms);
+        }
+        if facts.config.maxmemory_bytes != self.maxmemory_bytes {
+            // What was refused at the old limit says nothing about the new one.
+            self.rises.end(Event::OutOfMemory);
+            self.maxmemory_bytes = facts.config.maxmemory_bytes;
+        }
+        let find = |checks: &[Check]| {
+            checks.iter().filter_map(|check| check(facts, &self.rises)).collect::<Vec<_>>()
+        };
+        let mut problems =
+            find(&[service::CHECKS, memory::CHECKS, disk::CHECKS, away::OWN_CHECKS].concat());
+        problems.iter_mut().for_each(|problem| problem.is_own = true);
+        problems
+            .extend(find(&[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS].concat()));
+        self.since_ms.retain(|kind, _| problems.iter().any(|problem| problem.kind == *kind));
+        for problem in &mut problems {
+            let noticed_ms = problem.since_ms.min(facts.now_ms);
+            problem.since_ms = *self.since_ms.entry(problem.kind.clone()).or_insert(noticed_ms);
+        }
+        problems
+            .retain(|problem| facts.now_ms.saturating_sub(problem.since_ms) >= problem.patience_ms);
+        self.problems.replace(problems, facts.now_ms);
+    }
+
+    /// Returns this node's report to its peers, if they need one.
+    fn due_report(&mut self, facts: &Facts) -> Option<Vitals> {
+        let status = facts.cluster.as_ref()?;
+        let mut vitals = facts.vitals.get(&status.node)?.clone();
+        let is_own = |it: &&Problem| it.is_own && it.severity > Severity::Hint;
+        if let Some(problem) = self.problems.list.iter().find(is_own).cloned() {
+            let Problem { kind, severity, title, effect, advice, command, docs, since_ms, .. } =
+                problem;
+            vitals.problem =
+                Some(Worst { is_critical: severity == Severity::Critical, title, since_ms });
+            let remedy = Remedy { kind: kind.into(), effect, advice, command, docs: docs.into() };
+            vitals.details.iter_mut().for_each(|details| details.remedy = Some(remedy.clone()));
+        }
+        let (last, last_ms) = &self.reported;
+        // The memory of an idle node changes all the time, by a few bytes.
+        let has_changed = *last != Vitals { memory_bytes: last.memory_bytes, ..vitals.clone() };
+        let mut ages_ms = status.peers.iter().filter_map(|peer| peer.out_age_ms);
+        let is_due = has_changed
+            || facts.now_ms.abs_diff(*last_ms) >= REPORTED_EVERY_MS
+            || ages_ms.any(|age_ms| age_ms < NEW_CONNECTION_MS);
+        is_due.then(|| {
+            self.reported = (vitals.clone(), facts.now_ms);
+            vitals
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+
+    fn kinds(state: &State) -> Vec<(&str, u64)> {
+        state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms)).collect()
+    }
+
+    #[test]
+    fn an_idle_node_reports_every_five_seconds() {
+        let mut state = State::default();
+        let mut is_due = |now_s: u64, memory_bytes, clients, connected_ms| {
+            let mut peer = peers::tests::peer(1);
+            peer.out_age_ms = Some(connected_ms);
+            let mut facts = Facts { now_ms: now_s * 1000, ..peers::tests::facts(vec![peer]) };
+            facts.vitals.insert(0, Vitals { memory_bytes, clients, ..Vitals::default() });
+            state.due_report(&facts).is_some()
+        };
+        let due: Vec<u64> = (10..=20).filter(|now_s| is_due(*now_s, *now_s, 1, 60_000)).collect();
+        assert_eq!(due, [10, 15, 20]);
+        assert!(is_due(21, 0, 2, 60_000), "something has changed");
+        assert!(is_due(22, 0, 2, 500), "the peer has just connected");
+    }
+
+    #[test]
+    fn a_problem_keeps_the_time_when_it_began() {
+        let mut state = State::default();
+        let healthy = Facts { now_ms: 10_000, ..Facts::healthy() };
+        state.update(&healthy);
+        assert_eq!(kinds(&state), []);
+        let failing = |now_ms| Facts {
+            now_ms,
+            log_failure: Some("No space left on device".to_owned()),
+            certificate_expires_s: Some(1),
+            ..Facts::healthy()
+        };
+        state.update(&failing(11_000));
+        state.update(&failing(12_000));
+        assert_eq!(kinds(&state), [("certificate", 1_000), ("log-fails", 11_000)]);
+        state.update(&healthy);
+        state.update(&failing(20_000));
+        assert_eq!(kinds(&state)[1], ("log-fails", 20_000));
+    }
+
+    #[test]
+    fn events_are_a_problem_for_a_while() {
+        let mut state = State::default();
+        let facts = |now_ms, refused| Facts {
+            now_ms,
+            events: vec![(Event::RefusedClient, refused)],
+            ..Facts::healthy()
+        };
+        state.update(&facts(1_000, 0));
+        assert_eq!(kinds(&state), []);
+        state.update(&facts(2_000, 1));
+        state.update(&facts(30_000, 1));
+        assert_eq!(kinds(&state), [("clients-refused", 2_000)]);
+        state.update(&facts(70_000, 1));
+        assert_eq!(kinds(&state), []);
+    }
+
+    #[test]
+    fn a_higher_limit_ends_full_memory_at_once() {
+        let mut state = State::default();
+        let facts = |now_ms, refused, limit_mb: u64| {
+            let config = Config { maxmemory_bytes: limit_mb << 20, ..Config::default() };
+            let events = vec![(Event::OutOfMemory, refused)];
+            Facts { now_ms, events, config: config.into(), ..Facts::healthy() }
+        };
+        state.update(&facts(1_000, 0, 2));
+        state.update(&facts(2_000, 1, 2));
+        state.update(&facts(3_000, 1, 2));
+        assert_eq!(kinds(&state), [("memory-full", 2_000)]);
+        state.update(&facts(4_000, 1, 3));
+        assert_eq!(kinds(&state), []);
+    }
+}

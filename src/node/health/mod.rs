@@ -1,0 +1,30 @@
+//! The health of the cluster as this node sees it: what is wrong, since when, and what to do, and
+//! the statistics of all nodes. `headcount status`, `GET /problems` and the dashboard show it.
+//!
+//! Every second, and whenever somebody asks, `facts` measures the node. The checks in `service`,
+//! `memory`, `disk`, `away`, `groups` and `peers` find the problems in these facts, and `board`
+//! remembers when each began. `overview` puts everything together.
+//!
+//! No reader ever waits for another node, because each node sends its statistics and its worst
+//! problem to its peers unasked: within a second of a change, and otherwise every five seconds.
+
+mod away;
+mod board;
+mod disk;
+mod facts;
+mod groups;
+mod key_counts;
+mod memory;
+mod moves;
+mod overview;
+mod peers;
+mod problem;
+mod rises;
+mod service;
+pub mod text;
+
+pub use board::Board;
+pub use facts::free_bytes;
+pub use moves::{Move, MovePhase};
+pub use overview::{GroupState, GroupView, NodeState, NodeView, Overview, Totals};
+pub use problem::{Problem, Problems, Severity, Verdict};

@@ -1,0 +1,280 @@
+//! The whole cluster at one moment, as `INFO health` and `headcount status --json` report it.
+//!
+//! A statistic is `None` if it is unknown: its node does not answer, or runs an earlier release.
+
+use super::away::state_of;
+use super::facts::Facts;
+use super::moves::Move;
+use super::problem::{Problems, Verdict};
+use crate::base::{FIRST_GROUP, KEY_SLOTS};
+use crate::replication::{ClientAddress, PeerStatus, Status};
+use serde::{Deserialize, Serialize};
+
+/// The problems, nodes, groups and moves of a cluster. A server without peers is one node in one
+/// group.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Overview {
+    #[serde(flatten)]
+    pub problems: Problems,
+    /// The clock of the node that was asked, in Unix milliseconds.
+    pub time_ms: u64,
+    pub totals: Totals,
+    pub groups: Vec<GroupView>,
+    /// The nodes, in the order of their groups, and then of their addresses.
+    pub nodes: Vec<NodeView>,
+    pub moves: Vec<Move>,
+}
+
+/// The sums of what is known.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Totals {
+    pub nodes: u64,
+    pub nodes_up: u64,
+    /// The keys of all groups. Each key counts once, however many nodes hold it.
+    pub keys: u64,
+    /// Whether `keys` includes every group.
+    pub has_all_groups: bool,
+    pub memory_bytes: u64,
+    pub commands_per_second: u64,
+    pub clients: u64,
+    /// Whether the sums of memory, commands and clients include every node.
+    pub has_all_nodes: bool,
+}
+
+/// A group of nodes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct GroupView {
+    pub name: String,
+    pub state: GroupState,
+    pub slots: u64,
+    /// The keys for which the group answers.
+    pub keys: Option<u64>,
+    /// The time of the latest scheduled backup of any of its nodes; 0 if there is none.
+    pub last_backup_ms: Option<u64>,
+}
+
+/// Whether a group serves its keys, and how safely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum GroupState {
+    Ok,
+    /// The group neither has slots nor gets any.
+    NoSlots,
+    /// The group has only one node.
+    SingleCopy,
+    /// Some of its nodes are not up.
+    Degraded,
+    /// None of its nodes can be reached.
+    Down,
+    /// A state of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NodeView {
+    /// The id in eight hexadecimal digits; `None` without a `cluster-port`.
+    pub id: Option<String>,
+    pub group: String,
+    /// Whether this is the node that was asked.
+    pub is_self: bool,
+    /// Where clients reach the node without TLS, and with it.
+    pub address: Option<String>,
+    pub tls_address: Option<String>,
+    /// Where other nodes reach it.
+    pub cluster_address: Option<String>,
+    pub state: NodeState,
+    /// Time since the node that was asked has last heard from it.
+    pub last_contact_ms: Option<u64>,
+    /// All keys that it holds, including the copies of a move.
+    pub keys: Option<u64>,
+    pub memory_bytes: Option<u64>,
+    /// Its `maxmemory`; 0 for no limit.
+    pub memory_max_bytes: Option<u64>,
+    pub commands_per_second: Option<u64>,
+    pub clients: Option<u64>,
+    /// Age of the oldest write of another node that it has not confirmed.
+    pub lag_ms: Option<u64>,
+    /// Its clock minus that of the node that was asked.
+    pub clock_offset_ms: Option<i64>,
+    pub version: Option<String>,
+    /// The time of its last scheduled backup; 0 if there is none.
+    pub last_backup_ms: Option<u64>,
+}
+
+/// Whether a node works, as the node that was asked sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeState {
+    Up,
+    Loading,
+    /// It is connected, but its heartbeats are overdue.
+    Silent,
+    /// It runs, but a connection between it and the node that was asked is missing.
+    Unreachable,
+    /// It has announced that it shuts down.
+    Stopped,
+    Down,
+    /// A state of a later release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl Overview {
+    pub(super) fn of(facts: &Facts, problems: Problems) -> Overview {
+        let peers = facts.cluster.iter().flat_map(|status| &status.peers);
+        let mut nodes: Vec<NodeView> =
+            peers.map(|peer| of_peer(facts, peer)).chain([of_self(facts)]).collect();
+        let groups = groups(facts, &nodes);
+        nodes.sort_by_cached_key(|node| {
+            let address = node.address.clone().or_else(|| node.tls_address.clone());
+            // Sorting by length first puts 10.0.0.9 before 10.0.0.10.
+            let length = address.as_ref().map(String::len);
+            (groups.iter().position(|group| group.name == node.group), length, address)
+        });
+        let totals = Totals::of(&groups, &nodes);
+        Overview {
+            problems,
+            time_ms: facts.now_ms,
+            totals,
+            groups,
+            nodes,
+            moves: facts.moves.clone(),
+        }
+    }
+
+    /// Whether there are no problems but hints, and all nodes are up. A node that has just failed
+    /// is not a problem yet, because its connections may come back at once.
+    #[must_use]
+    pub fn is_well(&self) -> bool {
+        self.problems.status == Verdict::Ok && self.totals.nodes_up == self.totals.nodes
+    }
+}
+
+/// Describes a node by what it has reported. The last report of a node that does not answer still
+/// tells its version and its last backup.
+fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress) -> NodeView {
+    let answers = matches!(state, NodeState::Up | NodeState::Loading);
+    let (vitals, details) = (facts.vitals.get(&node).filter(|_| answers), facts.details.get(&node));
+    let address = |port: u16| match &clients.host {
+        host if port == 0 || host.is_empty() => None,
+        host if host.contains(':') => Some(format!("[{host}]:{port}")),
+        host => Some(format!("{host}:{port}")),
+    };
+    NodeView {
+        id: facts.cluster.is_some().then(|| format!("{node:08x}")),
+        group: FIRST_GROUP.to_owned(),
+        address: address(clients.port),
+        tls_address: address(clients.tls_port),
+        state,
+        keys: vitals.and(details).map(|it| it.keys.held),
+        memory_bytes: vitals.map(|it| it.memory_bytes),
+        memory_max_bytes: vitals.map(|it| it.memory_max_bytes),
+        commands_per_second: vitals.map(|it| it.commands_per_second),
+        clients: vitals.map(|it| it.clients),
+        version: details.map(|it| it.version.clone()),
+        last_backup_ms: details.map(|it| it.last_backup_s.saturating_mul(1000)),
+        ..NodeView::default()
+    }
+}
+
+fn of_self(facts: &Facts) -> NodeView {
+    let state = if facts.is_loading { NodeState::Loading } else { NodeState::Up };
+    let Some(Status { node, group, address, clients, .. }) = &facts.cluster else {
+        return NodeView { is_self: true, ..reported(facts, 0, state, &ClientAddress::default()) };
+    };
+    NodeView {
+        is_self: true,
+        group: group.clone(),
+        cluster_address: Some(address.clone()),
+        lag_ms: Some(facts.lag_ms(*node)),
+        ..reported(facts, *node, state, clients)
+    }
+}
+
+fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeView {
+    let state = state_of(facts, peer);
+    let is_connected = matches!(state, NodeState::Up | NodeState::Loading | NodeState::Silent);
+    NodeView {
+        group: peer.group.clone(),
+        cluster_address: Some(peer.address.clone()),
+        last_contact_ms: peer.last_contact_ms,
+        lag_ms: is_connected.then(|| facts.lag_ms(peer.node)),
+        clock_offset_ms: peer.clock_offset_ms,
+        ..reported(facts, peer.node, state, &peer.clients)
+    }
+}
+
+fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
+    let view = |name: &str, slots: usize, state| {
+        let members = || nodes.iter().filter(|node| node.group == name);
+        let owned = members().filter(|node| node.state == NodeState::Up && node.keys.is_some());
+        let owned = owned.filter_map(|node| {
+            let id = node.id.as_ref().map_or(Some(0), |id| u32::from_str_radix(id, 16).ok())?;
+            Some(facts.details.get(&id)?.keys.owned)
+        });
+        GroupView {
+            name: name.to_owned(),
+            state,
+            slots: slots as u64,
+            keys: if slots == 0 { Some(0) } else { owned.max() },
+            last_backup_ms: match members().filter_map(|node| node.last_backup_ms).max() {
+                Some(0) if members().any(|node| node.last_backup_ms.is_none()) => None,
+                latest => latest,
+            },
+        }
+    };
+    let Some(status) = &facts.cluster else {
+        return vec![view(FIRST_GROUP, KEY_SLOTS, GroupState::Ok)];
+    };
+    let groups = status.groups().into_iter().map(|group| {
+        view(
+            group.name,
+            group.slots,
+            GroupState::of(group.name, group.slots + group.arriving > 0, nodes),
+        )
+    });
+    groups.collect()
+}
+
+impl GroupState {
+    /// Derives the state of a group from the nodes of the cluster. `has_slots` includes slots that
+    /// are arriving.
+    #[must_use]
+    pub fn of(group: &str, has_slots: bool, nodes: &[NodeView]) -> GroupState {
+        let members = nodes.iter().filter(|node| node.group == group);
+        let states: Vec<NodeState> = members.map(|node| node.state).collect();
+        let is_gone = |state: &NodeState| {
+            matches!(state, NodeState::Down | NodeState::Stopped | NodeState::Unreachable)
+        };
+        match states.len() {
+            _ if !has_slots => GroupState::NoSlots,
+            _ if states.iter().all(is_gone) => GroupState::Down,
+            _ if states.iter().any(|state| *state != NodeState::Up) => GroupState::Degraded,
+            1 => GroupState::SingleCopy,
+            _ => GroupState::Ok,
+        }
+    }
+}
+
+impl Totals {
+    /// Adds up what is known of the groups and nodes.
+    #[must_use]
+    pub fn of(groups: &[GroupView], nodes: &[NodeView]) -> Totals {
+        let sum = |of: fn(&NodeView) -> Option<u64>| {
+            nodes.iter().filter_map(of).fold(0, u64::saturating_add)
+        };
+        Totals {
+            nodes: nodes.len() as u64,
+            nodes_up: sum(|node| Some((node.state == NodeState::Up).into())),
+            keys: groups.iter().filter_map(|group| group.keys).fold(0, u64::saturating_add),
+            has_all_groups: groups.iter().all(|group| group.keys.is_some()),
+            memory_bytes: sum(|node| node.memory_bytes),
+            commands_per_second: sum(|node| node.commands_per_second),
+            clients: sum(|node| node.clients),
+            has_all_nodes: nodes.iter().all(|node| node.memory_bytes.is_some()),
+        }
+    }
+}

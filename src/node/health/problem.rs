@@ -1,0 +1,138 @@
+//! A problem: what has happened, what it means, and what to do.
+
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+
+/// How serious a problem is, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// All works, but a setting may not be what the operator wants.
+    Hint,
+    /// Clients notice little, but somebody should look at it.
+    Warning,
+    /// Requests fail, or data is at risk.
+    Critical,
+}
+
+/// A problem as operators and scripts read it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Problem {
+    /// Identifies the kind of problem. It never changes, unlike the texts.
+    pub kind: Cow<'static, str>,
+    pub severity: Severity,
+    /// What has happened.
+    pub title: String,
+    /// What that means for users.
+    pub effect: String,
+    /// What to do.
+    pub advice: String,
+    /// A command that helps: for redis-cli if it is in capitals, otherwise for a shell.
+    pub command: Option<String>,
+    /// The page and section of the documentation.
+    pub docs: Cow<'static, str>,
+    /// When it began, in Unix milliseconds.
+    pub since_ms: u64,
+    /// Whether it is one of this node alone, of which the others do not know.
+    #[serde(skip)]
+    pub(super) is_own: bool,
+    /// Time in milliseconds for which it has to last before it is shown.
+    #[serde(skip)]
+    pub(super) patience_ms: u64,
+}
+
+impl Problem {
+    /// Creates a problem that begins when it is first noticed.
+    #[must_use]
+    pub fn new(severity: Severity, kind: &'static str, title: impl Into<String>) -> Problem {
+        Problem {
+            kind: kind.into(),
+            severity,
+            title: title.into(),
+            effect: String::new(),
+            advice: String::new(),
+            command: None,
+            docs: "".into(),
+            since_ms: u64::MAX,
+            is_own: false,
+            patience_ms: 0,
+        }
+    }
+
+    /// Sets what the problem means for users.
+    #[must_use]
+    pub fn effect(mut self, effect: impl Into<String>) -> Problem {
+        self.effect = effect.into();
+        self
+    }
+
+    /// Sets what to do.
+    #[must_use]
+    pub fn advice(mut self, advice: impl Into<String>) -> Problem {
+        self.advice = advice.into();
+        self
+    }
+
+    pub(super) fn command(mut self, command: impl Into<String>) -> Problem {
+        self.command = Some(command.into());
+        self
+    }
+
+    /// Sets the page of the documentation.
+    #[must_use]
+    pub fn docs(mut self, docs: impl Into<Cow<'static, str>>) -> Problem {
+        self.docs = docs.into();
+        self
+    }
+
+    /// Sets when the problem began, if the facts tell more than when it was first noticed.
+    #[must_use]
+    pub fn since(mut self, since_ms: u64) -> Problem {
+        self.since_ms = since_ms;
+        self
+    }
+
+    pub(super) fn after(mut self, patience_ms: u64) -> Problem {
+        self.patience_ms = patience_ms;
+        self
+    }
+}
+
+/// The severity of the worst problem.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verdict {
+    /// There are no problems, or only hints.
+    #[default]
+    Ok,
+    Warning,
+    Critical,
+}
+
+/// All problems, as `GET /problems` returns them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Problems {
+    pub status: Verdict,
+    /// When the status last changed, in Unix milliseconds.
+    pub since_ms: u64,
+    /// The problems, the worst first.
+    #[serde(rename = "problems")]
+    pub list: Vec<Problem>,
+}
+
+impl Problems {
+    /// Replaces the problems by those that were found at `now_ms`.
+    pub fn replace(&mut self, mut list: Vec<Problem>, now_ms: u64) {
+        // Checks are in the order of their importance, which a stable sort keeps.
+        list.sort_by_key(|problem| std::cmp::Reverse(problem.severity));
+        let status = match list.first().map(|problem| problem.severity) {
+            Some(Severity::Critical) => Verdict::Critical,
+            Some(Severity::Warning) => Verdict::Warning,
+            Some(Severity::Hint) | None => Verdict::Ok,
+        };
+        if status != self.status || self.since_ms == 0 {
+            self.since_ms = now_ms;
+        }
+        (self.status, self.list) = (status, list);
+    }
+}
