@@ -14,6 +14,7 @@ mod login;
 mod migrate;
 mod ping;
 mod rebalance;
+mod status;
 mod target;
 mod usage;
 mod walk;
@@ -25,11 +26,13 @@ use std::path::{Path, PathBuf};
 
 pub use backup::RestoreOptions;
 pub use error::{CliError, Source};
+pub use help::wrap;
 pub use import::ImportOptions;
 pub use key_map::KeyMap;
 pub use login::Login;
 pub use migrate::{ExportOptions, MigrateOptions};
 pub use rebalance::RebalanceOptions;
+pub use status::StatusOptions;
 pub use target::Target;
 
 use crate::config::{self, Config, plain_text};
@@ -42,6 +45,8 @@ pub enum Invocation {
     Serve(Box<Config>, Option<PathBuf>),
     /// Check that a running server serves clients.
     Ping(Login),
+    /// Show the problems, nodes and moves of a cluster.
+    Status(Box<StatusOptions>),
     /// Write data files of Redis or Valkey to a running server.
     Import(Box<ImportOptions>),
     /// Write all keys of a running server to standard output.
@@ -96,6 +101,9 @@ pub fn parse(
         [b"help", words @ ..] => Err(help::unknown(words)),
         [b"--version" | b"-v", ..] => Ok(Invocation::Version),
         [b"ping", options @ ..] => ping::parse(options).map(Invocation::Ping),
+        [b"status", options @ ..] => {
+            status::parse(options).map(|options| Invocation::Status(Box::new(options)))
+        }
         [b"import", arguments @ ..] => {
             import::parse(arguments).map(|options| Invocation::Import(Box::new(options)))
         }

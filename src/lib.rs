@@ -46,4 +46,6 @@ pub mod resp;
 pub mod script;
 #[cfg(feature = "server")]
 pub mod server;
+#[cfg(feature = "server")]
+pub mod status;
 pub mod store;

@@ -11,7 +11,7 @@ use headcount::node::{Disk, Node};
 use headcount::remote::{self, RemoteError};
 use headcount::server::open_files;
 use headcount::store::{ChangeHistory, Keyspace};
-use headcount::{backup, command, consensus, migrate, peer, rebalance, server};
+use headcount::{backup, command, consensus, migrate, peer, rebalance, server, status};
 use mimalloc::MiMalloc;
 use std::error::Error;
 use std::fs::File;
@@ -26,9 +26,15 @@ static ALLOCATOR: Counting<MiMalloc> = Counting(MiMalloc);
 /// Exit code of `headcount ping` for a server that is up but still loading its data.
 const LOADING: u8 = 3;
 
+/// `headcount status` has shown a problem, so no further message is needed.
+#[derive(Debug, thiserror::Error)]
+#[error("Not all is well")]
+struct NotWell;
+
 fn main() -> ExitCode {
     match run() {
         Ok(()) => ExitCode::SUCCESS,
+        Err(error) if error.is::<NotWell>() => ExitCode::FAILURE,
         Err(error) => {
             // Unlike `eprintln!`, this does not panic when standard error is closed.
             let _ = writeln!(io::stderr(), "{error}");
@@ -47,6 +53,7 @@ fn run() -> Result<(), Box<dyn Error>> {
             remote::ping(&login)?;
             Ok(writeln!(io::stdout(), "PONG")?)
         }
+        Invocation::Status(options) => Ok(status::run(&options)?.then_some(()).ok_or(NotWell)?),
         Invocation::Import(options) => Ok(import::run(&options)?),
         Invocation::Follow(options) if options.back => Ok(migrate::back(&options)?),
         Invocation::Follow(options) => Ok(migrate::follow(&options)?),

@@ -27,6 +27,21 @@ struct Subcommand {
 
 const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
+        name: "status",
+        usage: usage::STATUS,
+        summary: "Show the whole cluster: its problems and what to do, its groups, nodes and moves.",
+        options: &[
+            ("--watch", "Show it again every second, until you press Ctrl-C."),
+            ("--json", "Print one line of JSON instead; with --watch, one every second."),
+        ],
+        notes: "Any one node can be asked, by a user who may run INFO. The exit code is 0 only if \
+                all is well.",
+        examples: &[
+            "headcount status --port 7001",
+            "headcount status --host node1.example.com --tls --cacert ca.crt --watch",
+        ],
+    },
+    Subcommand {
         name: "ping",
         usage: usage::PING,
         summary: "Check that a running server serves clients and can write to its disk.",

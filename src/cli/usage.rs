@@ -4,6 +4,7 @@ use super::error::CliError;
 
 pub const SERVE: &str = "headcount [/path/to/redis.conf] [--directive value …] [-]";
 pub const SERVE_STDIN: &str = "headcount - < redis.conf";
+pub const STATUS: &str = "headcount status [--watch] [--json] [SERVER]";
 pub const PING: &str = "headcount ping [SERVER]";
 pub const IMPORT: &str = "headcount import DUMP.rdb [--keep-existing] [KEYS] [SERVER]";
 pub const DUMP: &str = "headcount dump [SERVER] > FILE";

@@ -2,12 +2,14 @@
 
 mod cross_slot;
 mod plan;
+mod progress;
 
 use crate::cli::{Login, RebalanceOptions};
 use crate::client::{Client, Reply};
 use crate::remote::{self, RemoteError, call, grouped, unexpected};
 use crate::resp::info_text::{field, fields, numbered};
 use plan::{Group, Transfer, ranges, shares, transfers};
+use progress::Progress;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::thread;
@@ -15,8 +17,6 @@ use std::time::Duration;
 use thiserror::Error;
 
 const POLLED_EVERY: Duration = Duration::from_millis(200);
-/// Number of polls after which what the moves wait for is said again.
-const TOLD_EVERY: u32 = 25;
 
 /// Why the keys were not spread. The text is shown to the user.
 #[derive(Debug, Error)]
@@ -38,8 +38,7 @@ pub enum RebalanceError {
 /// What INFO says of the groups.
 struct State {
     groups: Vec<Group>,
-    moving: usize,
-    waits_for: String,
+    moving: u64,
 }
 
 /// Runs `headcount rebalance`, and returns once all keys have moved.
@@ -116,25 +115,20 @@ fn describe(groups: &[Group], shares: &[usize]) -> String {
     text
 }
 
-/// Waits until no slot is moving. Says from time to time how many still are, and why.
+/// Waits until no slot is moving, and shows the progress meanwhile.
 fn await_moves(client: &mut Client, login: &Login) -> Result<(), RebalanceError> {
-    for poll in 1.. {
-        let State { moving, waits_for, .. } = read(client, login)?;
+    let mut progress = Progress::begin();
+    loop {
+        let State { moving, .. } = read(client, login)?;
         if moving == 0 {
-            break;
+            return Ok(());
         }
-        if poll % TOLD_EVERY == 0 {
-            let why = if waits_for.is_empty() {
-                String::new()
-            } else {
-                format!(", waiting for {waits_for}")
-            };
-            // The moves go on even if nobody reads this.
-            let _ = writeln!(io::stderr(), "{} slots are moving{why}", grouped(moving as u64));
+        if progress.is_due() {
+            let moves = remote::overview(client)?.map(|overview| overview.moves);
+            progress.show(moving, &moves.unwrap_or_default());
         }
         thread::sleep(POLLED_EVERY);
     }
-    Ok(())
 }
 
 fn read(client: &mut Client, login: &Login) -> Result<State, RebalanceError> {
@@ -175,7 +169,6 @@ fn parse(info: &str) -> Option<State> {
     Some(State {
         groups: numbered(info, "group").filter_map(group).collect(),
         moving: value("slots_moving")?.parse().ok()?,
-        waits_for: field(info, "moves_wait_for").to_owned(),
     })
 }
 

@@ -20,9 +20,18 @@ const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
 /// # Errors
 /// Fails if the server cannot be reached, refuses the login, or is still loading.
 pub fn connect(login: &Login) -> Result<Client, RemoteError> {
-    let (mut client, _) = log_in(login)?;
+    let (mut client, _) = log_in(login, &[b"PING"])?;
     client.set_timeout(Some(TIMEOUT)).map_err(RemoteError::Broken)?;
     Ok(client)
+}
+
+/// Opens a connection for INFO, which a server also answers while it loads its data. A reply may
+/// take five seconds.
+///
+/// # Errors
+/// Fails if the server cannot be reached, or refuses the login or INFO.
+pub fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
+    Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
 }
 
 /// Verifies that a server is running, serves clients, and can write to its disk.
@@ -31,14 +40,15 @@ pub fn connect(login: &Login) -> Result<Client, RemoteError> {
 /// See [`connect`]. A server that refuses writes because its disk fails is an error here, too. One
 /// whose memory is full is not: this check may decide about a restart, which would not help.
 pub fn ping(login: &Login) -> Result<(), RemoteError> {
-    match log_in(login)? {
+    match log_in(login, &[b"PING"])? {
         (_, None) => Ok(()),
         (_, Some(reason)) => Err(RemoteError::NoWrites { target: login.target.clone(), reason }),
     }
 }
 
-/// Returns the connection and, if the server refuses writes at present, its reason.
-fn log_in(login: &Login) -> Result<(Client, Option<String>), RemoteError> {
+/// Returns the connection and, if the server refuses writes at present, its reason. The command
+/// `probe` finds out whether the server accepts the client.
+fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), RemoteError> {
     let target = &login.target;
     let connected = match target {
         Target::Tcp { host, port } => {
@@ -66,7 +76,7 @@ fn log_in(login: &Login) -> Result<(Client, Option<String>), RemoteError> {
         (_, None) => None,
     };
     let refusal = match refusal {
-        None => ask(&mut client, target, &[b"PING"])?,
+        None => ask(&mut client, target, probe)?,
         refused => refused,
     };
     match refusal {

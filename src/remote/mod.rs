@@ -4,17 +4,20 @@
 mod all_keys;
 mod connect;
 mod error;
+mod health;
 mod link;
 mod local;
 mod progress;
 mod scan;
 
+pub use crate::node::health::text::grouped;
 pub use all_keys::{AllKeys, has_all_keys};
-pub use connect::{connect, ping};
+pub use connect::{connect, connect_for_info, ping};
 pub use error::RemoteError;
+pub use health::overview;
 pub use link::{Link, ask, call};
 pub use local::Local;
-pub use progress::Progress;
+pub use progress::{Progress, bar};
 pub use scan::{KeyPage, Page, Pages, databases, libraries, scan, select, texts, unexpected};
 
 use crate::base::number::parse_u64;
@@ -82,20 +85,6 @@ pub fn shown(key: &[u8]) -> String {
 #[must_use]
 pub fn keys(count: u64) -> String {
     format!("{} {}", grouped(count), if count == 1 { "key" } else { "keys" })
-}
-
-/// Formats a number with commas between the thousands.
-#[must_use]
-pub fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }
 
 #[cfg(test)]

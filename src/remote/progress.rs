@@ -93,8 +93,10 @@ impl Progress {
     }
 }
 
-fn bar(offset: u64, file_bytes: u64) -> String {
-    let cells = (share(offset, file_bytes) * BAR_CELLS as f64) as usize;
+/// Draws a bar that is filled by the share `done` of `all`.
+#[must_use]
+pub fn bar(done: u64, all: u64) -> String {
+    let cells = (share(done, all) * BAR_CELLS as f64) as usize;
     format!("[{}{}]", "=".repeat(cells), " ".repeat(BAR_CELLS.saturating_sub(cells)))
 }
 

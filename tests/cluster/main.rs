@@ -38,6 +38,7 @@ mod members;
 mod namespaces;
 mod old_copies;
 mod once;
+mod overview;
 mod peer_nodes;
 mod peer_port;
 mod rebalance;

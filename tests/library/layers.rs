@@ -24,7 +24,7 @@ const LAYERS: &[Layer] = &[
     Layer { folders: &["peer", "disk", "consensus", "http"], pure: false },
     Layer { folders: &["server", "cli"], pure: false },
     Layer { folders: &["remote"], pure: false },
-    Layer { folders: &["import", "backup", "rebalance"], pure: false },
+    Layer { folders: &["import", "backup", "rebalance", "status"], pure: false },
     Layer { folders: &["migrate"], pure: false },
     Layer { folders: &["main"], pure: false },
 ];

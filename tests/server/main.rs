@@ -42,6 +42,7 @@ mod scripts;
 mod service;
 mod spop;
 mod startup;
+mod status;
 mod stock_configuration;
 mod streams;
 mod tls;

@@ -162,6 +162,8 @@ fn redis_cli_and_the_subcommands_connect() {
         output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
     };
     assert_eq!(run(&program(), &["ping"], &[]).expect("the program"), "PONG\n");
+    let screen = run(&program(), &["status"], &[]).expect("the program");
+    assert!(screen.contains(&format!("\n127.0.0.1:{port}  up ")), "{screen}");
     match run("redis-cli", &[], &["INCRBY", "views", "5"]) {
         Ok(reply) => assert_eq!(reply, "5\n"),
         Err(error) => println!("skipped: no redis-cli in PATH: {error}"),

@@ -35,7 +35,7 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
              `cluster-group {group}`, and run:"
         ))
         .command(format!("headcount restore BACKUP --group {group}"))
-        .docs("recovery.md");
+        .docs("recovery.md#a-group-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -59,7 +59,7 @@ fn single_copy(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "single-copy", title)
         .effect("If that node fails, its keys are unavailable. If its disk fails, they are lost.")
         .advice(advice.join(" "))
-        .docs("recovery.md");
+        .docs("recovery.md#a-node-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
 

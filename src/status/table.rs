@@ -1,0 +1,51 @@
+//! Tables whose columns are as wide as their longest text.
+
+use super::style::{Style, Tone};
+
+/// The side of its column at which a text stands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Align {
+    Left,
+    Right,
+}
+
+/// The text in one row and column.
+#[derive(Clone)]
+pub struct Cell {
+    pub tone: Tone,
+    pub text: String,
+}
+
+impl Cell {
+    pub fn new(tone: Tone, text: impl Into<String>) -> Cell {
+        Cell { tone, text: text.into() }
+    }
+
+    pub fn plain(text: impl Into<String>) -> Cell {
+        Cell::new(Tone::Plain, text)
+    }
+}
+
+/// Formats rows below the titles of their columns. A column without any text is left out.
+pub fn draw<const N: usize>(
+    columns: [(&str, Align); N],
+    rows: &[[Cell; N]],
+    style: Style,
+) -> String {
+    let length = |cell: &Cell| cell.text.chars().count();
+    let head = columns.map(|(title, _)| Cell::new(Tone::Soft, title));
+    let widths: [Option<usize>; N] = std::array::from_fn(|at| {
+        let longest = rows.iter().map(|row| length(&row[at])).max();
+        longest.filter(|longest| *longest > 0).map(|longest| longest.max(length(&head[at])))
+    });
+    let line = |row: &[Cell; N]| {
+        let cells =
+            row.iter().zip(columns).zip(widths).filter_map(|((cell, (_, align)), width)| {
+                let (text, gap) =
+                    (style.paint(cell.tone, &cell.text), " ".repeat(width? - length(cell)));
+                Some(if align == Align::Left { text + &gap } else { gap + &text })
+            });
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
+    };
+    std::iter::once(&head).chain(rows).map(line).collect()
+}
