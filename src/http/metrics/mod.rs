@@ -1,6 +1,7 @@
 //! Metrics for Prometheus: what INFO and LATENCY HISTOGRAM say, with the names and units that are
 //! usual there.
 
+mod cluster;
 mod table;
 mod text;
 
@@ -14,7 +15,7 @@ use super::routes::{App, Peer};
 use crate::base::Latencies;
 use crate::client::Reply;
 use crate::command::Session;
-use crate::resp::info_text::{fields, numbered};
+use crate::resp::info_text::fields;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
@@ -24,7 +25,7 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use table::{Kind, Metric, PEER_METRICS, TABLE};
+use table::{Kind, Metric, TABLE};
 use text::Exposition;
 
 /// The buckets of LATENCY HISTOGRAM that are shown, from a microsecond to a second. They are the
@@ -92,7 +93,7 @@ fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<St
     text.sample("headcount_build_info", &[("version", version)], 1.0);
     write_table(&mut text, TABLE, |field| values.get(field).copied());
     write_databases(&mut text, &info);
-    write_peers(&mut text, &info);
+    cluster::write(&mut text, &info);
     write_commands(&mut text, &info, &histograms);
     if let Some(expires_s) = app.node.tls.contexts().and_then(|contexts| contexts.expires_s) {
         let name = "headcount_tls_certificate_expiry_timestamp_seconds";
@@ -136,21 +137,6 @@ fn write_databases(text: &mut Exposition, info: &str) {
             let value = fields(line).find(|(known, _)| *known == field);
             if let Some(value) = value.and_then(|(_, value)| value.parse().ok()) {
                 text.sample(name, &[("db", number)], value);
-            }
-        }
-    }
-}
-
-fn write_peers(text: &mut Exposition, info: &str) {
-    let peers: Vec<HashMap<&str, &str>> =
-        numbered(info, "peer").map(|line| fields(line).collect()).collect();
-    for metric in PEER_METRICS {
-        text.family(metric.name, metric.kind, metric.help);
-        for peer in &peers {
-            let label = |name: &str| peer.get(name).copied().unwrap_or_default();
-            let labels = [("peer", label("node")), ("address", label("addr"))];
-            if let Some(number) = peer.get(metric.field).and_then(|value| metric.number(value)) {
-                text.sample(metric.name, &labels, number);
             }
         }
     }
