@@ -194,3 +194,22 @@ fn a_node_whose_address_another_one_has_taken_is_forgotten() {
         assert_eq!(values(&mesh, &[0, 1], 70_000), ["1", "1"]);
     }
 }
+
+/// The member must not take itself for a newcomer that has brought in deleted data. The node that
+/// it would rejoin at may be without data itself.
+#[test]
+fn a_member_keeps_its_data_when_another_is_forgotten_right_after_they_agreed() {
+    let mut mesh = Mesh::default();
+    (1..=3).for_each(|node| mesh.join(Node::new(node, node, WINDOW_BYTES), 0));
+    mesh.run(50..700);
+    let Node { engine, keyspace } = &mesh.nodes[2];
+    assert!(engine.status(keyspace, at(700)).view_agreed);
+    (0..3).for_each(|node| mesh.cut_off(node, 700));
+    mesh.nodes.push(Node::new(4, 4, WINDOW_BYTES));
+    mesh.connect(3, 1, 700);
+    mesh.run(700..800);
+    assert!(mesh.nodes[3].engine.forget(1));
+    mesh.connect(3, 2, 800);
+    mesh.run(800..900);
+    assert!(!mesh.nodes[2].engine.greeting().is_outdated);
+}

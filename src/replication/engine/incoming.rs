@@ -302,6 +302,9 @@ impl Engine {
             }
         }
         self.peers.publish_types();
+        if !self.view.is_quorum() && self.reports().agreed() {
+            self.view.note_agreed();
+        }
         let Engine { identity, versions, view, peers, .. } = self;
         self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
         self.report_progress();

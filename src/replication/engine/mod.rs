@@ -437,8 +437,7 @@ impl Engine {
     fn forget_missing(&mut self, now: Now) {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
         let here: BTreeSet<u32> = up.chain([self.settings().node]).collect();
-        let is_agreed = self.reports().agreed();
-        for (node, is_replaced) in self.view.missing(is_agreed, &here) {
+        for (node, is_replaced) in self.view.missing(&here) {
             let Some(peer) = self.peers.get(&node) else { continue };
             let away_ms = peer.away_ms(now);
             if self.detector.health(node) == Some(Health::Alive) {

@@ -143,6 +143,19 @@ impl View {
         &self.quorum
     }
 
+    /// Whether the present members are those that last agreed on the view.
+    #[must_use]
+    pub fn is_quorum(&self) -> bool {
+        self.members().map(|entry| &entry.node).eq(&self.quorum)
+    }
+
+    /// Records that the present members agree on the view.
+    pub fn note_agreed(&mut self) {
+        if self.others().next().is_some() {
+            self.quorum = self.members().map(|entry| entry.node).collect();
+        }
+    }
+
     /// Takes over the quorum of an earlier run, after the entries of its view.
     pub fn restore_quorum(&mut self, quorum: Vec<u32>) {
         (self.quorum, self.met_earlier) = (quorum, self.met().collect());
@@ -151,13 +164,9 @@ impl View {
     /// Whether this side of a network partition may decide which members are forgotten: the side of
     /// the majority or, of two halves, the one with the lowest node id. Otherwise both sides would
     /// forget each other. This has to hold among the members that last agreed on the view, and also
-    /// among the present ones, some of which may have joined on this side since. `is_agreed` means
-    /// that the present members agree.
-    fn decides(&mut self, is_agreed: bool, is_here: impl Fn(&u32) -> bool) -> bool {
+    /// among the present ones, some of which may have joined on this side since.
+    fn decides(&self, is_here: impl Fn(&u32) -> bool) -> bool {
         let members: Vec<u32> = self.members().map(|entry| entry.node).collect();
-        if is_agreed && members.len() > 1 {
-            self.quorum.clone_from(&members);
-        }
         let decides = |members: &[u32]| {
             let here = members.iter().filter(|node| is_here(node)).count();
             let has_lowest = members.first().is_some_and(&is_here);
@@ -173,10 +182,10 @@ impl View {
 
     /// The members that are not `here`, if this side of a network partition may forget them. Each
     /// comes with whether another member runs at its address: then it has lost its data, and was
-    /// started again with an empty `dir`. `is_agreed` means that the members agree on the view.
+    /// started again with an empty `dir`.
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
-    pub fn missing(&mut self, is_agreed: bool, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
+    pub fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
         let (present, away): (Vec<&Entry>, Vec<&Entry>) =
             self.members().partition(|entry| here.contains(&entry.node));
         let is_taken = |address: &str| present.iter().any(|entry| entry.address == address);
@@ -184,7 +193,7 @@ impl View {
             away.iter().map(|entry| (entry.node, is_taken(&entry.address))).collect();
         // A node that was replaced is not on the other side of a network partition.
         let is_here = |node: &u32| here.contains(node) || missing.get(node) == Some(&true);
-        let decides = self.decides(is_agreed, is_here);
+        let decides = self.decides(is_here);
         let has_group_here = |node: u32| {
             here.iter().any(|other| self.is_member(*other) && self.are_in_one_group(node, *other))
         };
@@ -351,8 +360,9 @@ mod tests {
             view.merge(&Entry::member(node, 5, &format!("{node}:1")));
             view.slot_map.join_group(node, 5, group);
         }
-        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 3])), []);
-        assert_eq!(view.missing(true, &BTreeSet::from([1, 2, 4])), [(3, false), (5, false)]);
+        view.note_agreed();
+        assert_eq!(view.missing(&BTreeSet::from([1, 2, 3])), []);
+        assert_eq!(view.missing(&BTreeSet::from([1, 2, 4])), [(3, false), (5, false)]);
     }
 
     #[test]
