@@ -179,7 +179,7 @@ impl Shared {
         let Some(disk) = self.node.disk() else { return };
         let is_awaited = {
             let engine = self.cluster.engine.lock();
-            engine.holds_back() || engine.journal_bytes() >= JOURNAL_BYTES
+            engine.holds_back() || engine.wants_sync() || engine.journal_bytes() >= JOURNAL_BYTES
         };
         if is_awaited {
             disk.request_write();
@@ -308,5 +308,55 @@ impl Drop for Link {
         // Something else may be due now, such as dialling, or closing the connection in the other
         // direction.
         self.shared.cluster.wake.notify_one();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::Disk;
+    use crate::peer::settings::{NodeIdentity, settings};
+    use crate::store::ChangeHistory;
+
+    fn engine(node: u32, now: Now) -> Engine {
+        let address = format!("node-{node}:7000");
+        let id = NodeIdentity { node, epoch: node, incarnation: 1, address, survives: true };
+        Engine::new(settings(&Config::default(), id), 1, now)
+    }
+
+    /// The disk thread wakes by itself only once a second. Nodes that start together would answer
+    /// `-LOADING` for that long, because a node tells a new member nothing before its log names it.
+    #[test]
+    fn a_new_member_wakes_the_disk_thread() {
+        let now = Now { wall_ms: 1, mono_ms: 0 };
+        let (mut mine, mut other) = (engine(1, now), engine(2, now));
+        mine.keep_journal();
+        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);
+        let cluster = Arc::new(Cluster::new(mine));
+        let disk = Arc::new(Disk::without_files(cluster.clone()));
+        let node = Node::new(Config::default(), keyspace, 1);
+        node.set_disk(disk.clone());
+        let shared = Shared::new(Arc::new(node), cluster, InternalConnector::new().0);
+        let wakes_disk = || {
+            shared.write_if_awaited();
+            disk.wait_until(Instant::now())
+        };
+        let sync = || {
+            shared.engine(|engine, now| {
+                let group = engine.take_group(&shared.node.keyspace, now).expect("records");
+                engine.kept(group.number);
+            });
+        };
+        assert!(wakes_disk(), "the log does not name this node's epoch yet");
+        sync();
+        assert!(!wakes_disk());
+
+        shared.engine(|engine, now| {
+            let resume = other.accept(2, engine.greeting(), now).expect("admission");
+            engine.opened(2, "node-2:7000", other.greeting(), resume, now).expect("a connection");
+        });
+        assert!(wakes_disk(), "the log does not name the member yet");
+        sync();
+        assert!(!wakes_disk());
     }
 }
