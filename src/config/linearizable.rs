@@ -72,7 +72,17 @@ pub(super) fn needs_quotes(prefix: &[u8]) -> bool {
         || prefix.ends_with(b".conf")
 }
 
-fn written(prefix: &[u8]) -> String {
+/// Whether a word looks like a pattern or a list, which people put in quotes without meaning it
+/// literally.
+pub(super) fn needs_escape(prefix: &[u8]) -> bool {
+    prefix.ends_with(b"*") || prefix.ends_with(b",") || prefix.windows(2).any(|pair| pair == b":,")
+}
+
+/// Formats a prefix so that a configuration file accepts it.
+pub(super) fn written(prefix: &[u8]) -> String {
+    if needs_escape(prefix) {
+        return quote(prefix).replace('*', "\\x2a").replace(',', "\\x2c");
+    }
     if needs_quotes(prefix) { quote(prefix) } else { String::from_utf8_lossy(prefix).into_owned() }
 }
 
@@ -85,13 +95,6 @@ fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static
         }
         if !argument.iter().all(|byte| byte.is_ascii_graphic() && *byte != b'"') {
             return Err("argument must be printable ASCII without blanks and quotes");
-        }
-        // People put these in quotes without meaning them literally.
-        if argument.ends_with(b"*") {
-            return Err("a prefix is not a pattern: leave out the *");
-        }
-        if argument.ends_with(b",") || argument.windows(2).any(|pair| pair == b":,") {
-            return Err("prefixes are separated by blanks, not by commas");
         }
         if !prefixes.iter().any(|known| known == argument) {
             prefixes.push(argument.to_vec());

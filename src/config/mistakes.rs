@@ -1,6 +1,6 @@
 //! Refuses lines that would be valid, but would mean something else than their author thinks.
 
-use super::linearizable::needs_quotes;
+use super::linearizable::{needs_escape, needs_quotes, written};
 use super::table::{self, Directive};
 use super::{Config, ConfigError, Line};
 
@@ -32,7 +32,7 @@ impl Config {
             let words = words_of(directive, arguments, line, form);
             check_comment(directive, &words)?;
             if directive.name == "linearizable-prefix" {
-                check_prefixes(&words, form)?;
+                check_prefixes(&words, line, form)?;
             }
         }
         if let [first, _, ..] = arguments
@@ -84,9 +84,10 @@ fn check_comment(directive: &Directive, words: &[Word<'_>]) -> Result<(), Config
 
 /// Refuses prefixes that look like the syntax of another format. Every word is a valid prefix, and
 /// with a wrong one the keys would not be linearizable although nothing fails.
-fn check_prefixes(words: &[Word<'_>], form: Form) -> Result<(), ConfigError> {
-    // A shell passes on a leading `#` only if it is in quotes.
+fn check_prefixes(words: &[Word<'_>], line: &Line<'_>, form: Form) -> Result<(), ConfigError> {
     let is_meant = |word: &Word<'_>| match word.text {
+        text if needs_escape(text) => String::from_utf8_lossy(line.text).contains(&written(text)),
+        // A shell passes on a leading `#` only if it is in quotes.
         [b'#', rest @ ..] if form == Form::Flag => !needs_quotes(rest),
         text => word.is_quoted || !needs_quotes(text),
     };
@@ -94,8 +95,9 @@ fn check_prefixes(words: &[Word<'_>], form: Form) -> Result<(), ConfigError> {
         None => Ok(()),
         Some(word) => Err(ConfigError::invalid(format!(
             "{} does not look like a prefix: prefixes are separated by blanks, and have no \
-             wildcards. If it is one, put it in quotes in a configuration file",
-            super::quote(word.text)
+             wildcards. If it is one, write it as {} in a configuration file",
+            super::quote(word.text),
+            written(word.text)
         ))),
     }
 }

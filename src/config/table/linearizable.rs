@@ -25,7 +25,7 @@ No two INCRs of such a key get the same reply, whichever nodes the clients use. 
 repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes, and
 `appendonly yes`. Prefixes are separated by blanks, and are not patterns. One that contains any of
 `# , ; * ' \\`, begins with `-`, `=`, `[`, `//`, `${` or `$(`, or ends with `.conf` has to be in quotes
-in a file. None may end with `*` or `,`, or contain `:,`.",
+in a file. If it ends with `*` or `,`, or contains `:,`, these two are written `\\x2a` and `\\x2c`.",
         ),
         Directive::new(
             "linearizable-read-quorum",

@@ -210,6 +210,22 @@ fn a_prefix_that_looks_like_a_mistake_needs_quotes() {
     everywhere(prefix, "a:*").into_iter().for_each(|it| assert_refused(prefix, it));
 }
 
+/// Prefixes cannot change after the first start, and earlier releases have accepted these.
+#[test]
+fn a_prefix_that_looks_like_a_pattern_or_a_list_needs_an_escape() {
+    let prefix = table::find(b"linearizable-prefix").expect("a directive");
+    for (word, escaped) in
+        [("a:*", r#""a:\x2a""#), ("a,", r#""a\x2c""#), ("a:,b:", r#""a:\x2cb:""#)]
+    {
+        let error = file(prefix, &quoted(&[word], " ")).expect_err(word);
+        assert!(error.contains(escaped), "{error}");
+        let config = file(prefix, escaped).expect(escaped);
+        assert_eq!(config.linearizable.prefixes, [word.as_bytes()]);
+        let rewritten = config::rewrite(b"", &config, Extent::Changed);
+        assert!(read(&String::from_utf8_lossy(&rewritten), &[]) == Ok(config), "{word}");
+    }
+}
+
 #[test]
 fn values_of_redis_may_begin_with_a_number_sign() {
     let hash = "0".repeat(64);
