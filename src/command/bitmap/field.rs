@@ -116,7 +116,10 @@ fn run(call: &mut Call<'_, '_>, steps: &[Step], last: Option<u64>) -> Result<(),
         let before = read(call, key, step)?;
         match step.outcome(before) {
             Outcome::Read => call.reply.integer(before),
-            Outcome::Refused => call.reply.null(),
+            Outcome::Refused => {
+                call.keys.make_raw(key);
+                call.reply.null();
+            }
             Outcome::Write { value, answer } => {
                 write(call, key, step, value)?;
                 is_changed |= is_grown || value != before;

@@ -131,6 +131,15 @@ impl Keys<'_> {
         extended
     }
 
+    /// BITFIELD: Redis encodes a text as `raw` even if the write fails on overflow. Clients that
+    /// watch the key are not notified.
+    pub fn make_raw(&mut self, key: KeyRef<'_>) {
+        self.change(key, |entry, _| {
+            entry.form = TextForm::Grown;
+            false
+        });
+    }
+
     /// BITOP: replaces the key by this text without a deadline, as SET does. Redis encodes it as
     /// `raw`.
     pub fn put_raw(&mut self, key: KeyRef<'_>, text: &[u8]) {
