@@ -44,7 +44,7 @@ pub async fn show(
         add_loads(&cluster, peers.into_iter().flatten());
         overview.insert("time_ms".to_owned(), unix_ms().into());
         overview.insert("started_ms".to_owned(), app.node.started_ms.into());
-        overview.insert("keys".to_owned(), cluster["totals"]["keys"].clone());
+        overview.insert("keys".to_owned(), own_keys(&cluster));
         overview.insert("cluster".to_owned(), cluster);
         overview.insert("limits".to_owned(), limits(&app));
         overview.insert("disk".to_owned(), disk(&app, &info));
@@ -69,6 +69,12 @@ fn add_loads<'v>(cluster: &Value, peers: impl Iterator<Item = &'v mut Value>) {
             })
         });
     }
+}
+
+/// Returns the number of keys that this node holds.
+fn own_keys(cluster: &Value) -> Value {
+    let mut nodes = cluster["nodes"].as_array().into_iter().flatten();
+    nodes.find(|node| node["is_self"] == true).map_or(Value::Null, |node| node["keys"].clone())
 }
 
 fn limits(app: &App) -> Value {

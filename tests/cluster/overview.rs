@@ -113,7 +113,9 @@ fn any_node_shows_all_nodes_and_counts_each_key_once() {
     eventually("the dashboard has the keys of both groups", || {
         let response = get(http_port, "/overview");
         let body = response.split_once("\r\n\r\n").expect("a body").1;
-        serde_json::from_str::<Value>(body).expect("JSON")["keys"] == KEYS
+        let overview: Value = serde_json::from_str(body).expect("JSON");
+        // The released field counts the keys of this node.
+        overview["cluster"]["totals"]["keys"] == KEYS && overview["keys"] == KEYS - in_b()
     });
 
     tell(&mut cluster.connect(3), &["CONFIG SET maxmemory 1"]);
