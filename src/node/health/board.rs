@@ -13,11 +13,14 @@ use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Longest time between two reports of this node to its peers.
 const REPORTED_EVERY_MS: u64 = 5_000;
 /// Age up to which a connection may be one on which no report was sent yet.
 const NEW_CONNECTION_MS: u64 = 2_000;
+/// Longest wait for a pause between scripts, in which the keys are counted.
+const SCRIPT_WAIT: Duration = Duration::from_millis(100);
 
 /// Returns a problem if there is one of its kind. [`Facts`] has the current state of the node, and
 /// [`Rises`] the latest events.
@@ -49,7 +52,7 @@ impl Board {
     pub fn check(&self, node: &Node) {
         let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
-        let (facts, _) = self.refresh(node);
+        let (facts, _) = self.refresh(node, SCRIPT_WAIT);
         let report = self.0.lock().due_report(&facts);
         if let Some((cluster, vitals)) = node.cluster.as_ref().zip(report) {
             cluster.send_vitals(&vitals);
@@ -59,15 +62,15 @@ impl Board {
     /// Looks for problems, and describes the cluster. The caller must hold no key.
     #[must_use]
     pub fn overview(&self, node: &Node) -> Overview {
-        let (facts, problems) = self.refresh(node);
+        let (facts, problems) = self.refresh(node, Duration::ZERO);
         Overview::of(&facts, problems)
     }
 
-    fn refresh(&self, node: &Node) -> (Facts, Problems) {
+    fn refresh(&self, node: &Node, script_wait: Duration) -> (Facts, Problems) {
         // What may have to wait comes before the lock, which the HTTP thread takes, too.
         let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
         let vitals = node.cluster.as_ref().and_then(|cluster| cluster.vitals());
-        let keys = key_counts::count(&node.keyspace, status.as_ref());
+        let keys = key_counts::count(&node.keyspace, status.as_ref(), script_wait);
         let mut state = self.0.lock();
         state.measured.update(status.as_ref(), vitals, keys);
         let mut facts = Facts::of(node, status, &state.measured);

@@ -6,13 +6,14 @@
 use crate::base::key_slot;
 use crate::replication::{Home, KeyCounts, MovingKeys, Status};
 use crate::store::Keyspace;
+use std::time::Duration;
 
 /// Number of keys after which a sample of a database takes no further shard.
 const SAMPLE_KEYS: usize = 10_000;
 
-/// Counts the keys; `None` while a script runs, which may hold some of them.
-pub fn count(keyspace: &Keyspace, cluster: Option<&Status>) -> Option<KeyCounts> {
-    let _beside_scripts = keyspace.locks.block_scripts_now()?;
+/// Counts the keys; `None` if a script, which may hold some of them, runs for all of `wait`.
+pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> Option<KeyCounts> {
+    let _beside_scripts = keyspace.locks.block_scripts_for(wait)?;
     let databases = (0..keyspace.databases()).map(|db| (db, keyspace.visible_keys(db)));
     let databases: Vec<(u16, u64)> = databases.filter(|(_, keys)| *keys > 0).collect();
     let held = databases.iter().map(|(_, keys)| keys).sum();
