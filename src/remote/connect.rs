@@ -54,7 +54,8 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
         Target::Tcp { host, port } => {
             let client = Client::connect_within((host.as_str(), *port), PING_TIMEOUT);
             match &login.tls {
-                Some(tls) => client.and_then(|client| {
+                Some(tls) => client.and_then(|mut client| {
+                    client.set_timeout(Some(PING_TIMEOUT))?;
                     let name = tls.name.as_deref().unwrap_or(host);
                     client.start_tls(name, tls.config().map_err(io::Error::other)?)
                 }),

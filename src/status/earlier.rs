@@ -1,13 +1,33 @@
 //! The overview from a node of an earlier release, as far as its INFO and CLUSTER NODES tell it.
 
 use crate::base::{FIRST_GROUP, KEY_SLOTS};
+use crate::cli::{Login, Target};
 use crate::client::{Client, Reply};
 use crate::node::health::{
     GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems, Severity, Totals,
 };
-use crate::remote::{RemoteError, ask, call};
+use crate::remote::{self, RemoteError, ask, call};
 use crate::resp::info_text::{field, fields, numbered};
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Time after which no further node is tried.
+const SEARCH: Duration = Duration::from_secs(3);
+
+/// Returns the overview of a node in `partial` that has `INFO health` and accepts the login.
+pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
+    let begun = Instant::now();
+    let others = partial.nodes.iter().filter(|node| !node.is_self && node.state == NodeState::Up);
+    let mut others: Vec<&NodeView> = others.collect();
+    // A node that has just frozen is still up, and would use up the time.
+    others.sort_by_key(|node| node.last_contact_ms);
+    others.into_iter().take_while(|_| begun.elapsed() < SEARCH).find_map(|node| {
+        let (host, port) = node.address.as_ref()?.rsplit_once(':')?;
+        let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
+        let login = Login { target: Target::Tcp { host, port }, ..login.clone() };
+        remote::overview(&mut remote::connect_for_info(&login).ok()?).ok()?
+    })
+}
 
 /// Asks a node that has no `INFO health`. Nobody can tell from the result that all is well, so it
 /// always has a problem.
@@ -45,10 +65,10 @@ fn parse(info: &str, cluster_nodes: &str) -> Overview {
         groups.push(group(FIRST_GROUP, KEY_SLOTS as u64));
     }
     let time_ms = field(info, "server_time_usec").parse::<u64>().unwrap_or(0) / 1000;
-    let title = "The node that was asked runs an earlier release, which reports no problems here";
+    let title = "The node that was asked runs an earlier release, which does not list its problems";
     let problem = Problem::new(Severity::Warning, "earlier-release", title)
         .effect("It knows neither the statistics of the other nodes nor the progress of moves.")
-        .advice("Ask a node that was upgraded, or GET /problems on the http-port of this one.")
+        .advice("Ask an upgraded node by its own address, or GET /problems on an http-port.")
         .docs("monitoring.md#earlier-releases")
         .since(time_ms);
     let mut problems = Problems::default();

@@ -1,7 +1,8 @@
 //! `headcount status`: the whole cluster on one screen.
 //!
 //! Only one node is asked, which knows the health of all (see `node::health`). So no other client
-//! port has to be reachable, and a node that hangs delays nothing.
+//! port has to be reachable, and a node that hangs delays nothing. A node of an earlier release
+//! cannot tell, so an upgraded one is asked in its place.
 
 mod earlier;
 mod screen;
@@ -103,7 +104,10 @@ impl Server<'_> {
             self.client.take().map_or_else(|| remote::connect_for_info(self.login), Ok)?;
         let mut overview = match remote::overview(&mut client)? {
             Some(overview) => overview,
-            None => earlier::overview(&mut client)?,
+            None => {
+                let partial = earlier::overview(&mut client)?;
+                earlier::ask_upgraded(self.login, &partial).unwrap_or(partial)
+            }
         };
         self.client = Some(client);
         // A server without peers announces no address.

@@ -1,9 +1,11 @@
 //! `headcount status` on a server without peers. `tests/cluster/overview.rs` has clusters.
 
 use crate::support::{Running, Server, eventually, free_port, program, show};
+use headcount::client::{Limits, Reply, read_reply};
 use rustix::process::Signal;
 use serde_json::Value;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
 fn command(port: u16, flags: &[&str]) -> Command {
@@ -77,6 +79,50 @@ fn watching_outlasts_a_restart() {
     await_status("unknown");
     server.start_again();
     await_status("ok");
+}
+
+/// Runs the subcommand against a mock of an earlier release, whose peer has this client port.
+fn status_of_earlier_release(peer_port: u16) -> (Option<i32>, String, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = listener.local_addr().expect("an address").port();
+    let mock = std::thread::spawn(move || {
+        let mut client = BufReader::new(listener.accept().expect("a client").0);
+        while let Ok(Reply::Array(words)) = read_reply(&mut client, Limits::default()) {
+            let text = match &words[..] {
+                [_] => "node_id:01\r\npeer0:node=02,health=alive,link=up\r\n".to_owned(),
+                [_, Reply::Bulk(word)] if word == b"NODES" => format!("02 127.0.0.1:{peer_port}@1"),
+                _ => String::new(),
+            };
+            write!(client.get_mut(), "${}\r\n{text}\r\n", text.len()).expect("a reply");
+        }
+    });
+    let result = status(port, &[]);
+    mock.join().expect("the mock to end");
+    result
+}
+
+#[test]
+fn an_upgraded_node_is_asked_in_place_of_an_earlier_release() {
+    let upgraded = Server::headcount(&["--appendfsync", "no"]);
+    let (code, screen, _) = status_of_earlier_release(upgraded.port);
+    assert!(code == Some(0) && screen.starts_with("All is well\n"), "{screen}");
+    let (code, screen, _) = status_of_earlier_release(free_port());
+    assert!(code == Some(1) && screen.contains("runs an earlier release"), "{screen}");
+}
+
+#[test]
+fn a_frozen_node_is_given_up() {
+    let server = Server::headcount(&[]);
+    server.send_signal(Signal::STOP);
+    let asked = [&[][..], &["--tls", "--insecure"]].map(|flags| {
+        let child = command(server.port, flags).stderr(Stdio::null()).spawn();
+        Running(child.expect("the program to run"))
+    });
+    for mut asked in asked {
+        eventually("it gives up", || asked.0.try_wait().expect("a child").is_some());
+        assert_eq!(asked.0.wait().expect("a child").code(), Some(1));
+    }
+    server.send_signal(Signal::CONT);
 }
 
 #[test]
