@@ -131,6 +131,7 @@ fn group_row(group: &GroupView, now_ms: u64) -> Row {
         GroupState::NoSlots => Cell::plain("no slots"),
         GroupState::SingleCopy => Cell::new(Tone::Doubtful, "single copy"),
         GroupState::Degraded => Cell::new(Tone::Doubtful, "degraded"),
+        GroupState::DataLost => Cell::new(Tone::Bad, "data lost"),
         GroupState::Down => Cell::new(Tone::Bad, "down"),
         GroupState::Unknown => Cell::plain(UNKNOWN),
     };
@@ -199,13 +200,18 @@ fn moves(moves: &[Move], style: Style) -> String {
             (None, MovePhase::Cancelling) => Cell::plain("cancelling"),
             (None, MovePhase::Unknown) => Cell::plain(UNKNOWN),
         };
+        let time_left = match it.seconds_left {
+            _ if it.phase != MovePhase::Copying || it.stalled_on.is_some() => Cell::plain(""),
+            Some(0..2) => Cell::plain("1 s"),
+            left_s => known(left_s, |left_s| time(left_s.saturating_mul(1000))),
+        };
         [
             Cell::plain(format!("{} -> {}", it.from, it.to)),
             state,
             Cell::plain(grouped(it.slots)),
             known(it.keys, grouped),
             known(it.percent, |percent| format!("{} {percent:2} %", bar(percent, 100))),
-            known(it.seconds_left, |left_s| time(left_s.max(2).saturating_mul(1000))),
+            time_left,
         ]
     };
     let columns = [

@@ -1,10 +1,11 @@
 //! Each disaster of docs/recovery.md happens to a cluster with three groups, and is mended by the
-//! shell commands of that page.
+//! shell commands of that page. `headcount status` is asked before, during and after it.
 
 mod site;
 
 use crate::clients::{ask, try_ask};
 use crate::support::eventually;
+use serde_json::Value;
 use site::Site;
 
 const KEYS: i64 = 60;
@@ -21,7 +22,38 @@ fn backed_up() -> Option<Site> {
     count(&site, 7006, 2);
     expect(&site, 7001, |_| 7);
     site.follow("# Recovery", "");
+    expect_well(&site, 7001, KEYS);
     Some(site)
+}
+
+/// Waits until `headcount status` reports exactly these problems, these groups that are not ok, and
+/// this number of keys. Returns its output.
+fn expect_status(site: &Site, port: u16, problems: &[&str], groups: &[&str], keys: i64) -> Value {
+    let (mut status, mut seen) = (Value::Null, String::new());
+    let wanted = format!("{problems:?} {groups:?} {keys}");
+    eventually(&format!("the status at {port} is {wanted}"), || {
+        let is_well;
+        (is_well, status) = site.status(port);
+        let list = |name: &str| status[name].as_array().into_iter().flatten();
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        // A busy machine may rightly be reported, which has nothing to do with the disaster.
+        let relevant = list("problems").filter(|it| !it.to_string().contains("The disk is slow"));
+        let kinds: Vec<_> = relevant.map(|it| text(&it["kind"])).collect();
+        let states = list("groups").filter(|it| it["state"] != "ok");
+        let states: Vec<_> =
+            states.map(|it| text(&it["name"]) + " " + &text(&it["state"])).collect();
+        let now = format!("{kinds:?} {states:?} {}", status["totals"]["keys"]);
+        if now != seen {
+            println!("status at {port}: {now}");
+            seen = now;
+        }
+        seen == wanted && is_well == (list("problems").count() == 0)
+    });
+    status
+}
+
+fn expect_well(site: &Site, port: u16, keys: i64) {
+    expect_status(site, port, &[], &[], keys);
 }
 
 fn count(site: &Site, port: u16, by: i64) {
@@ -74,7 +106,11 @@ fn a_lost_node_is_replaced_in_its_group() {
     let Some(mut site) = backed_up() else { return };
     count(&site, 7001, 1_000);
     let lost = site.lose(&[7005]);
-    site.follow("## A node is lost", &lost);
+    expect_status(&site, 7001, &["peer-away", "single-copy"], &["b degraded"], KEYS);
+    site.follow_and_check("## A node is lost", &lost, "redis-cli", |site| {
+        expect_status(site, 7008, &["peer-away"], &["b degraded"], KEYS);
+    });
+    expect_well(&site, 7001, KEYS);
     assert_eq!((site.info(7008, "group"), site.info(7001, "peers")), ("b".into(), "6".into()));
     site.lose(&[7004]);
     expect(&site, 7001, |_| 1_007);
@@ -88,11 +124,20 @@ fn a_lost_group_is_restored_and_the_others_keep_what_they_have() {
     let _: i64 = ask(&mut site.connect(7001), &format!("DEL k{deleted}"));
     collect_garbage(&site, &[7001, 7004, 7006]);
     let lost = site.lose(&OF_B);
-    let said = site.follow("## A group is lost", &lost);
+    let left = KEYS - 1 - of_b.len() as i64;
+    expect_status(&site, 7001, &["group-down", "peer-away"], &["b down"], left);
+    let said = site.follow_and_check("## A group is lost", &lost, "headcount restore", |site| {
+        for port in [7001, 7008] {
+            let status =
+                expect_status(site, port, &["data-lost", "peer-away"], &["b data-lost"], left);
+            assert_eq!(status["problems"][0]["command"], "headcount restore BACKUP --group b");
+        }
+    });
     assert!(said.contains(&format!("Restored {} keys", of_b.len())), "{said}");
     let restored = |key| if of_b.contains(&key) { 7 } else { i64::from(key != deleted) * 1_007 };
     for port in [7001, 7006, 7008, 7009] {
         expect(&site, port, restored);
+        expect_well(&site, port, KEYS - 1);
     }
 
     // The cluster collects garbage again, and another restore counts nothing twice.
@@ -115,8 +160,30 @@ fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
     // The node that has joined later has to know of the loss, too.
     site.lose(&[7008]);
     expect(&site, 7001, |key| if of_b.contains(&key) { 1_000 } else { 1_007 });
+    let problems = ["peer-away", "single-copy"];
+    expect_status(&site, 7001, &[&["data-lost"], &problems[..]].concat(), &["b data-lost"], KEYS);
     site.run("headcount restore counts.hcb --port 7001");
     expect(&site, 7001, |_| 1_007);
+    expect_status(&site, 7001, &problems, &["b degraded"], KEYS);
+}
+
+#[test]
+fn a_loss_outlasts_a_later_backup_and_ends_with_a_restart() {
+    let Some(mut site) = backed_up() else { return };
+    let lost = site.lose(&OF_B);
+    site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
+    site.start_node(7008, "b");
+    site.start_node(7009, "b");
+    count(&site, 7001, 1_000);
+    site.run("headcount dump --port 7001 > later.hcb");
+    site.run("headcount restore later.hcb --group b --port 7001");
+    for port in [7008, 7009, 7001] {
+        expect_status(&site, port, &["data-lost"], &["b data-lost"], KEYS);
+    }
+    site.restart(7009);
+    for port in [7008, 7001] {
+        expect_well(&site, port, KEYS);
+    }
 }
 
 #[test]
@@ -135,6 +202,7 @@ fn a_group_that_has_its_data_keeps_its_deletions() {
         site.run(&format!("redis-cli -p 7001 CLUSTER FORGET {lost}"));
     }
     expect(&site, 7001, |key| i64::from(key != deleted) * 7);
+    expect_well(&site, 7001, KEYS - 1);
     site.fail("headcount restore counts.hcb --port 7001");
     expect(&site, 7001, |key| i64::from(key != deleted) * 7);
 }
@@ -143,13 +211,18 @@ fn a_group_that_has_its_data_keeps_its_deletions() {
 fn a_lost_cluster_is_restored_while_clients_use_the_new_one() {
     let Some(mut site) = backed_up() else { return };
     site.lose(&[7001, 7002, 7003, 7004, 7005, 7006, 7007]);
+    let (is_well, status) = site.status(7001);
+    assert!(!is_well && status["status"] == "unknown", "{status}");
     site.start_nodes();
     site.run("headcount rebalance --port 7001");
+    // A new cluster cannot know that there was an earlier one.
+    expect_well(&site, 7001, 0);
     count(&site, 7001, 1_000);
     collect_garbage(&site, &[7001, 7004, 7006]);
     site.follow("## All nodes are lost", "");
     for port in [7002, 7005, 7007] {
         expect(&site, port, |_| 1_007);
+        expect_well(&site, port, KEYS);
     }
 }
 
@@ -158,11 +231,13 @@ fn a_wrong_flushall_is_undone() {
     let Some(mut site) = backed_up() else { return };
     let _: () = ask(&mut site.connect(7002), "FLUSHALL");
     expect(&site, 7001, |_| 0);
+    expect_well(&site, 7001, 0);
     count(&site, 7001, 1_000);
     let _: i64 = ask(&mut site.connect(7001), "INCR later");
     site.follow("## Keys were deleted by mistake", "");
     for port in [7002, 7005, 7007] {
         expect(&site, port, |_| 7);
         assert_eq!(ask::<i64>(&mut site.connect(port), "GET later"), 1);
+        expect_well(&site, port, KEYS + 1);
     }
 }

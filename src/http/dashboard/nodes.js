@@ -8,7 +8,7 @@ const COLUMNS = [
   { title: 'Operations', class: 'right extra' }, { title: 'Clients', class: 'right wide' }, { title: 'Lag', class: 'right extra' },
   { title: 'Clock', class: 'right wide' }, { title: 'Version', class: 'right wide' }, { title: 'Last backup', class: 'right wide' },
 ];
-const TONES = { ok: 'good', up: 'good', down: 'bad', 'no-slots': 'soft' };
+const TONES = { ok: 'good', up: 'good', down: 'bad', 'data-lost': 'bad', 'no-slots': 'soft' };
 
 let known = new Map();
 export const knownNodes = () => known.size;

@@ -11,7 +11,7 @@ use crate::base::{FIRST_GROUP, KEY_SLOTS};
 use crate::replication::{GroupStatus, Status};
 
 /// Checks whose problems come before those of single nodes.
-pub const OUTAGES: &[Check] = &[group_down];
+pub const OUTAGES: &[Check] = &[data_lost, group_down];
 pub const CHECKS: &[Check] = &[single_copy, only_node, stalled_move];
 
 /// Formats the names of groups, as in `group 'a'` or `the groups 'a', 'b'`.
@@ -20,11 +20,42 @@ fn named(groups: &[GroupStatus<'_>]) -> String {
     format!("{} {}", if names.len() == 1 { "group" } else { "the groups" }, names.join(", "))
 }
 
+/// Returns the share of all key slots that these groups have.
+fn percent(groups: &[GroupStatus<'_>]) -> usize {
+    (100 * groups.iter().map(|group| group.slots).sum::<usize>()).div_ceil(KEY_SLOTS)
+}
+
+/// Returns the command that restores the keys of these groups.
+fn restore(groups: &[GroupStatus<'_>]) -> String {
+    let options: Vec<String> = groups.iter().map(|it| format!("--group {}", it.name)).collect();
+    format!("headcount restore BACKUP {}", options.join(" "))
+}
+
+fn data_lost(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let status = facts.cluster.as_ref()?;
+    let groups = status.groups_lost();
+    let since_ms = groups.iter().filter_map(|group| status.losses.get(group.name)).min()?;
+    let title = format!("The data of {} is lost", named(&groups));
+    let problem = Problem::new(Severity::Critical, "data-lost", title)
+        .effect(format!(
+            "Nodes that have started empty answer for {} % of the key slots. Earlier keys are \
+             missing there, and counters have begun again at 0.",
+            percent(&groups)
+        ))
+        .advice(
+            "If a former node still has its dir, start it. Otherwise restore a backup from before \
+             the loss, which keeps what was counted since:",
+        )
+        .command(restore(&groups))
+        .docs("recovery.md#a-group-is-lost");
+    Some(problem.since(*since_ms))
+}
+
 fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
     let groups = facts.cluster.as_ref()?.groups_down();
     let first = groups.first()?.name;
     let title = format!("No node of {} can be reached", named(&groups));
-    let percent = (100 * groups.iter().map(|group| group.slots).sum::<usize>()).div_ceil(KEY_SLOTS);
+    let percent = percent(&groups);
     let (whose, group) = if groups.len() == 1 { ("its", first) } else { ("each group's", "NAME") };
     let problem = Problem::new(Severity::Critical, "group-down", title)
         .effect(format!(
@@ -34,7 +65,7 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Start one of {whose} nodes again. If their data is lost, start an empty node with \
              `cluster-group {group}`, and run:"
         ))
-        .command(format!("headcount restore BACKUP --group {group}"))
+        .command(restore(&groups))
         .docs("recovery.md#a-group-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
@@ -130,7 +161,7 @@ mod tests {
     use super::super::moves::{Tracker, tests::moving};
     use super::super::peers::tests::{facts, peer};
     use super::*;
-    use crate::replication::PeerStatus;
+    use crate::replication::{PeerStatus, Service};
 
     fn found(facts: &Facts) -> Vec<Problem> {
         OUTAGES.iter().chain(CHECKS).filter_map(|check| check(facts, &Rises::default())).collect()
@@ -157,6 +188,21 @@ mod tests {
         assert!(problem.effect.starts_with("Commands on 1 % of the key slots fail"), "{problem:?}");
         assert!(problem.advice.contains("`cluster-group b`"), "{problem:?}");
         assert_eq!(problem.command.as_deref(), Some("headcount restore BACKUP --group b"));
+    }
+
+    #[test]
+    fn data_is_lost_once_an_empty_node_answers_for_slots() {
+        let lost = |peer: PeerStatus| {
+            let group = peer.group.clone();
+            let mut facts = divided(vec![peer]);
+            facts.cluster.as_mut().expect("a cluster").losses.insert(group, 7_000);
+            data_lost(&facts, &Rises::default())
+        };
+        let problem = lost(in_b(peer(1))).expect("a problem");
+        assert_eq!((&*problem.title, problem.since_ms), ("The data of group 'b' is lost", 7_000));
+        assert_eq!(problem.command.as_deref(), Some("headcount restore BACKUP --group b"));
+        assert!(lost(in_b(PeerStatus { service: Service::Loading, ..peer(1) })).is_none());
+        assert!(lost(PeerStatus { group: "drained".to_owned(), ..peer(1) }).is_none());
     }
 
     #[test]

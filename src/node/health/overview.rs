@@ -64,6 +64,8 @@ pub enum GroupState {
     SingleCopy,
     /// Some of its nodes are not up.
     Degraded,
+    /// Its nodes have started empty, and no backup was restored since.
+    DataLost,
     /// None of its nodes can be reached.
     Down,
     /// A state of a later release.
@@ -229,12 +231,13 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
     let Some(status) = &facts.cluster else {
         return vec![view(FIRST_GROUP, KEY_SLOTS, GroupState::Ok)];
     };
+    let lost = status.groups_lost();
     let groups = status.groups().into_iter().map(|group| {
-        view(
-            group.name,
-            group.slots,
-            GroupState::of(group.name, group.slots + group.arriving > 0, nodes),
-        )
+        let state = match lost.contains(&group) {
+            true => GroupState::DataLost,
+            false => GroupState::of(group.name, group.slots + group.arriving > 0, nodes),
+        };
+        view(group.name, group.slots, state)
     });
     groups.collect()
 }

@@ -164,6 +164,7 @@ impl Engine {
             group: self.settings().group.clone(),
             slot_map: self.view.slot_map().clone(),
             moves_wait_for: self.moves_wait_for(),
+            losses: self.losses(),
             epoch,
             incarnation,
             address: address.clone(),

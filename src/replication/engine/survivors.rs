@@ -1,5 +1,5 @@
-//! Finds out whether this node's group has lost its data, so that a backup may be merged into it
-//! (`garbage::Survivors`).
+//! Finds out whether this node's group has lost its data, so that operators hear of it and a backup
+//! may be merged into it (`garbage::Survivors`).
 //!
 //! A node that starts without data assumes that its group has started from nothing, and says so in
 //! its version reports. It stops assuming it once a node of its group says otherwise, or its group
@@ -11,6 +11,7 @@ use crate::base::Stamp;
 use crate::replication::garbage::{LiveNode, Survivors};
 use crate::replication::groups::Home;
 use crate::replication::wire::message::{EmptyStart, Finding};
+use std::collections::BTreeMap;
 
 impl Engine {
     /// Revises whether this node's group has started from nothing, and what it has found then.
@@ -29,6 +30,26 @@ impl Engine {
         let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
         let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
         self.empty_start = joined.filter(|_| !gets_slots);
+        if let Some(start) = self.empty_start.as_mut().filter(|it| it.finding == Finding::Lost)
+            && self.collector.record().has_restored()
+        {
+            start.finding = Finding::Restored;
+        }
+    }
+
+    /// Returns the groups whose connected nodes agree that they have lost the group's data and have
+    /// not restored it, each with the Unix time in milliseconds at which it started empty.
+    pub(super) fn losses(&self) -> BTreeMap<String, u64> {
+        let mut starts = BTreeMap::from([(&*self.settings().group, self.empty_start)]);
+        for (node, peer) in self.peers.iter().filter(|(_, peer)| peer.is_up()) {
+            let reported = peer.version_report().and_then(|it| it.report.empty_start.0);
+            let known = starts.entry(self.view.slot_map().group_of(*node)).or_insert(reported);
+            *known = known.zip(reported).map(|(known, reported)| known.join(reported));
+        }
+        let lost = starts.into_iter().filter_map(|(group, start)| {
+            start.filter(|it| it.finding == Finding::Lost).map(|it| (group.to_owned(), it.at_ms))
+        });
+        lost.collect()
     }
 
     pub(super) fn survivors(&self) -> Survivors {
@@ -42,7 +63,7 @@ impl Engine {
                 is_in_my_group: self.view.is_in_my_group(*node),
             })
         });
-        let lost = self.empty_start.filter(|start| start.finding == Finding::Lost);
+        let lost = self.empty_start.filter(|start| start.finding >= Finding::Lost);
         let lost_ms = lost.map(|EmptyStart { at_ms, .. }| at_ms);
         Survivors { nodes: others.chain([me]).collect(), lost_ms }
     }

@@ -53,6 +53,8 @@ struct Inner {
     gc_epochs: VecDeque<(GcEpoch, VersionVector)>,
     /// Monotonic time at which a payload was last merged.
     merged_ms: Option<u64>,
+    /// Whether a payload from before the group lost its data was merged.
+    has_restored: bool,
 }
 
 impl Inner {
@@ -81,7 +83,9 @@ impl Collected {
 
     /// Admits a payload for which [`Collected::has_lost`] holds.
     pub fn admit_after_loss(&self, origin: &Origin, now: Now) {
-        self.0.lock().note_merged(origin, now);
+        let mut inner = self.0.lock();
+        inner.note_merged(origin, now);
+        inner.has_restored = true;
     }
 
     /// Decides whether a payload may be merged into a shard in which GC epochs up to `upto` were
@@ -111,6 +115,11 @@ impl Collected {
         }
         inner.note_merged(origin, now);
         Ok(())
+    }
+
+    /// Whether [`Collected::admit_after_loss`] has admitted a payload since this node started.
+    pub(in crate::replication) fn has_restored(&self) -> bool {
+        self.0.lock().has_restored
     }
 
     /// Whether a payload was merged so recently that more of the same backup may follow, which has

@@ -2,6 +2,7 @@
 
 use super::Status;
 use crate::replication::groups::Home;
+use crate::replication::wire::Service;
 use std::collections::BTreeSet;
 
 /// A group of nodes.
@@ -47,6 +48,21 @@ impl Status {
         };
         let mut groups = self.groups();
         groups.retain(|group| group.slots > 0 && !is_reached(group.name));
+        groups
+    }
+
+    /// The groups that answer for their slots although they have lost the keys. A node that is
+    /// still loading may yet get them from another node of its group.
+    #[must_use]
+    pub fn groups_lost(&self) -> Vec<GroupStatus<'_>> {
+        let reached = self.peers.iter().filter(|peer| peer.is_reached());
+        let nodes = reached.map(|peer| (&*peer.group, peer.service));
+        let nodes = nodes.chain([(&*self.group, self.service)]);
+        let serving = nodes.filter(|(_, service)| matches!(service, Service::Since(_)));
+        let serving: BTreeSet<&str> = serving.map(|(group, _)| group).collect();
+        let mut groups = self.groups();
+        groups.retain(|it| it.slots > 0 && self.losses.contains_key(it.name));
+        groups.retain(|it| serving.contains(it.name));
         groups
     }
 

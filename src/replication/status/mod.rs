@@ -8,6 +8,7 @@ pub use groups::GroupStatus;
 use super::groups::SlotMap;
 use super::wire::{ClientAddress, Service};
 use crate::base::decimal::Decimal;
+use std::collections::BTreeMap;
 
 /// The failure detector's opinion of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +85,9 @@ pub struct Status {
     pub slot_map: SlotMap,
     /// What the moves of slots are waiting for; empty if none is under way.
     pub moves_wait_for: Vec<String>,
+    /// The groups whose connected nodes have none of the group's earlier data, each with the Unix
+    /// time in milliseconds at which it started empty.
+    pub losses: BTreeMap<String, u64>,
     pub epoch: u32,
     pub incarnation: u64,
     pub address: String,

@@ -10,6 +10,7 @@ use std::process::{Child, Command, Stdio};
 use headcount::resp::info_text::field;
 use redis::Connection;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::clients::{ask, connect_to, try_ask};
@@ -87,8 +88,7 @@ impl Site {
     pub fn lose(&self, ports: &[u16]) -> String {
         let ids: Vec<String> = ports.iter().map(|port| self.info(*port, "node_id")).collect();
         for port in ports {
-            let pid = self.info(*port, "process_id").parse().ok().and_then(Pid::from_raw);
-            kill_process(pid.expect("a process id"), Signal::KILL).expect("a process");
+            kill_process(self.pid(*port), Signal::KILL).expect("a process");
             eventually("the node has ended", || !self.listens(*port));
             let data = self.folder.path().join(format!("node{}", port - 7_000));
             fs::remove_dir_all(data).expect("the node's directory");
@@ -104,14 +104,53 @@ impl Site {
         field(&ask::<String>(&mut self.connect(port), "INFO"), name).to_owned()
     }
 
+    /// Returns whether `headcount status --json` has succeeded on a node, and its output.
+    pub fn status(&self, port: u16) -> (bool, Value) {
+        let mut command = Command::new(program());
+        command.args(["status", "--json", "--port", &self.ports[&port].to_string()]);
+        let output = command.env_remove("REDISCLI_AUTH").output().expect("the program to run");
+        (output.status.success(), serde_json::from_slice(&output.stdout).expect("JSON"))
+    }
+
+    /// Shuts a node down, and starts it again with its data.
+    pub fn restart(&mut self, port: u16) {
+        let (group, pid) = (self.info(port, "group"), self.pid(port));
+        self.run(&format!("redis-cli -p {port} SHUTDOWN"));
+        // A process that has ended may stay a zombie, which has no working directory.
+        let directory = format!("/proc/{}/cwd", pid.as_raw_nonzero());
+        eventually("the node has ended", || {
+            !self.listens(port) && fs::read_link(&directory).is_err()
+        });
+        self.start_node(port, &group);
+    }
+
+    fn pid(&self, port: u16) -> Pid {
+        self.info(port, "process_id").parse().ok().and_then(Pid::from_raw).expect("a process id")
+    }
+
     /// Runs the first shell commands after a heading of docs/recovery.md, with `$lost` set.
     pub fn follow(&mut self, heading: &str, lost: &str) -> String {
+        self.follow_and_check(heading, lost, "", |_| {})
+    }
+
+    /// As [`Site::follow`], and calls `check` before the first line that begins with `pause`.
+    pub fn follow_and_check(
+        &mut self,
+        heading: &str,
+        lost: &str,
+        pause: &str,
+        check: impl FnOnce(&Site),
+    ) -> String {
         let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/recovery.md");
         let page = fs::read_to_string(page).expect("the page");
         let (_, section) = page.split_once(&format!("{heading}\n")).expect("the heading");
         let (_, block) = section.split_once("```sh\n").expect("shell commands");
         let (block, _) = block.split_once("```").expect("their end");
-        let said = self.run(&format!("lost='{lost}'\n{block}"));
+        let line = format!("\n{block}").find(&format!("\n{pause}")).expect("the line");
+        let (before, after) = block.split_at(line);
+        let mut said = self.run(&format!("lost='{lost}'\n{before}"));
+        check(self);
+        said += &self.run(&format!("lost='{lost}'\n{after}"));
         assert!(!said.contains("ERR"), "{said}");
         said
     }
