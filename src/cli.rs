@@ -14,6 +14,7 @@ mod login;
 mod migrate;
 mod ping;
 mod rebalance;
+mod scale;
 mod status;
 mod target;
 mod usage;
@@ -32,6 +33,7 @@ pub use key_map::KeyMap;
 pub use login::Login;
 pub use migrate::{ExportOptions, MigrateOptions};
 pub use rebalance::RebalanceOptions;
+pub use scale::{PlannedNode, ScaleOptions, ScalePhase};
 pub use status::StatusOptions;
 pub use target::Target;
 
@@ -61,6 +63,8 @@ pub enum Invocation {
     Export(Box<ExportOptions>),
     /// Spread the keys of a cluster over its groups.
     Rebalance(Box<RebalanceOptions>),
+    /// Fit a cluster to the nodes that an orchestrator runs.
+    Scale(Box<ScaleOptions>),
     /// Check a log directory or a backup, and describe its content.
     Check(PathBuf),
     /// Copy the intact parts of a log to another directory.
@@ -125,6 +129,7 @@ pub fn parse(
         [b"rebalance", arguments @ ..] => {
             rebalance::parse(arguments).map(|options| Invocation::Rebalance(Box::new(options)))
         }
+        [b"scale", arguments @ ..] => scale::parse(arguments).map(Box::new).map(Invocation::Scale),
         [b"check", path] => Ok(Invocation::Check(path_of(path))),
         [b"check", ..] => Err(usage::wrong("check needs one directory or file", usage::CHECK)),
         [b"repair", arguments @ ..] => parse_repair(arguments),

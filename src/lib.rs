@@ -43,6 +43,8 @@ pub mod remote;
 pub mod replication;
 pub mod resp;
 #[cfg(feature = "server")]
+pub mod scale;
+#[cfg(feature = "server")]
 pub mod script;
 #[cfg(feature = "server")]
 pub mod server;

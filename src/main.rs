@@ -11,7 +11,7 @@ use headcount::node::{Disk, Node};
 use headcount::remote::{self, RemoteError};
 use headcount::server::open_files;
 use headcount::store::{ChangeHistory, Keyspace};
-use headcount::{backup, command, consensus, migrate, peer, rebalance, server, status};
+use headcount::{backup, command, consensus, migrate, peer, rebalance, scale, server, status};
 use mimalloc::MiMalloc;
 use std::error::Error;
 use std::fs::File;
@@ -62,6 +62,7 @@ fn run() -> Result<(), Box<dyn Error>> {
         Invocation::Dump(login) => Ok(backup::dump(&login)?),
         Invocation::Restore(options) => Ok(backup::restore(&options)?),
         Invocation::Rebalance(options) => Ok(rebalance::run(&options)?),
+        Invocation::Scale(options) => Ok(scale::run(&options)?),
         // Unlike `println!`, this does not panic when the reader is gone (`headcount
         // --help | head`).
         Invocation::Check(path) if path.is_file() => {

@@ -158,6 +158,28 @@ const SUBCOMMANDS: &[Subcommand] = &[
         ],
     },
     Subcommand {
+        name: "scale",
+        usage: usage::SCALE,
+        summary: "Fit a cluster to the nodes that an orchestrator such as Kubernetes runs.",
+        options: &[
+            ("prepare", "Before nodes stop: drain the groups that go away."),
+            ("finish", "Afterwards: remove the nodes that have ended, and give new groups slots."),
+            ("--from NODES", "The nodes that run now: GROUP=HOST:CLUSTER-PORT, with commas."),
+            ("--to NODES", "The nodes that are to run."),
+            ("--among PATTERN", "Remove only members whose address matches."),
+            (
+                "--timeout SECONDS",
+                "Give up after this time, except during a move. The default is 600.",
+            ),
+        ],
+        notes: "Each node is named by its cluster-announce, and asked at that host on the same \
+                client port, so --host and --socket are refused.",
+        examples: &[
+            "headcount scale prepare --from main=db0:7379,b=db1:7379 --to main=db0:7379",
+            "headcount scale finish --to main=db0:7379 --among 'db*'",
+        ],
+    },
+    Subcommand {
         name: "check",
         usage: usage::CHECK,
         summary: "Check the files in a data directory, or a backup.",

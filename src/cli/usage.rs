@@ -18,6 +18,9 @@ pub const COMPARE: &str =
 pub const EXPORT: &str = "headcount export [--field-deadlines] [SERVER] > dump.rdb";
 pub const REBALANCE: &str =
     "headcount rebalance [--weight GROUP=NUMBER]… [--drain GROUP]… [--dry-run] [SERVER]";
+pub const SCALE: &str = "\
+headcount scale prepare --from NODES --to NODES [--timeout SECONDS] [SERVER]
+       headcount scale finish --to NODES --among PATTERN [--timeout SECONDS] [SERVER]";
 pub const CHECK: &str = "headcount check DIRECTORY | FILE";
 pub const REPAIR: &str = "headcount repair DIRECTORY NEW-DIRECTORY";
 pub const SUBCOMMAND: &str = "headcount SUBCOMMAND [OPTION]…";

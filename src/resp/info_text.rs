@@ -18,3 +18,8 @@ pub fn numbered<'i>(info: &'i str, name: &'static str) -> impl Iterator<Item = &
 pub fn fields(line: &str) -> impl Iterator<Item = (&str, &str)> {
     line.split(',').filter_map(|field| field.split_once('='))
 }
+
+/// The value of one part of such a line; empty if there is none.
+pub fn part<'l>(line: &'l str, name: &str) -> &'l str {
+    fields(line).find(|(known, _)| *known == name).map_or("", |(_, value)| value)
+}

@@ -25,7 +25,7 @@ const LAYERS: &[Layer] = &[
     Layer { folders: &["server", "cli"], pure: false },
     Layer { folders: &["remote"], pure: false },
     Layer { folders: &["import", "backup", "rebalance", "status"], pure: false },
-    Layer { folders: &["migrate"], pure: false },
+    Layer { folders: &["migrate", "scale"], pure: false },
     Layer { folders: &["main"], pure: false },
 ];
 

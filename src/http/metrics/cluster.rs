@@ -3,73 +3,58 @@
 
 use super::table::{Kind, PEER_METRICS};
 use super::text::Exposition;
-use crate::resp::info_text::{field, fields, numbered};
-use std::collections::HashMap;
-
-/// The parts of a line of INFO such as `peer0` or `group0`.
-struct Line<'i>(HashMap<&'i str, &'i str>);
-
-impl<'i> Line<'i> {
-    fn all(info: &'i str, name: &'static str) -> Vec<Line<'i>> {
-        numbered(info, name).map(|line| Line(fields(line).collect())).collect()
-    }
-
-    /// Returns the value of a part, which is empty if the line lacks it.
-    fn part(&self, name: &str) -> &'i str {
-        self.0.get(name).copied().unwrap_or_default()
-    }
-}
+use crate::resp::info_text::{field, numbered, part};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
 pub fn write(text: &mut Exposition, info: &str) {
-    let (peers, own_group) = (Line::all(info, "peer"), field(info, "group"));
+    let own_group = field(info, "group");
     let name = "headcount_node_info";
     text.family(name, Kind::Gauge, "The id, the address and the group of this node.");
     if !own_group.is_empty() {
         let (node, address) = (field(info, "node_id"), field(info, "node_address"));
         text.sample(name, &[("node_id", node), ("address", address), ("group", own_group)], 1.0);
     }
-    write_peers(text, &peers);
-    write_groups(text, &Line::all(info, "group"), &peers, own_group);
+    write_peers(text, info);
+    write_groups(text, info);
 }
 
-fn write_peers(text: &mut Exposition, peers: &[Line<'_>]) {
+fn write_peers(text: &mut Exposition, info: &str) {
     let name = "headcount_peer_info";
     text.family(name, Kind::Gauge, "The group of the peer.");
-    for peer in peers {
-        let (node, address, group) = (peer.part("node"), peer.part("addr"), peer.part("group"));
+    for peer in numbered(info, "peer") {
+        let (node, address, group) = (part(peer, "node"), part(peer, "addr"), part(peer, "group"));
         text.sample(name, &[("peer", node), ("address", address), ("group", group)], 1.0);
     }
     for metric in PEER_METRICS {
         text.family(metric.name, metric.kind, metric.help);
-        for peer in peers {
-            let labels = [("peer", peer.part("node")), ("address", peer.part("addr"))];
-            if let Some(number) = metric.number(peer.part(metric.field)) {
+        for peer in numbered(info, "peer") {
+            let labels = [("peer", part(peer, "node")), ("address", part(peer, "addr"))];
+            if let Some(number) = metric.number(part(peer, metric.field)) {
                 text.sample(metric.name, &labels, number);
             }
         }
     }
 }
 
-fn write_groups(text: &mut Exposition, groups: &[Line<'_>], peers: &[Line<'_>], own_group: &str) {
-    for (name, part, help) in [
+fn write_groups(text: &mut Exposition, info: &str) {
+    for (name, source, help) in [
         ("headcount_group_nodes", "nodes", "Members of each group."),
         ("headcount_group_slots", "slots", "Key slots that each group has."),
         ("headcount_group_slots_arriving", "arriving", "Key slots that are moving to each group."),
     ] {
         text.family(name, Kind::Gauge, help);
-        for group in groups {
-            if let Ok(number) = group.part(part).parse() {
-                text.sample(name, &[("group", group.part("name"))], number);
+        for group in numbered(info, "group") {
+            if let Ok(number) = part(group, source).parse() {
+                text.sample(name, &[("group", part(group, "name"))], number);
             }
         }
     }
     let name = "headcount_group_nodes_reachable";
     text.family(name, Kind::Gauge, "Members of each group that this node reaches, itself too.");
-    let is_reached = |peer: &&Line<'_>| peer.part("link") == "up" && peer.part("health") == "alive";
-    for group in groups.iter().map(|group| group.part("name")) {
-        let reached = peers.iter().filter(is_reached).filter(|peer| peer.part("group") == group);
-        let count = reached.count() + usize::from(group == own_group);
+    let is_reached = |peer: &&str| part(peer, "link") == "up" && part(peer, "health") == "alive";
+    for group in numbered(info, "group").map(|group| part(group, "name")) {
+        let members = numbered(info, "peer").filter(|peer| part(peer, "group") == group);
+        let count = members.filter(is_reached).count() + usize::from(group == field(info, "group"));
         text.sample(name, &[("group", group)], count as f64);
     }
 }
