@@ -14,4 +14,4 @@ VOLUME /data
 EXPOSE 6379 6380 7379
 HEALTHCHECK --interval=10s --start-period=60s CMD ["headcount", "ping"]
 # Clients of other containers are not on loopback, so they need a password: add `--requirepass …`.
-ENTRYPOINT ["headcount", "--dir", "/data", "--bind", "*", "::*", "--http-bind", "*", "::*", "--http-port", "6380"]
+ENTRYPOINT ["headcount", "--dir", "/data", "--bind", "*", "-::*", "--http-bind", "*", "-::*", "--http-port", "6380"]

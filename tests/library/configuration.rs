@@ -2,6 +2,7 @@
 //! or of 7.2 where the two differ. Comments explain all exceptions.
 
 mod any;
+mod chart;
 mod judged;
 mod spellings;
 
@@ -373,9 +374,11 @@ fn the_example_file_contains_the_defaults() {
 #[test]
 fn generated_files_are_up_to_date() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    for (name, text) in
-        [("redis.conf.example", config::example()), ("docs/configuration.md", config::reference())]
-    {
+    for (name, text) in [
+        ("redis.conf.example", config::example()),
+        ("docs/configuration.md", config::reference()),
+        ("packaging/helm/headcount/directives.yaml", chart::directives()),
+    ] {
         let path = root.join(name);
         if std::env::var_os("UPDATE_EXPECT").is_some() {
             std::fs::write(&path, &text).expect("the file can be written");

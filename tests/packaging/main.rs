@@ -1,6 +1,20 @@
-//! The alerts, checked with `promtool`. Without that program the tests are skipped with a message.
+//! The Helm chart and the alerts, checked with `helm` and `promtool`. Without these programs the
+//! tests are skipped with a message.
+//!
+//! - `helm` renders a chart, and `values` checks what becomes of its values.
+//! - `kubernetes` runs what was rendered, with real nodes, and `scaling` changes such clusters.
+//! - `alerts` inflicts faults on the metrics of a cluster.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod helm;
+mod kubernetes;
+mod network;
 
 mod alerts;
+mod scaling;
+mod values;
 
 use std::process::Command;
 

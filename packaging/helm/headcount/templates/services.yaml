@@ -1,13 +1,14 @@
-# Clients connect to this one.
+# Clients connect to this one. Any node of any group serves all keys.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
 spec:
-  selector: { app.kubernetes.io/instance: {{ .Release.Name }} }
+  selector: { app.kubernetes.io/instance: {{ .Release.Name | quote }} }
   ports:
-    - { name: redis, port: 6379 }
-    - { name: http, port: 6380 }
+    {{- range $name, $port := include "headcount.ports" . | fromJson }}
+    - { name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }} }
+    {{- end }}
 ---
 # This name has the addresses of all nodes, by which they find each other, ready or not.
 apiVersion: v1
@@ -17,6 +18,6 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/instance: {{ .Release.Name }} }
+  selector: { app.kubernetes.io/instance: {{ .Release.Name | quote }} }
   ports:
     - { name: peers, port: 7379 }
