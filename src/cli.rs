@@ -14,6 +14,7 @@ mod login;
 mod migrate;
 mod ping;
 mod rebalance;
+mod redis_url;
 mod scale;
 mod status;
 mod target;

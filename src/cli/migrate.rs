@@ -1,13 +1,13 @@
-//! Options of `headcount follow`, `compare` and `export`, and the addresses of other servers.
+//! Options of `headcount follow`, `compare` and `export`.
 
 use super::error::CliError;
 use super::key_map::KeyMap;
 use super::login::{Login, take_tls};
-use super::target::Target;
+use super::redis_url::parse_url;
 use super::usage;
 use super::walk::{Walked, walk};
 use crate::base::number::parse_u64;
-use crate::config::{Config, parse_memory};
+use crate::config::parse_memory;
 use crate::net::ClientTls;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -113,92 +113,10 @@ fn read(arguments: &[&[u8]], switches: &[&[u8]]) -> Result<MigrateOptions, Strin
     Ok(MigrateOptions { source, target, map, back, again, dir, memory_max_bytes, sample })
 }
 
-/// Parses `redis://[[USER]:PASSWORD@]HOST[:PORT]`, or `rediss://…` for TLS.
-fn parse_url(url: &[u8]) -> Result<Login, String> {
-    const WRONG: &str =
-        "the address has to be redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss:// for TLS";
-    let text = std::str::from_utf8(url).map_err(|_| WRONG)?;
-    let (scheme, rest) = text.split_once("://").ok_or(WRONG)?;
-    let tls = match scheme {
-        "redis" | "valkey" => None,
-        "rediss" | "valkeys" => Some(ClientTls::default()),
-        _ => return Err(WRONG.to_owned()),
-    };
-    let rest = rest.split(['/', '?']).next().unwrap_or_default();
-    let (credentials, address) = match rest.rsplit_once('@') {
-        Some((credentials, address)) => (Some(credentials), address),
-        None => (None, rest),
-    };
-    let (host, port) = match address.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => (host, port.parse().map_err(|_| WRONG)?),
-        _ => (address, Config::default().port),
-    };
-    let host = host.trim_matches(['[', ']']);
-    if host.is_empty() || port == 0 {
-        return Err(WRONG.to_owned());
-    }
-    let (user, password) = match credentials.map(|it| it.split_once(':').unwrap_or((it, ""))) {
-        // As in other clients, `redis://secret@host` has a user without a password.
-        Some((user, password)) => {
-            (Some(decode(user)).filter(|user| !user.is_empty()), Some(decode(password)))
-        }
-        None => (None, None),
-    };
-    Ok(Login { target: Target::Tcp { host: host.to_owned(), port }, user, password, tls })
-}
-
-/// Replaces `%41` by the byte that it stands for.
-fn decode(text: &str) -> Vec<u8> {
-    let (mut decoded, mut rest) = (Vec::new(), text.as_bytes());
-    while let [first, more @ ..] = rest {
-        let code = (*first == b'%').then(|| more.get(..2)).flatten();
-        let code = code.and_then(|digits| std::str::from_utf8(digits).ok());
-        match code.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => {
-                decoded.push(byte);
-                rest = more.get(2..).unwrap_or_default();
-            }
-            None => {
-                decoded.push(*first);
-                rest = more;
-            }
-        }
-    }
-    decoded
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn addresses_are_those_of_other_clients() {
-        let parsed = |url: &str| {
-            let login = parse_url(url.as_bytes()).ok()?;
-            let text =
-                |bytes: Option<Vec<u8>>| bytes.map(|bytes| String::from_utf8(bytes).unwrap());
-            Some((
-                login.target.to_string(),
-                text(login.user),
-                text(login.password),
-                login.tls.is_some(),
-            ))
-        };
-        let plain = |target: &str| Some((target.to_owned(), None, None, false));
-        assert_eq!(parsed("redis://db"), plain("db:6379"));
-        assert_eq!(parsed("redis://db:7000/0"), plain("db:7000"));
-        assert_eq!(parsed("valkey://[::1]:7000"), plain("[::1]:7000"));
-        assert_eq!(parsed("redis://[::1]"), plain("[::1]:6379"));
-        let secret = |user: Option<&str>| {
-            Some(("db:1".to_owned(), user.map(str::to_owned), Some("a:b@/ä".to_owned()), true))
-        };
-        assert_eq!(parsed("rediss://:a:b%40%2f%C3%A4@db:1"), secret(None));
-        assert_eq!(parsed("rediss://ann:a%3ab%40%2F%c3%a4@db:1/2?x=y"), secret(Some("ann")));
-        for wrong in ["db:1", "http://db", "redis://", "redis://db:x", "redis://db:0", "redis://:1"]
-        {
-            assert_eq!(parsed(wrong), None, "{wrong}");
-        }
-    }
     fn follow(arguments: &str) -> Result<MigrateOptions, CliError> {
         parse_follow(&arguments.split(' ').map(str::as_bytes).collect::<Vec<_>>())
     }
