@@ -1,6 +1,7 @@
 //! Which part of its keys a command can change. Without that, a large collection would have to be
 //! compared as a whole after each command.
 
+use crate::base::number::parse_u64;
 use crate::command::Args;
 
 /// What a command can change in its keys.
@@ -83,10 +84,11 @@ fn stream(args: Args<'_>) -> Touch {
     if args.iter().any(removes_more) { Touch::Any } else { Touch::StreamParts }
 }
 
-/// The arguments after `FIELDS number`.
+/// The places of the fields after `FIELDS number`. Options may follow them.
 fn fields(args: Args<'_>, step: usize) -> Option<Vec<usize>> {
     let option = (2..args.len()).find(|at| args[*at].eq_ignore_ascii_case(b"fields"))?;
-    Some((option + 2..args.len()).step_by(step).collect())
+    let count = usize::try_from(parse_u64(args.get(option + 1)?)?).ok()?;
+    Some((option + 2..args.len()).step_by(step).take(count).collect())
 }
 
 #[cfg(test)]
@@ -103,6 +105,7 @@ mod tests {
             ("ZADD z INCR 1 a", Touch::CountMember(4)),
             ("HPEXPIREAT h 99 FIELDS 2 a b", Touch::MemberDeadlines(vec![5, 6])),
             ("HSETEX h PXAT 99 FIELDS 2 a 1 b 2", Touch::Members(vec![6, 8])),
+            ("HSETEX h FIELDS 1 a 1 PXAT 99", Touch::Members(vec![4])),
             ("SUNIONSTORE s a b", Touch::Any),
         ] {
             let words = Words::new(command.split(' ').map(str::as_bytes));

@@ -4,7 +4,14 @@ use super::{READ, READ_FAST, UPDATES, fields};
 use crate::command::shared::member_deadline::{self, Condition, deadline_of, reply_times};
 use crate::command::shared::time_unit::TimeOption;
 use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
+use crate::command::{Args, Call, CommandError};
+
+const NO_NUMBER: CommandError =
+    CommandError::fixed("ERR Parameter `numFields` should be greater than 0");
+const NO_FIELD: CommandError =
+    CommandError::fixed("ERR FIELDS requires at least numfields and one field argument");
+const NO_FIELDS: CommandError = CommandError::fixed("ERR missing FIELDS argument");
+const MANY_CONDITIONS: CommandError = CommandError::fixed("ERR Multiple condition flags specified");
 
 pub const HEXPIRE: Command = Command {
     name: "hexpire",
@@ -105,15 +112,38 @@ fn set_deadlines(
 ) -> Result<(), CommandError> {
     call.keys.hash(call.key(1))?;
     let at_ms = deadline_of(time, &call.args[2], command, call.now_ms())?;
-    let condition = call.args.get(3).and_then(Condition::parse);
-    let at = if condition.is_some() { 4 } else { 3 };
-    let names = fields::named(call.args, at, fields::NOT_ABOVE_0)?;
-    member_deadline::set_if(call, names, at_ms, condition.unwrap_or(Condition::Always))
+    let (names, condition) = parse_options(call.args.from(3))?;
+    member_deadline::set_if(call, names, at_ms, condition)
+}
+
+/// Parses the fields and the condition, which may stand before or after them.
+fn parse_options(mut args: Args<'_>) -> Result<(Args<'_>, Condition), CommandError> {
+    let (mut names, mut condition, mut is_ambiguous) = (None, None, false);
+    while let Some(word) = args.get(0) {
+        args = args.from(1);
+        if let Some(given) = Condition::parse(word) {
+            is_ambiguous |= condition.replace(given).is_some_and(|earlier| earlier != given);
+        } else if !word.eq_ignore_ascii_case(b"fields") {
+            return Err(fields::unknown(word));
+        } else if names.is_some() {
+            return Err(fields::REPEATED);
+        } else if args.len() < 2 {
+            return Err(NO_FIELD);
+        } else {
+            let given = fields::leading(args, 1, NO_NUMBER)?;
+            (names, args) = (Some(given), args.from(1 + given.len()));
+        }
+    }
+    let names = names.ok_or(NO_FIELDS)?;
+    match is_ambiguous {
+        true => Err(MANY_CONDITIONS),
+        false => Ok((names, condition.unwrap_or(Condition::Always))),
+    }
 }
 
 fn times(call: &mut Call<'_, '_>, time: TimeOption) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
-    let names = fields::named(call.args, 2, fields::NOT_POSITIVE)?;
+    let names = fields::named(call.args)?;
     let end = |name: &[u8]| hash.as_ref().and_then(|hash| hash.deadline(name)).into();
     reply_times(&mut call.reply, names, time, call.keys.now_ms(), end);
     Ok(())
@@ -121,6 +151,6 @@ fn times(call: &mut Call<'_, '_>, time: TimeOption) -> Result<(), CommandError> 
 
 fn hpersist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.keys.hash(call.key(1))?;
-    let names = fields::named(call.args, 2, fields::NOT_POSITIVE)?;
+    let names = fields::named(call.args)?;
     member_deadline::persist_each(call, names)
 }

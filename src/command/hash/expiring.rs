@@ -1,7 +1,6 @@
 //! HSETEX, HGETEX and HGETDEL, which access fields together with their deadlines.
 
 use super::{GROW, INSERTS, READ, fields, notify, notify_removed, reply_count};
-use crate::base::number::parse_i64;
 use crate::command::shared::member_deadline::deadline_of;
 use crate::command::shared::time_unit::TimeOption;
 use crate::command::table::{Command, Flags, KeySpec};
@@ -52,8 +51,11 @@ pub const HGETDEL: Command = Command {
 
 const MANY_TIMES: CommandError =
     CommandError::fixed("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified");
+const MANY_CHANGES: CommandError =
+    CommandError::fixed("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified");
 const MANY_CONDITIONS: CommandError =
     CommandError::fixed("ERR Only one of FXX or FNX arguments can be specified");
+const NO_KEYWORD: CommandError = CommandError::fixed("ERR missing FIELDS argument");
 const NO_TIME: CommandError = CommandError::fixed("ERR missing expire time");
 const NO_FIELDS: CommandError = CommandError::fixed("ERR invalid number of fields");
 
@@ -71,13 +73,11 @@ struct SetOptions<'a> {
 impl<'a> SetOptions<'a> {
     fn parse(args: Args<'a>, now_ms: u64) -> Result<SetOptions<'a>, CommandError> {
         let (mut must_exist, mut must_be_in, mut deadline) = (None, None, None);
-        let mut at = 2;
+        let (mut pairs, mut at) = (None, 2);
         while let Some(word) = args.get(at) {
             at += 1;
             if word.eq_ignore_ascii_case(b"fields") {
-                let pairs = pairs_of(args, at)?;
-                let deadline = deadline.unwrap_or(MemberDeadline::Set(None));
-                return Ok(SetOptions { must_exist, must_be_in, deadline, pairs });
+                at += take_fields(&mut pairs, args.from(at), 2, HSETEX.name)?;
             } else if let Some(time) = TimeOption::parse(word) {
                 if deadline.is_some() {
                     return Err(MANY_TIMES);
@@ -99,26 +99,30 @@ impl<'a> SetOptions<'a> {
                     return Err(CommandError::SYNTAX);
                 }
             } else {
-                let word = String::from_utf8_lossy(word);
-                return Err(CommandError::text(format!("ERR unknown argument: {word}")));
+                return Err(fields::unknown(word));
             }
         }
-        Err(CommandError::arity(HSETEX.name))
+        let pairs = pairs.ok_or(NO_KEYWORD)?;
+        let deadline = deadline.unwrap_or(MemberDeadline::Set(None));
+        Ok(SetOptions { must_exist, must_be_in, deadline, pairs })
     }
 }
 
-/// Returns the fields and values that follow the count at argument `at`.
-fn pairs_of(args: Args<'_>, at: usize) -> Result<Args<'_>, CommandError> {
-    let pairs = args.from(at + 1);
-    if pairs.len() < 2 {
-        return Err(CommandError::arity(HSETEX.name));
+/// Parses what follows the word FIELDS into `taken`, and returns the number of words. Each field
+/// takes `width` words.
+fn take_fields<'a>(
+    taken: &mut Option<Args<'a>>,
+    args: Args<'a>,
+    width: usize,
+    command: &'static str,
+) -> Result<usize, CommandError> {
+    if taken.is_some() {
+        return Err(fields::REPEATED);
     }
-    let count = args.get(at).and_then(parse_i64).ok_or(NO_FIELDS)?;
-    let count = i32::try_from(count).ok().filter(|count| *count >= 1).ok_or(NO_FIELDS)?;
-    match usize::try_from(count).is_ok_and(|count| 2 * count == pairs.len()) {
-        true => Ok(pairs),
-        false => Err(CommandError::arity(HSETEX.name)),
+    if args.is_empty() {
+        return Err(CommandError::arity(command));
     }
+    Ok(1 + taken.insert(fields::leading(args, width, NO_FIELDS)?).len())
 }
 
 /// Sets all fields, or none if the condition FXX or FNX is not met.
@@ -179,23 +183,35 @@ fn set_all(hash: &mut HashEdit<'_>, options: &SetOptions<'_>, now_ms: u64) -> bo
 /// `Some(Some(at_ms))` sets them.
 type Change = Option<Option<u64>>;
 
+/// Parses the fields of HGETEX and its option, which may stand before or after them.
+fn parse_change(args: Args<'_>, now_ms: u64) -> Result<(Args<'_>, Change), CommandError> {
+    let (mut names, mut change, mut at) = (None, None, 2);
+    while let Some(word) = args.get(at) {
+        at += 1;
+        let time = TimeOption::parse(word);
+        if word.eq_ignore_ascii_case(b"fields") {
+            at += take_fields(&mut names, args.from(at), 1, HGETEX.name)?;
+        } else if time.is_none() && !word.eq_ignore_ascii_case(b"persist") {
+            return Err(fields::unknown(word));
+        } else if change.is_some() {
+            return Err(MANY_CHANGES);
+        } else if let Some(time) = time {
+            let number = args.get(at).ok_or(NO_TIME)?;
+            at += 1;
+            change = Some(Some(deadline_of(time, number, HGETEX.name, now_ms)?));
+        } else {
+            change = Some(None);
+        }
+    }
+    Ok((names.ok_or(NO_KEYWORD)?, change))
+}
+
 fn hgetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     // The key's type is checked before the arguments, as in Redis.
     call.keys.hash(key)?;
     let now_ms = call.now_ms();
-    let (change, at): (Change, usize) = match call.args.get(2) {
-        Some(word) if word.eq_ignore_ascii_case(b"persist") => (Some(None), 3),
-        Some(word) => match TimeOption::parse(word) {
-            Some(time) => {
-                let number = call.args.get(3).ok_or(CommandError::SYNTAX)?;
-                (Some(Some(deadline_of(time, number, HGETEX.name, now_ms)?)), 4)
-            }
-            None => (None, 2),
-        },
-        None => (None, 2),
-    };
-    let names = fields::named(call.args, at, fields::NOT_POSITIVE)?;
+    let (names, change) = parse_change(call.args, now_ms)?;
     let changed = take(call, names, |hash, name| match change {
         Some(None) if matches!(hash.view().deadline(name), Some(None)) => false,
         Some(at_ms) => hash.set_deadline(name, at_ms),
@@ -213,7 +229,7 @@ fn hgetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn hgetdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.keys.hash(call.key(1))?;
-    let names = fields::named(call.args, 2, fields::NOT_POSITIVE)?;
+    let names = fields::named(call.args)?;
     if take(call, names, |hash, name| hash.remove(name))? {
         notify_removed(call, call.key(1))?;
     }

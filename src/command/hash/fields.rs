@@ -1,23 +1,40 @@
 //! Parses `FIELDS numfields field …`, which the commands on deadlines of fields share.
 
+use crate::base::number::parse_i64;
 use crate::command::shared::member_deadline::counted;
 use crate::command::{Args, CommandError};
 
-pub(super) const NOT_POSITIVE: CommandError =
+const NOT_POSITIVE: CommandError =
     CommandError::fixed("ERR Number of fields must be a positive integer");
-/// The error of HEXPIRE and its siblings for a number of fields below 1.
-pub(super) const NOT_ABOVE_0: CommandError =
-    CommandError::fixed("ERR Parameter `numFields` should be greater than 0");
+const TOO_FEW: CommandError = CommandError::fixed("ERR wrong number of arguments");
+pub(super) const REPEATED: CommandError =
+    CommandError::fixed("ERR FIELDS keyword specified multiple times");
 
-/// Returns the fields behind the word FIELDS, which must be at argument `at`. `no_number` is the
-/// error for a count that is not a positive integer.
+/// Returns the fields of a command without options, which has FIELDS right after its key.
 ///
 /// # Errors
 /// FIELDS is missing, or the count is not the number of fields.
-pub(super) fn named(
+pub(super) fn named(args: Args<'_>) -> Result<Args<'_>, CommandError> {
+    counted(args, 2, "fields", NOT_POSITIVE)
+}
+
+/// Returns the fields in `args`, which begin with their count. Each takes `width` words, and
+/// options may follow them.
+///
+/// # Errors
+/// Returns `no_number` if the count is not a positive integer. There may also be too few words.
+pub(super) fn leading(
     args: Args<'_>,
-    at: usize,
+    width: usize,
     no_number: CommandError,
 ) -> Result<Args<'_>, CommandError> {
-    counted(args, at, "fields", no_number)
+    let count = args.get(0).and_then(parse_i64).filter(|n| (1..=i32::MAX.into()).contains(n));
+    let count = count.and_then(|count| usize::try_from(count).ok()).ok_or(no_number)?;
+    let words = count.checked_mul(width).filter(|words| *words < args.len()).ok_or(TOO_FEW)?;
+    Ok(args.from(1).first(words))
+}
+
+/// Returns the error for a word that is no option of the command.
+pub(super) fn unknown(word: &[u8]) -> CommandError {
+    CommandError::text(format!("ERR unknown argument: {}", String::from_utf8_lossy(word)))
 }
