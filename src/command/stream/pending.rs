@@ -36,13 +36,17 @@ struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    /// Parses `[IDLE min-idle-time] start end count [consumer]`.
+    /// Parses `[IDLE min-idle-time] start end count [consumer]`. Redis checks only the number of
+    /// all words, so without IDLE it ignores up to two after the consumer.
     fn parse(args: Args<'a>) -> Result<Query<'a>, CommandError> {
+        if !(3..=6).contains(&args.len()) {
+            return Err(CommandError::SYNTAX);
+        }
         let has_idle = args.get(0).is_some_and(|word| word.eq_ignore_ascii_case(b"idle"));
         let range = args.from(if has_idle { 2 } else { 0 });
         let integer = |text: &[u8]| parse_i64(text).ok_or(CommandError::NOT_INTEGER);
         let idle_ms = if has_idle { integer(args.get(1).unwrap_or_default())? } else { 0 };
-        if !(3..=4).contains(&range.len()) {
+        if range.len() < 3 {
             return Err(CommandError::SYNTAX);
         }
         let count = usize::try_from(integer(&range[2])?).unwrap_or(0);
