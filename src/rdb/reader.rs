@@ -186,6 +186,8 @@ impl<S: Source> Reader<S> {
     fn opcode(&mut self, opcode: u8, offset: u64) -> Result<Option<Entry>, S> {
         let input = &mut self.input;
         match (opcode, self.dialect) {
+            // Redis Enterprise: how recently the next key was used (107), and a slot (121).
+            (107 | 121, Dialect::Redis(_)) => input.skip_lengths(1)?,
             // The next key is exempt from eviction.
             (241, Dialect::Redis(_)) => {}
             // Field names that several hashes share.

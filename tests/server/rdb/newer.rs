@@ -213,7 +213,8 @@ fn notes_on_keys_are_skipped() {
     let redis = [(243, module), (241, vec![]), (0, key("k", &[&value]))];
     let slots = [&text(&[b'j'; 40])[..], &[1], &length(0), &length(16_383)].concat();
     let valkey = [(243, slots), (0, key("k", &[&value]))];
-    for (version, entries) in [(REDIS_8_12, &redis[..]), (VALKEY_10, &valkey)] {
+    let enterprise = [(121, length(16_383)), (107, length(70_000)), (0, key("k", &[&value]))];
+    for (version, entries) in [(REDIS_8_12, &redis[..]), (VALKEY_10, &valkey), (9, &enterprise)] {
         assert_eq!(contents(&forged(version, entries)).expect("a good file").keys.len(), 1);
     }
 }
