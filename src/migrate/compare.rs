@@ -40,6 +40,7 @@ pub fn compare(options: &MigrateOptions) -> Result<(), MigrateError> {
         target: remote::connect(&options.target)?,
         map: &options.map,
         compared: BTreeMap::new(),
+        limits: 0,
         is_first_look: true,
     };
     let mut suspects = BTreeMap::new();
@@ -76,7 +77,7 @@ pub fn compare(options: &MigrateOptions) -> Result<(), MigrateError> {
             }
         }
     }
-    report(&comparison.compared, &suspects);
+    report(&comparison, &suspects);
     match suspects.len() as u64 {
         0 => Ok(()),
         count => Err(MigrateError::Different(count)),
@@ -92,6 +93,8 @@ struct Comparison<'o> {
     map: &'o KeyMap,
     /// Number of keys of the source by type; counted at the first look.
     compared: BTreeMap<String, u64>,
+    /// Number of limits in Headcount. Redis has no such type, so they are no difference.
+    limits: u64,
     is_first_look: bool,
 }
 
@@ -135,6 +138,10 @@ impl Comparison<'_> {
             let difference = match (&here, &there) {
                 (Some(here), Some(there)) if !here.is_like(there) => Difference::Value,
                 (Some(_), None) => Difference::Missing,
+                (None, Some(_)) if kind == "limit" => {
+                    self.limits += 1;
+                    continue;
+                }
                 (None, Some(_)) => Difference::Extra,
                 _ => continue,
             };
@@ -164,11 +171,9 @@ impl Comparison<'_> {
                 true => pipeline(&mut self.source, &ask)?,
                 false => vec![Reply::Integer(0); names.len()],
             };
-            for (name, reply) in names.iter().zip(replies) {
-                if reply == Reply::Integer(0) {
-                    suspects.insert((db, name.clone()), (Difference::Extra, String::new()));
-                }
-            }
+            let extra = names.iter().zip(replies).filter(|(_, reply)| *reply == Reply::Integer(0));
+            let extra: Vec<Vec<u8>> = extra.map(|(name, _)| name.clone()).collect();
+            self.look(db, &extra, suspects)?;
         }
         Ok(())
     }
@@ -191,12 +196,16 @@ fn sample(source: &mut Client, count: u64) -> Result<Vec<KeyPage>, MigrateError>
     Ok(drawn)
 }
 
-fn report(compared: &BTreeMap<String, u64>, suspects: &Suspects) {
+fn report(comparison: &Comparison<'_>, suspects: &Suspects) {
     // Errors of writing are ignored, because the exit code has the result, too.
     let mut out = io::stdout().lock();
-    for (kind, count) in compared {
+    for (kind, count) in &comparison.compared {
         let different = suspects.values().filter(|(_, of)| of == kind).count() as u64;
         let _ = writeln!(out, "{kind:8} {:>12}  {} different", grouped(*count), grouped(different));
+    }
+    if comparison.limits > 0 {
+        let count = grouped(comparison.limits);
+        let _ = writeln!(out, "{:8} {count:>12}  not compared: Redis has no such type", "limit");
     }
     for ((db, name), (difference, _)) in suspects.iter().take(LISTED) {
         let what = match difference {

@@ -40,6 +40,20 @@ fn keys_in_databases_that_the_other_server_lacks_are_listed() {
 }
 
 #[test]
+fn limits_are_mentioned_and_are_no_difference() {
+    let Some(redis) = redis() else { return };
+    let headcount = Server::headcount(&[]);
+    for command in ["LIMIT user:ann 100 600", "LIMIT user:bob 100 600"] {
+        ask(&mut headcount.connect(), command);
+    }
+    let (same, report) = compare(&redis, &headcount);
+    assert!(same && report.starts_with("limit") && report.contains(" 2  not compared"), "{report}");
+    ask(&mut redis.connect(), "SET user:ann 1");
+    let (same, report) = compare(&redis, &headcount);
+    assert!(!same && report.ends_with("db 0: 'user:ann' differs\n"), "{report}");
+}
+
+#[test]
 fn a_user_need_not_be_allowed_to_run_info() {
     let Some(redis) = redis() else { return };
     let headcount = Server::headcount(&[]);
