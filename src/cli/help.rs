@@ -85,7 +85,8 @@ const SUBCOMMANDS: &[Subcommand] = &[
             ("--memory SIZE", "Refuse to copy more than this, such as 4gb."),
             ("--back", "Copy Headcount's data and changes to Redis instead."),
         ],
-        notes: "It runs until it is stopped. Started again, it continues where it was.",
+        notes: "It runs until it is stopped. Started again, it continues where it was. The exit \
+                code is 1 if writes were left out.",
         examples: &[
             "headcount follow redis://old.example.com:6379 --port 7001",
             "headcount follow --back redis://old.example.com:6379 --port 7001",

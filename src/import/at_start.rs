@@ -31,7 +31,8 @@ const POLL: Duration = Duration::from_millis(5);
 #[derive(Debug, Error)]
 pub enum StartError {
     #[error(
-        "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`",
+        "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`. `headcount import` \
+         then imports as much as it can",
         file.display()
     )]
     Import { file: PathBuf, error: ImportError },
@@ -162,14 +163,15 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     let mut link = Local::running(node.clone());
     let (summary, result) = data.import(&Settings::default(), &mut link, &mut progress);
     result?;
-    let has_problems = summary.problems().is_some();
+    let has_problems = summary.problems().is_some() || !summary.missing().is_empty();
     for line in summary.report(progress.total(0), begun.elapsed()).lines() {
         match has_problems {
             true => tracing::warn!("{line}"),
             false => tracing::info!("{line}"),
         }
     }
-    Ok(())
+    // Clients would take a part of the data for all of it.
+    summary.problems().map_or(Ok(()), |problems| Err(ImportError::Refusals(problems)))
 }
 
 /// An import that is running.

@@ -6,6 +6,7 @@ use super::server::Abilities;
 use super::stream::stream_commands;
 use super::summary::Summary;
 use super::writer::Writer;
+use crate::cli::KeyMap;
 use crate::node::clock::unix_ms;
 use crate::rdb::{Element, Entry, Key, Reader};
 use crate::remote::Progress;
@@ -22,6 +23,8 @@ pub struct KeyImport<'a, 'l> {
     abilities: Abilities,
     /// Whether keys are also written if their deadline has passed.
     pub keeps_expired: bool,
+    /// The keys that are copied in the end. Others are not reported if their type is missing.
+    pub selection: KeyMap,
     /// Whether the server has the current database.
     has_database: bool,
     /// The last key, if it was written.
@@ -42,6 +45,7 @@ impl<'a, 'l> KeyImport<'a, 'l> {
             writer,
             progress,
             keeps_expired: false,
+            selection: KeyMap::default(),
             has_database: false,
             written: None,
         })
@@ -93,7 +97,9 @@ impl<'a, 'l> KeyImport<'a, 'l> {
         if !self.keeps_expired && key.deadline_ms.is_some_and(is_past) {
             self.summary().expired += 1;
         } else if !self.abilities.take(key.kind) {
-            self.summary().skip(key.kind.to_string());
+            if self.selection.takes(&key.name) {
+                self.summary().skip_key(key.kind);
+            }
         } else if !self.has_database {
             self.summary().refuse(&key.name, "the server has no such database");
         } else if key.name.len() > self.abilities.argument_bytes_max {

@@ -4,12 +4,14 @@
 //! The keys of an RDB file are sent while the file is read, so memory does not depend on its size.
 //! An append-only file is a history of commands, which `replay` first runs in a scratch server.
 
+mod absolute;
 mod at_start;
 mod error;
 mod files;
 mod keys;
 mod pipeline;
 mod replay;
+mod replicated;
 mod server;
 mod stream;
 mod summary;
@@ -20,8 +22,10 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Instant;
 
+pub use absolute::with_absolute_deadline;
 pub use at_start::{Importing, StartError, StartImport};
 pub use error::ImportError;
+pub use replicated::{concerns, copy_database, key_names, run_replicated};
 pub use stream::{StreamCommand, stream_commands};
 
 use crate::cli::{ImportOptions, KeyMap};
@@ -74,12 +78,24 @@ pub fn stream_db(file: &Path) -> Result<u64, ImportError> {
     }
 }
 
-/// Loads an RDB file into a scratch server, and returns a summary for the user. Keys whose deadline
-/// has passed are loaded, too, because commands that follow may renew them.
+/// What [`load_file`] has found.
+pub struct Loaded {
+    /// The summary for the user.
+    pub report: String,
+    /// The number of keys that were not loaded, for each reason.
+    pub missing: Vec<(String, u64)>,
+}
+
+/// Loads an RDB file into a scratch server. Keys whose deadline has passed are loaded, too, because
+/// commands that follow may renew them. Only keys that `selection` takes can count as missing.
 ///
 /// # Errors
 /// Fails if the file is damaged.
-pub fn load_file(file: &Path, scratch: &mut Local) -> Result<String, ImportError> {
+pub fn load_file(
+    file: &Path,
+    scratch: &mut Local,
+    selection: &KeyMap,
+) -> Result<Loaded, ImportError> {
     let DataFile::Rdb(mut reader) = open(file)? else {
         return Err(ImportError::NotRdb { file: file.to_owned() });
     };
@@ -89,11 +105,16 @@ pub fn load_file(file: &Path, scratch: &mut Local) -> Result<String, ImportError
     let import = KeyImport::new((file, &mut reader), &mut writer, &mut progress);
     let loaded = import.and_then(|mut import| {
         import.keeps_expired = true;
+        import.selection = selection.clone();
         import.run()
     });
     progress.end();
     loaded.and_then(|()| check_end(file, &mut reader))?;
-    Ok(writer.into_summary().report(reader.offset(), begun.elapsed()))
+    let summary = writer.into_summary();
+    Ok(Loaded {
+        report: summary.report(reader.offset(), begun.elapsed()),
+        missing: summary.missing(),
+    })
 }
 
 /// Data files of Redis or Valkey, of which the first has been opened.
@@ -126,7 +147,7 @@ impl RedisData {
                 progress.next_file(reader.offset());
                 (writer.into_summary(), result)
             }
-            (first, paths) => Replay::new(progress).run(paths, first, settings, link),
+            (first, paths) => Replay::new(settings, progress).run(paths, first, link),
         }
     }
 }

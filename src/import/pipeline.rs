@@ -36,6 +36,8 @@ struct Command {
     is_last: bool,
     /// Whether the command is a part of an MSET. Its `bytes` are the name and the value.
     part: Option<Part>,
+    /// The encoded command to send if this one finds that its stream entry was deleted.
+    fallback: Option<Vec<u8>>,
 }
 
 /// A part of an MSET, which has one reply for all of them.
@@ -65,6 +67,8 @@ pub struct Pipeline<'l> {
     strings: Batch,
     /// Strings of refused MSETs, which are written one by one to see which of them are refused.
     again: Batch,
+    /// Commands whose fallback has to be sent.
+    missed: Batch,
     /// Whether further commands for the current key are dropped, because the server already has the
     /// key.
     leaves_out: bool,
@@ -81,6 +85,7 @@ impl Pipeline<'_> {
             outcome: Outcome::default(),
             strings: Batch::default(),
             again: Batch::default(),
+            missed: Batch::default(),
             leaves_out: false,
             summary: Summary::default(),
         }
@@ -121,6 +126,7 @@ impl Pipeline<'_> {
             is_first: false,
             is_last: false,
             part: None,
+            fallback: None,
         });
     }
 
@@ -139,6 +145,7 @@ impl Pipeline<'_> {
             is_first: true,
             is_last: true,
             part: Some(if commands.is_empty() { Part::First } else { Part::Next }),
+            fallback: None,
         });
         if commands.len() >= STRINGS_MAX {
             self.end_strings();
@@ -172,6 +179,13 @@ impl Pipeline<'_> {
     pub fn set_members(&mut self, members: u64) {
         if let Some(command) = self.filling.commands.last_mut() {
             command.members = members;
+        }
+    }
+
+    /// Sets the command that is sent if the last added one finds that its stream entry was deleted.
+    pub fn set_fallback(&mut self, words: &[&[u8]]) {
+        if let Some(command) = self.filling.commands.last_mut() {
+            ReplyWriter::new(command.fallback.insert(Vec::new()), Protocol::Resp2).request(words);
         }
     }
 
@@ -218,7 +232,34 @@ impl Pipeline<'_> {
         self.link.send(&self.filling.bytes).map_err(RemoteError::Broken)?;
         self.read_replies()?;
         std::mem::swap(&mut self.filling, &mut self.in_flight);
+        self.send_fallbacks()?;
         self.add_again();
+        Ok(())
+    }
+
+    /// Sends the fallbacks that have become necessary, and waits for all replies.
+    fn send_fallbacks(&mut self) -> Result<(), ImportError> {
+        if self.missed.commands.is_empty() {
+            return Ok(());
+        }
+        self.read_replies()?;
+        let missed = std::mem::take(&mut self.missed);
+        let fallbacks = missed.commands.iter().filter_map(|command| command.fallback.as_deref());
+        self.link.send(&fallbacks.collect::<Vec<_>>().concat()).map_err(RemoteError::Broken)?;
+        let mut refused = None;
+        for command in &missed.commands {
+            let key = missed.key(command);
+            match self.link.receive().map_err(RemoteError::Broken)? {
+                Reply::Error(text) if text.starts_with(b"ERR unknown command") => {
+                    self.summary.skip("reference to a deleted entry".to_owned());
+                }
+                Reply::Error(text) if refused.replace(key) != Some(key) => {
+                    let text = String::from_utf8_lossy(&text);
+                    self.summary.refuse(key, &format!("its references to deleted entries: {text}"));
+                }
+                _ => {}
+            }
+        }
         Ok(())
     }
 
@@ -232,6 +273,10 @@ impl Pipeline<'_> {
             match &reply {
                 Reply::Error(text) if command.part.is_some() && !is_lasting(text) => {
                     self.again.push(command, &batch);
+                }
+                reply if command.fallback.is_some() && has_missed_entry(reply) => {
+                    self.missed.push(command, &batch);
+                    self.note_reply(command, batch.key(command), &Reply::Integer(0))?;
                 }
                 reply => self.note_reply(command, batch.key(command), reply)?,
             }
@@ -260,8 +305,6 @@ impl Pipeline<'_> {
                     reason: String::from_utf8_lossy(text).into_owned(),
                 });
             }
-            // XIDMPRECORD refuses the token of a deleted entry, which is left out.
-            Reply::Error(text) if text == b"ERR No such message in stream" => {}
             Reply::Error(text) if !outcome.is_refused => {
                 outcome.is_refused = true;
                 if std::mem::take(&mut outcome.is_imported) {
@@ -327,6 +370,16 @@ impl Pipeline<'_> {
             reply => Ok(*reply == Reply::Integer(1)),
         };
         replies.map_err(RemoteError::Broken)?.iter().map(exists).collect()
+    }
+}
+
+/// Whether this is the reply of XCLAIM, XNACK or XIDMPRECORD for an entry that was deleted.
+fn has_missed_entry(reply: &Reply) -> bool {
+    match reply {
+        Reply::Array(claimed) => claimed.is_empty(),
+        Reply::Integer(returned) => *returned == 0,
+        Reply::Error(text) => text == b"ERR No such message in stream",
+        _ => false,
     }
 }
 

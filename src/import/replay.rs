@@ -5,11 +5,13 @@ use super::Settings;
 use super::error::ImportError;
 use super::files::{FileSource, open};
 use super::keys::KeyImport;
+use super::replicated::{concerns, run_replicated};
 use super::summary::Summary;
 use super::transfer::Transfer;
 use super::writer::Writer;
 use crate::command::table::Flags;
 use crate::command::{Args, registry};
+use crate::node::clock::unix_ms;
 use crate::rdb::{CommandReader, Damage, DataFile, Problem, ReadError, Reader};
 use crate::remote::Local;
 use crate::remote::{Link, Progress, shown};
@@ -21,6 +23,7 @@ const SELECT: &[u8] = b"select";
 
 /// A replay of append-only files.
 pub struct Replay<'a> {
+    settings: &'a Settings,
     scratch: Local,
     summary: Summary,
     progress: &'a mut Progress,
@@ -30,9 +33,9 @@ pub struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    pub fn new(progress: &'a mut Progress) -> Replay<'a> {
+    pub fn new(settings: &'a Settings, progress: &'a mut Progress) -> Replay<'a> {
         let (scratch, summary) = (Local::scratch(), Summary::default());
-        Replay { scratch, summary, progress, transaction: None }
+        Replay { settings, scratch, summary, progress, transaction: None }
     }
 
     /// Replays all files and writes the resulting keys to `link`. `first` is the first file,
@@ -41,14 +44,13 @@ impl<'a> Replay<'a> {
         mut self,
         paths: &[PathBuf],
         first: DataFile<FileSource>,
-        settings: &Settings,
         link: &mut dyn Link,
     ) -> (Summary, Result<(), ImportError>) {
         let read = self.read(paths, first);
         if read.as_ref().is_err_and(|error| !error.is_of_file()) {
             return (self.summary, read);
         }
-        let mut writer = Writer::new(link, settings);
+        let mut writer = Writer::new(link, self.settings);
         *writer.summary() = self.summary;
         let mut transfer = Transfer { from: &mut self.scratch, writer: &mut writer };
         let written = transfer.run();
@@ -79,6 +81,7 @@ impl<'a> Replay<'a> {
         let result = import.and_then(|mut import| {
             // The commands that follow may extend a deadline that has passed by now.
             import.keeps_expired = true;
+            import.selection = self.settings.map.clone();
             import.run()
         });
         self.summary.add_problems(writer.into_summary());
@@ -139,15 +142,18 @@ impl<'a> Replay<'a> {
         let args = Args::of(words);
         let name = args.get(0).unwrap_or_default().to_ascii_lowercase();
         let writes = Flags::WRITE.or(Flags::MAY_WRITE);
-        let is_obeyed = |flags: Flags| flags.and(writes) != Flags::NONE;
-        let known = registry::named(args);
-        if !known.is_some_and(|entry| name == SELECT || is_obeyed(entry.command.flags)) {
+        let is_harmless = |flags: Flags| name != SELECT && flags.and(writes) == Flags::NONE;
+        if registry::named(args).is_some_and(|entry| is_harmless(entry.command.flags)) {
             return self.summary.skip(format!("command {}", shown(&name)));
         }
-        self.scratch.execute(args);
-        if let Some(error) = self.scratch.take_error() {
-            let key = args.get(1).unwrap_or_default();
-            self.summary.fail(format!("byte {at}: {} {}: {error}", shown(&name), shown(key)));
+        let result = run_replicated(&mut self.scratch, args, unix_ms(), |scratch, args| {
+            scratch.execute(args);
+            scratch.take_error().map_or(Ok(()), Err)
+        });
+        if let Err(reason) = result
+            && concerns(&self.settings.map, args)
+        {
+            self.summary.fail(at, &name, args.get(1).unwrap_or_default(), reason);
         }
     }
 }

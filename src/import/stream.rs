@@ -1,7 +1,8 @@
 //! The commands that create a stream.
 
-use crate::base::EntryId;
 use crate::base::codec::Reader;
+use crate::base::{EntryId, Name};
+use crate::crdt::{PartName, Pending};
 use crate::rdb::StreamElement;
 use std::borrow::Cow;
 
@@ -16,11 +17,14 @@ pub struct StreamCommand<'a> {
 /// How long and how many tokens are kept unless a stream is configured otherwise.
 const TOKEN_LIMITS: (u64, u64) = (100, 100);
 
+/// The external writer as which an import writes references to deleted entries. Any id would do.
+const IMPORTER_ID: &str = "1229803602";
+
 /// Returns the commands that add an element to a stream. `exists` is false as long as none has been
 /// sent.
 ///
-/// An entry that was deleted stays pending only on a server in this process, because others refuse
-/// to claim it.
+/// These commands can neither make a deleted entry pending nor record its token. See
+/// [`reference_command`].
 pub fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<StreamCommand<'_>> {
     let command = |name, args| vec![StreamCommand { name, args }];
     match element {
@@ -63,6 +67,40 @@ pub fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<StreamCo
         }
         StreamElement::TokenLimits { .. } | StreamElement::TokenSettings { .. } => Vec::new(),
     }
+}
+
+/// Returns XNACK for a pending entry that its consumer has given back. XCLAIM, which older servers
+/// need, would also create a consumer without a name.
+pub fn return_command(element: StreamElement<'_>) -> Option<StreamCommand<'_>> {
+    let StreamElement::Pending { group, consumer, id, delivered_ms, count } = element else {
+        return None;
+    };
+    Pending { consumer: Name::from_slice(consumer), delivered_ms, count }.is_returned().then(|| {
+        let mut args = vec![group.into(), text("FAIL"), text("IDS"), text("1"), word(id)];
+        args.extend([text("RETRYCOUNT"), word(count), text("FORCE")]);
+        StreamCommand { name: "XNACK", args }
+    })
+}
+
+/// Returns Headcount's own command for an element that refers to an entry. It also works if that
+/// entry was deleted. `deadline_ms` is that of the key.
+pub fn reference_command(
+    element: StreamElement<'_>,
+    deadline_ms: Option<i64>,
+) -> Option<StreamCommand<'static>> {
+    let (name, body, expires_at_ms) = match element {
+        StreamElement::Pending { group, consumer, id, delivered_ms, count } => {
+            let pending = Pending { consumer: Name::from_slice(consumer), delivered_ms, count };
+            (PartName::Pending { group, id }, pending.to_body(), text("-1"))
+        }
+        StreamElement::Token { producer, token, id, ends_ms } => {
+            (PartName::Token { producer, token }, id.to_bytes().to_vec(), word(ends_ms))
+        }
+        _ => return None,
+    };
+    let mut args = vec![text(IMPORTER_ID), text("0"), word(deadline_ms.unwrap_or(-1))];
+    args.extend([text("xput"), expires_at_ms, name.to_name().to_vec().into(), body.into()]);
+    Some(StreamCommand { name: "GUEST", args })
 }
 
 fn text(text: &'static str) -> Cow<'static, [u8]> {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use crate::rdb::Kind;
 use crate::remote::{grouped, keys, shown};
 
-/// Maximum number of refused keys and of failed commands that are listed individually.
+/// Maximum number of refused keys that are listed individually.
 const NAMED: usize = 20;
-/// Maximum number of distinct categories of skipped data. The limit is needed because a file can
-/// contain any number of invented command names.
+/// Maximum number of distinct categories of skipped data, and of failed commands. The limit is
+/// needed because a file can contain any number of invented command names.
 const KINDS: usize = 50;
 
 /// Counts of what the server has confirmed and of what was not imported.
@@ -18,6 +18,8 @@ const KINDS: usize = 50;
 pub struct Summary {
     imported: BTreeMap<Kind, Imported>,
     skipped: BTreeMap<String, u64>,
+    /// Number of skipped keys of each type, which `skipped` includes.
+    lacking: BTreeMap<Kind, u64>,
     /// Number of keys whose deadline had passed.
     pub expired: u64,
     /// Number of keys that existed on the server and were left unchanged.
@@ -32,7 +34,18 @@ pub struct Summary {
     pub cut_bytes: u64,
     /// Number of commands of an append-only file that could not be replayed.
     failed: u64,
-    failures: Vec<String>,
+    failures: Vec<Failure>,
+}
+
+/// Commands of one name that have failed for one reason.
+#[derive(Debug)]
+struct Failure {
+    name: String,
+    reason: String,
+    /// The offset and the key of the first one.
+    offset: u64,
+    key: String,
+    count: u64,
 }
 
 #[derive(Debug, Default)]
@@ -65,23 +78,45 @@ impl Summary {
         self.skip_many(what, 1);
     }
 
+    /// Counts a key of a type that the server does not have.
+    pub fn skip_key(&mut self, kind: Kind) {
+        self.skip(kind.to_string());
+        if self.lacking.len() < KINDS || self.lacking.contains_key(&kind) {
+            *self.lacking.entry(kind).or_default() += 1;
+        }
+    }
+
+    /// Returns the number of keys that were skipped or refused, for each reason.
+    pub fn missing(&self) -> Vec<(String, u64)> {
+        let reason = |kind| format!("keys of a type that Headcount lacks: {kind}");
+        let lacking = self.lacking.iter().map(|(kind, count)| (reason(kind), *count));
+        let first = self.refusals.first();
+        lacking.chain(first.map(|first| (format!("keys such as {first}"), self.refused))).collect()
+    }
+
     fn skip_many(&mut self, what: String, count: u64) {
         let is_told = self.skipped.len() < KINDS || self.skipped.contains_key(&what);
         let what = if is_told { what } else { "others".to_owned() };
         *self.skipped.entry(what).or_default() += count;
     }
 
-    /// Counts a command that could not be replayed.
-    pub fn fail(&mut self, what: String) {
+    /// Counts a command at an offset of the file that could not be replayed.
+    pub fn fail(&mut self, offset: u64, name: &[u8], key: &[u8], reason: String) {
         self.failed += 1;
-        if self.failures.len() < NAMED {
-            self.failures.push(what);
+        let (name, has_room) = (shown(name), self.failures.len() < KINDS);
+        match self.failures.iter_mut().find(|it| it.name == name && it.reason == reason) {
+            Some(known) => known.count += 1,
+            None if has_room => {
+                self.failures.push(Failure { name, reason, offset, key: shown(key), count: 1 });
+            }
+            None => {}
         }
     }
 
     /// Adds what was skipped or refused while loading the scratch server.
     pub fn add_problems(&mut self, other: Summary) {
         other.skipped.into_iter().for_each(|(what, count)| self.skip_many(what, count));
+        self.lacking.extend(other.lacking);
         self.refused += other.refused;
         self.refusals.extend(other.refusals);
         self.refusals.truncate(NAMED);
@@ -103,8 +138,9 @@ impl Summary {
     /// none.
     pub fn problems(&self) -> Option<String> {
         let refused = (self.refused > 0).then(|| format!("{} not imported", keys(self.refused)));
+        let commands = if self.failed == 1 { "command" } else { "commands" };
         let failed = (self.failed > 0)
-            .then(|| format!("{} commands could not be replayed", grouped(self.failed)));
+            .then(|| format!("{} {commands} could not be replayed", grouped(self.failed)));
         let problems: Vec<String> = refused.into_iter().chain(failed).collect();
         (!problems.is_empty()).then(|| problems.join(", "))
     }
@@ -172,20 +208,27 @@ impl Summary {
         if self.refused > 0 {
             writeln!(out, "Not imported\n{}", Row("keys", self.refused))?;
         }
-        write_some(out, &self.refusals, self.refused)?;
+        for refusal in &self.refusals {
+            writeln!(out, "  {refusal}")?;
+        }
+        write_ellipsis(out, self.refusals.len() as u64, self.refused)?;
         if self.failed > 0 {
             writeln!(out, "Not replayed\n{}", Row("commands", self.failed))?;
         }
-        write_some(out, &self.failures, self.failed)
+        for Failure { name, reason, offset, key, count } in &self.failures {
+            write!(out, "  byte {offset}: {name} {key}: {reason}")?;
+            match count - 1 {
+                0 => writeln!(out)?,
+                more => writeln!(out, " (and {} more)", grouped(more))?,
+            }
+        }
+        write_ellipsis(out, self.failures.iter().map(|it| it.count).sum(), self.failed)
     }
 }
 
-/// Writes the given lines, and an ellipsis if `count` is greater than their number.
-fn write_some(out: &mut String, lines: &[String], count: u64) -> std::fmt::Result {
-    for line in lines {
-        writeln!(out, "  {line}")?;
-    }
-    if count > lines.len() as u64 {
+/// Writes an ellipsis if fewer than `count` things were listed.
+fn write_ellipsis(out: &mut String, listed: u64, count: u64) -> std::fmt::Result {
+    if count > listed {
         writeln!(out, "  …")?;
     }
     Ok(())

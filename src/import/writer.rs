@@ -4,7 +4,7 @@ use super::Settings;
 use super::error::ImportError;
 use super::pipeline::Pipeline;
 use super::server::{self, Abilities};
-use super::stream::stream_commands;
+use super::stream::{reference_command, return_command, stream_commands};
 use super::summary::Summary;
 use crate::cli::KeyMap;
 use crate::client::Reply;
@@ -180,10 +180,20 @@ impl Writer<'_> {
     }
 
     fn stream(&mut self, key: &Key, element: StreamElement<'_>) -> Result<(), ImportError> {
-        for command in stream_commands(element, self.is_begun) {
+        let commands = match return_command(element) {
+            Some(command) => vec![command],
+            None => stream_commands(element, self.is_begun),
+        };
+        for command in commands {
             command.args.iter().for_each(|arg| self.argument(arg));
             self.elements = usize::from(matches!(element, StreamElement::Entry { .. }));
             self.write_piece(key, command.name)?;
+        }
+        if let Some(command) = reference_command(element, key.deadline_ms) {
+            let name = self.map.name(&key.name);
+            let mut words = vec![command.name.as_bytes(), &name];
+            words.extend(command.args.iter().map(|arg| &**arg));
+            self.pipeline.set_fallback(&words);
         }
         Ok(())
     }

@@ -1,13 +1,14 @@
 //! Applies the source's replication stream to a copy of its data, and collects what that changes
 //! for Headcount.
 
-use super::absolute::with_absolute_deadline;
 use super::edits::Edits;
 use super::effects::Effects;
 use super::error::MigrateError;
 use super::folder::Place;
+use super::left_out::LeftOut;
 use super::segment::Segment;
 use crate::command::Args;
+use crate::import::{concerns, run_replicated, with_absolute_deadline};
 use crate::node::clock::unix_ms;
 use crate::remote::Local;
 use crate::resp::{Limits, RequestParser, Span};
@@ -37,8 +38,8 @@ pub struct EffectSink<'e, 'm> {
     pub edits: &'e mut Edits<'m>,
     /// Whether the source may delete a key to free memory.
     pub evicts: bool,
-    /// Commands that Headcount cannot run, and why.
-    pub refused: &'e mut Vec<String>,
+    /// Counts the commands that Headcount cannot run.
+    pub left_out: &'e LeftOut,
 }
 
 /// The result of [`Applier::step`].
@@ -144,12 +145,10 @@ impl Applier {
         Ok(Commands { requests })
     }
 
-    fn run(&mut self, args: Args<'_>, effects: Option<&mut EffectSink<'_, '_>>) {
+    fn run(&mut self, args: Args<'_>, sink: Option<&mut EffectSink<'_, '_>>) {
         let Some(first) = args.get(0) else { return };
         let name = String::from_utf8_lossy(first).to_ascii_lowercase();
-        // RESTORE-ASKING is how a node of a Redis Cluster takes over a key.
-        let name = name.strip_suffix("-asking").unwrap_or(&name);
-        match name {
+        match name.as_str() {
             "ping" | "multi" | "exec" => return,
             "replconf" => {
                 self.is_asked = true;
@@ -158,31 +157,31 @@ impl Applier {
             _ => {}
         }
         let now_ms = unix_ms();
-        let absolute = with_absolute_deadline(name, args, now_ms);
-        self.has_relative_deadlines |= absolute.is_some();
-        let args = absolute.as_ref().map_or(args, Args::of);
-        let name = match absolute {
-            Some(_) => String::from_utf8_lossy(&args[0]).to_ascii_lowercase(),
-            None => name.to_owned(),
+        self.has_relative_deadlines |= with_absolute_deadline(&name, args, now_ms).is_some();
+        let only_copy = |copy: &mut Local, args: Args<'_>| {
+            copy.execute(args);
+            copy.take_error().map_or(Ok(()), Err)
         };
-        let beside_keys = ["publish", "spublish", "function"].into_iter().find(|it| *it == name);
-        let Some(EffectSink { edits, evicts, refused }) = effects.filter(|_| name != "select")
-        else {
-            self.copy.execute(args);
-            self.copy.take_error();
+        let Some(EffectSink { edits, evicts, left_out }) = sink else {
+            // What fails here was counted when it was handed over.
+            run_replicated(&mut self.copy, args, now_ms, only_copy).ok();
             return;
         };
-        if let Some(label) = beside_keys {
+        if let Some(label) = ["publish", "spublish", "function"].into_iter().find(|it| *it == name)
+        {
+            // If it fails, Headcount says so.
             edits.plain(0, label, &args.iter().collect::<Vec<_>>());
-            self.copy.execute(args);
-            self.copy.take_error();
+            only_copy(&mut self.copy, args).ok();
             return;
         }
         let (evicts, has_relative_deadlines) = (*evicts, self.has_relative_deadlines);
-        let mut effects =
-            Effects { copy: &mut self.copy, edits, now_ms, evicts, has_relative_deadlines };
-        if let Err(reason) = effects.run(args) {
-            refused.push(format!("{}: {reason}", name.to_uppercase()));
+        let result = run_replicated(&mut self.copy, args, now_ms, |copy, args| {
+            Effects { copy, edits, now_ms, evicts, has_relative_deadlines }.run(args)
+        });
+        if let Err(reason) = result
+            && concerns(edits.map, args)
+        {
+            left_out.report(&format!("{}: {reason}", name.to_uppercase()));
         }
     }
 }

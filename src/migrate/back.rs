@@ -9,7 +9,9 @@
 use super::back_pass::{Pass, Servers};
 use super::changes::{Name, Watch};
 use super::error::MigrateError;
+use super::left_out::LeftOut;
 use super::position::{self, KEY_PREFIX};
+use super::stopping::until_stopped;
 use super::whole_keys::{Found, read_keys};
 use crate::cli::MigrateOptions;
 use crate::client::{Client, Reply};
@@ -37,8 +39,13 @@ const CIRCLE: Duration = Duration::from_secs(1);
 /// Runs `headcount follow --back` until it is interrupted.
 ///
 /// # Errors
-/// Fails if a server cannot be reached at first, or if going on would destroy data.
+/// Fails if a server cannot be reached at first, if going on would destroy data, or if Redis has
+/// refused anything.
 pub fn back(options: &MigrateOptions) -> Result<(), MigrateError> {
+    until_stopped(options, run)
+}
+
+fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, MigrateError> {
     let redis = &options.source.target;
     eprintln!(
         "Copying Headcount's changes to {redis}. What other clients write there is overwritten"
@@ -46,7 +53,7 @@ pub fn back(options: &MigrateOptions) -> Result<(), MigrateError> {
     let (mut has_begun, mut pause, mut told) = (false, RETRY, String::new());
     loop {
         let mut is_in_step = false;
-        let begun = Session::begin(options, !has_begun);
+        let begun = Session::begin(options, left_out, !has_begun);
         has_begun |= begun.is_ok();
         let Err(error) = begun.and_then(|mut session| {
             let ended = session.run();
@@ -90,7 +97,11 @@ struct Session<'o> {
 }
 
 impl<'o> Session<'o> {
-    fn begin(options: &'o MigrateOptions, is_first: bool) -> Result<Session<'o>, MigrateError> {
+    fn begin(
+        options: &'o MigrateOptions,
+        left_out: &LeftOut,
+        is_first: bool,
+    ) -> Result<Session<'o>, MigrateError> {
         // If another `follow` copies in the opposite direction, its position moves.
         let (prefix, positions) = (options.map.prefix.as_slice(), KEY_PREFIX.as_bytes());
         let is_covered = positions.starts_with(prefix);
@@ -101,7 +112,7 @@ impl<'o> Session<'o> {
             _ => &[prefix, positions],
         };
         let watch = Watch::begin(&options.target, prefixes)?;
-        let mut servers = Servers::connect(options)?;
+        let mut servers = Servers::connect(options, left_out.clone())?;
         if is_first {
             servers.report_limits()?;
         }
@@ -153,7 +164,8 @@ impl<'o> Session<'o> {
         }
         let written = grouped(self.servers.redis.written);
         let waiting = self.watch.queue.lock().len();
-        eprintln!("{written} changes applied, {} waiting", keys(waiting as u64));
+        let suffix = self.servers.redis.left_out.suffix();
+        eprintln!("{written} changes applied, {} waiting{suffix}", keys(waiting as u64));
     }
 
     /// Writes the first keys that have changed, and returns their number.

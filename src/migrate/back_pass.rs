@@ -2,6 +2,7 @@
 
 use super::content::{contents, pipeline};
 use super::error::MigrateError;
+use super::left_out::LeftOut;
 use super::own_slots::own_slots;
 use super::position::KEY_PREFIX;
 use super::redis_writer::RedisWriter;
@@ -32,14 +33,17 @@ pub struct Servers<'o> {
 }
 
 impl<'o> Servers<'o> {
-    pub fn connect(options: &'o MigrateOptions) -> Result<Servers<'o>, MigrateError> {
+    pub fn connect(
+        options: &'o MigrateOptions,
+        left_out: LeftOut,
+    ) -> Result<Servers<'o>, MigrateError> {
         let mut headcount = remote::connect(&options.target)?;
         if !remote::has_all_keys(&mut headcount)? {
             return Err(MigrateError::Divided(options.target.target.clone()));
         }
         // Reading all keys must not change which ones are evicted.
         ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
-        let mut redis = RedisWriter::connect(&options.source)?;
+        let mut redis = RedisWriter::connect(&options.source, left_out)?;
         let slots = own_slots(&mut redis.link, &options.source.target)?;
         let redis_databases = databases(&mut redis.link)?.into_iter().collect();
         Ok(Servers { headcount, redis, map: &options.map, redis_databases, slots })

@@ -42,10 +42,6 @@ impl Batch {
         self.edits.is_empty()
     }
 
-    pub fn len(&self) -> usize {
-        self.edits.len()
-    }
-
     /// Each command with its encoded form.
     pub fn iter(&self) -> impl Iterator<Item = (Edit, &[u8])> {
         let mut begin = 0;
@@ -66,7 +62,7 @@ pub struct SourceKey<'k> {
 }
 
 pub struct Edits<'m> {
-    map: &'m KeyMap,
+    pub map: &'m KeyMap,
     /// The node id under which Headcount merges what the source writes, as a word.
     guest: String,
     /// How long ago the changes may have been made, as a word.

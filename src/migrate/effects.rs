@@ -13,8 +13,13 @@ use crate::client::Reply;
 use crate::command::registry::{self, Entry};
 use crate::command::table::Flags;
 use crate::command::{Args, find_keys};
-use crate::remote::{Local, RemoteError, call, databases, scan};
+use crate::import::{copy_database, key_names};
+use crate::remote::{Local, RemoteError, call, databases};
 use crate::store::{KeyRef, Keys, Kind, Value};
+
+/// Why a script has no effect in Headcount. Nobody knows which keys it has written.
+const WHOLE_SCRIPT: &str =
+    "the script was replicated instead of its writes: set `lua-replicate-commands yes` in Redis";
 
 /// A key before a command.
 #[derive(Default)]
@@ -68,6 +73,7 @@ impl Effects<'_, '_> {
             "flushall" => return self.flush(request, None),
             "flushdb" => return self.flush(request, Some(self.copy.db())),
             "swapdb" => return self.swap(request),
+            "eval" | "evalsha" => return self.execute(request).and(Err(WHOLE_SCRIPT.to_owned())),
             _ if !entry.command.flags.has(Flags::WRITE) => return self.execute(request),
             _ => {}
         }
@@ -99,10 +105,7 @@ impl Effects<'_, '_> {
         match name {
             "move" => keys.extend(number(2).zip(args.get(1).map(<[u8]>::to_vec))),
             "copy" => {
-                let option = (3..args.len()).find(|at| args[*at].eq_ignore_ascii_case(b"db"));
-                if let (Some(to), Some(key)) =
-                    (option.and_then(|at| number(at + 1)), keys.last_mut())
-                {
+                if let (Some(to), Some(key)) = (copy_database(args), keys.last_mut()) {
                     key.0 = to;
                 }
             }
@@ -188,7 +191,7 @@ impl Effects<'_, '_> {
     fn flush(&mut self, request: Request<'_>, db: Option<u16>) -> Result<(), String> {
         let in_use = databases(self.copy).map_err(text)?;
         for of in in_use.into_iter().filter(|of| db.is_none_or(|db| u64::from(db) == *of)) {
-            for name in names(self.copy, of).map_err(text)? {
+            for name in key_names(self.copy, of).map_err(text)? {
                 self.edits.change(SourceKey { db: of, name: &name, ends_ms: None }, "del", &[]);
             }
         }
@@ -201,7 +204,7 @@ impl Effects<'_, '_> {
         let both: Vec<u64> = [number(1), number(2)].into_iter().flatten().collect();
         let mut keys = Vec::new();
         for db in &both {
-            keys.extend(names(self.copy, *db).map_err(text)?);
+            keys.extend(key_names(self.copy, *db).map_err(text)?);
         }
         keys.sort_unstable();
         keys.dedup();
@@ -294,23 +297,6 @@ impl Changed<'_, '_> {
 
 fn text(error: RemoteError) -> String {
     error.to_string()
-}
-
-/// The names of all keys of a database. The selected database stays the same.
-fn names(copy: &mut Local, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
-    let selected = copy.db();
-    let select = |copy: &mut Local, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
-    select(copy, db)?;
-    let (mut names, mut cursor) = (Vec::new(), b"0".to_vec());
-    loop {
-        let page = scan(copy, &[b"SCAN", &cursor, b"COUNT", b"1000"])?;
-        names.extend(page.found);
-        cursor = page.cursor;
-        if cursor == b"0" {
-            select(copy, selected.into())?;
-            return Ok(names);
-        }
-    }
 }
 
 fn head(keys: &Keys<'_>, key: KeyRef<'_>) -> (Option<Kind>, Option<u64>) {

@@ -25,6 +25,12 @@ pub enum MigrateError {
          them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
     )]
     Divided(Target),
+    /// Unlike [`MigrateError::Remote`], this always ends `follow`, whose copy is ahead of Headcount.
+    #[error(
+        "Headcount does not take the next changes. {0}\nNone of them is lost: remove the cause, and start `headcount \
+         follow` again"
+    )]
+    Rejected(RemoteError),
     #[error("Cannot load the other server's data: {0}")]
     Import(#[from] ImportError),
     #[error(
@@ -88,6 +94,12 @@ pub enum MigrateError {
         grouped(*missing), grouped(*looked)
     )]
     SourceLostData { server: Target, missing: u64, looked: u64, position: String },
+    #[error(
+        "The move is not complete. These keys and writes were left out:{0}\n`headcount compare` lists the keys that differ"
+    )]
+    LeftOut(String),
+    #[error("Cannot start: {0}")]
+    Start(io::Error),
     #[error("{} different", keys(*.0))]
     Different(u64),
     #[error("The file cannot be written: {0}")]

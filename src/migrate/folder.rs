@@ -24,6 +24,7 @@ const CHANGES_PER_DATA: u64 = 4;
 
 const ID_FILE: &str = "id";
 const SOURCE_FILE: &str = "source";
+const LEFT_OUT_FILE: &str = "left-out";
 pub const STREAM: &str = "stream";
 
 /// The forms in which data is stored.
@@ -69,6 +70,11 @@ impl Folder {
 
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// The file that counts the writes which have not reached Headcount.
+    pub fn left_out_file(&self) -> PathBuf {
+        self.path.join(LEFT_OUT_FILE)
     }
 
     /// Converts an error of the file system into one that names the folder.

@@ -12,17 +12,20 @@ use super::folder::{Folder, RDB, STREAM};
 use super::full_copy::{Changed, Existing, hand_over, load, write_difference};
 use super::handover::{Handover, Written};
 use super::history::{Identity, recognise};
+use super::left_out::LeftOut;
 use super::observer::Observer;
 use super::position::{Position, Progress, Stored};
 use super::receiver::{Shared, receive};
 use super::resume::{rebuild, renew};
 use super::segment::Segment;
 use super::source::{Beginning, Source};
+use super::stopping::until_stopped;
 use crate::cli::MigrateOptions;
-use crate::import::stream_db;
+use crate::import::{Loaded, stream_db};
 use crate::metrics::memory::purge;
 use crate::node::clock::unix_ms;
 use crate::remote::{RemoteError, grouped};
+use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::panic::resume_unwind;
@@ -52,15 +55,20 @@ const OF_ANOTHER: &str = "it is a replica in its cluster now. Its keys belong to
 /// Runs `headcount follow` until it is interrupted.
 ///
 /// # Errors
-/// Fails if one of the servers refuses what is needed, or if the changes since an earlier run are
-/// no longer known.
+/// Fails if one of the servers refuses what is needed, if the changes since an earlier run are no
+/// longer known, or if anything was left out.
 pub fn follow(options: &MigrateOptions) -> Result<(), MigrateError> {
-    let mut handover = Handover::connect(options)?;
+    until_stopped(options, run)
+}
+
+fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, MigrateError> {
+    let mut handover = Handover::connect(options, left_out.clone())?;
     let mut guest = None;
     if handover.stored == Stored::Nothing && !options.again {
         guest = recognise(&Identity::of(&options.source), &mut handover, options)?;
     }
     let folder = Folder::open(options, handover.stored.copy())?;
+    left_out.keep_in(folder.left_out_file());
     let observer = Observer::start(&options.source);
     let mut follower = Follower {
         options,
@@ -227,13 +235,21 @@ impl Follower<'_> {
 
     /// Hands all data over for the first time.
     fn begin(&mut self, data: &Path) -> Result<(), MigrateError> {
-        let (copy, summary) = load(data, self.options.memory_max_bytes)?;
-        eprint!("{summary}");
+        let (copy, loaded) = load(data, &self.options.map, self.options.memory_max_bytes)?;
+        eprint!("{}", loaded.report);
+        self.handover.left_out.clear();
+        self.count_missing(&loaded);
         let mut applier = Applier::new(copy);
         while self.hand_over(&mut applier)? != Written::Done {}
         self.applier = Some(applier);
         purge();
         Ok(())
+    }
+
+    fn count_missing(&self, loaded: &Loaded) {
+        for (reason, keys) in &loaded.missing {
+            self.handover.left_out.at_least(reason, *keys);
+        }
     }
 
     /// Hands all data over. This has to be repeated if Headcount has lost a part meanwhile, or has
@@ -276,7 +292,8 @@ impl Follower<'_> {
         behind: Arc<Segment>,
     ) -> Result<(), MigrateError> {
         while self.step(Duration::ZERO)? == Step::Applied {}
-        let (mut after, _) = load(data, self.options.memory_max_bytes)?;
+        let (mut after, loaded) = load(data, &self.options.map, self.options.memory_max_bytes)?;
+        self.count_missing(&loaded);
         let Some(applier) = &mut self.applier else { return Ok(()) };
         let part = self.folder.path().join("difference");
         let segment = Segment::create(part.clone(), number, None, None);
@@ -361,7 +378,9 @@ impl Follower<'_> {
             };
             if !is_in_step && is_here && has_all {
                 is_in_step = true;
-                eprintln!("In step with {}: clients can change over", self.options.source.target);
+                let (source, suffix) =
+                    (&self.options.source.target, self.handover.left_out.suffix());
+                eprintln!("In step with {source}{suffix}: clients can change over");
             }
             (looked, produced) = (Instant::now(), self.observer.produced());
             if reported.elapsed() >= REPORT {
@@ -369,8 +388,9 @@ impl Follower<'_> {
                 let behind = produced.map(|produced| produced.saturating_sub(applied));
                 let behind =
                     behind.unwrap_or_else(|| segment.len() - applied.saturating_sub(begins_at));
-                let applied = grouped(self.handover.applied);
-                eprintln!("{applied} changes applied, {} bytes behind", grouped(behind));
+                let (applied, suffix) =
+                    (grouped(self.handover.applied), self.handover.left_out.suffix());
+                eprintln!("{applied} changes applied, {} bytes behind{suffix}", grouped(behind));
                 self.renew_if_overgrown();
             }
         }
@@ -414,10 +434,8 @@ impl Follower<'_> {
         let age_ms = unix_ms().saturating_sub(made_after_ms);
         let mut edits = Edits::new(&self.options.map, self.guest, age_ms);
         let evicts = self.observer.evicts();
-        let mut refused = Vec::new();
-        let effects = EffectSink { edits: &mut edits, evicts, refused: &mut refused };
+        let effects = EffectSink { edits: &mut edits, evicts, left_out: &self.handover.left_out };
         let step = applier.step(&segment, u64::MAX, wait, Some(effects))?;
-        refused.iter().for_each(|reason| self.handover.refuse(reason));
         if step == Step::Applied {
             self.made_after_ms = made_after_ms;
         }
@@ -446,11 +464,9 @@ impl Follower<'_> {
     /// Continues from the state with which Headcount was restarted.
     fn fall_back(&mut self) -> Result<(), MigrateError> {
         eprintln!("Headcount has lost its latest writes: applying the changes since then again");
-        match self.handover.stored {
-            Stored::Nothing => self.applier = None,
-            _ => self.resume()?,
-        }
-        Ok(())
+        // The copy is ahead of Headcount, so it must not be used if rebuilding it fails.
+        self.applier = None;
+        self.resume()
     }
 
     fn progress(&self, applier: &Applier) -> Progress {

@@ -8,7 +8,7 @@ use super::position::{KEY_PREFIX, Position, Progress, Stored};
 use super::segment::Segment;
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::client::Reply;
-use crate::import::load_file;
+use crate::import::{Loaded, load_file};
 use crate::metrics::memory::used_bytes;
 use crate::node::clock::unix_ms;
 use crate::remote::{self, KeyPage, Local, Pages, call, grouped, libraries};
@@ -27,16 +27,21 @@ const BATCHES: usize = 2;
 /// Interval at which the progress is shown.
 const REPORT: Duration = Duration::from_secs(5);
 
-/// Loads an RDB file into a server in this process. Also returns the summary for the user.
+/// Loads an RDB file into a server in this process. Also returns what was found, of the keys that
+/// `selection` takes.
 ///
 /// # Errors
 /// The file is damaged, or its data takes more memory than allowed.
-pub fn load(file: &Path, memory_max_bytes: Option<u64>) -> Result<(Local, String), MigrateError> {
+pub fn load(
+    file: &Path,
+    selection: &KeyMap,
+    memory_max_bytes: Option<u64>,
+) -> Result<(Local, Loaded), MigrateError> {
     let max = memory_max_bytes.unwrap_or(u64::MAX);
     let mut copy = Local::scratch().with_memory_max(max);
-    match load_file(file, &mut copy) {
+    match load_file(file, &mut copy, selection) {
         _ if used_bytes() > max => Err(MigrateError::Memory(max)),
-        Ok(summary) => Ok((copy.with_memory_max(u64::MAX), summary)),
+        Ok(loaded) => Ok((copy.with_memory_max(u64::MAX), loaded)),
         Err(error) => Err(error.into()),
     }
 }

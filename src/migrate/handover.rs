@@ -6,6 +6,7 @@
 
 use super::edits::Batch;
 use super::error::MigrateError;
+use super::left_out::LeftOut;
 use super::position::{self, KEY_PREFIX, Progress, Stored};
 use crate::cli::{Login, MigrateOptions};
 use crate::client::{Client, Reply};
@@ -32,8 +33,8 @@ pub struct Handover<'o> {
     pub stored: Stored,
     /// Whether the server has a database of this number.
     databases: BTreeMap<u64, bool>,
-    /// Why commands were refused or left out; each reason is reported once.
-    refused: BTreeSet<String>,
+    /// Counts the edits that the server does not take.
+    pub left_out: LeftOut,
     pub applied: u64,
 }
 
@@ -67,7 +68,10 @@ pub enum Written {
 
 impl<'o> Handover<'o> {
     /// Connects to the server and reads the position that it has stored.
-    pub fn connect(options: &'o MigrateOptions) -> Result<Handover<'o>, MigrateError> {
+    pub fn connect(
+        options: &'o MigrateOptions,
+        left_out: LeftOut,
+    ) -> Result<Handover<'o>, MigrateError> {
         let mut client = connect_loaded(&options.target)?;
         let info = ask(&mut client, &[b"INFO", b"server"])?;
         if matches!(&info, Reply::Bulk(text) if find(text, b"headcount_version").is_none()) {
@@ -78,12 +82,13 @@ impl<'o> Handover<'o> {
         }
         let key = position::key_of(&options.source.target, &options.map);
         let stored = position::watch(&mut client, &key)?;
-        let (databases, refused) = (BTreeMap::new(), BTreeSet::new());
-        Ok(Handover { login: &options.target, client, key, stored, databases, refused, applied: 0 })
+        let (login, databases) = (&options.target, BTreeMap::new());
+        Ok(Handover { login, client, key, stored, databases, left_out, applied: 0 })
     }
 
     /// Writes edits in one transaction, which also stores `progress` if there is any. Waits while
-    /// the server cannot be reached or refuses writes.
+    /// the server cannot be reached or refuses writes. After an error the move must not go on,
+    /// because the server lacks these edits.
     pub fn write(
         &mut self,
         edits: &Batch,
@@ -91,16 +96,21 @@ impl<'o> Handover<'o> {
     ) -> Result<Written, MigrateError> {
         let (mut said, mut unfit) = (None, BTreeSet::new());
         loop {
-            match self.try_to_write(edits, &unfit, progress) {
+            match self.try_to_write(edits, &mut unfit, progress) {
                 Ok(()) => {
-                    self.applied += edits.len() as u64;
+                    self.left_out.save();
                     if let Some(progress) = progress {
                         self.stored = Stored::Progress(progress.clone());
                     }
                     return Ok(Written::Done);
                 }
                 Err(Failure::Fatal(error)) => return Err(error),
-                Err(Failure::Unfit(places)) => unfit.extend(places),
+                Err(Failure::Unfit(places)) => {
+                    for _ in &places {
+                        self.left_out.report("keys that are linearizable in Headcount");
+                    }
+                    unfit.extend(places);
+                }
                 Err(Failure::Refused(text)) => {
                     if said.as_ref() != Some(&text) {
                         eprintln!(
@@ -116,7 +126,7 @@ impl<'o> Handover<'o> {
                             eprintln!("Not connected to Headcount: {error}");
                             self.reconnect()?
                         }
-                        _ => self.read_again()?,
+                        _ => self.read_again().or_else(|_| self.reconnect())?,
                     };
                     match progress.cloned().map(Stored::Progress) {
                         Some(written) if self.stored == written => return Ok(Written::Done),
@@ -150,17 +160,19 @@ impl<'o> Handover<'o> {
                     return Ok(std::mem::replace(&mut self.stored, stored));
                 }
                 Err(error @ (RemoteError::Login { .. } | RemoteError::NoPassword(_))) => {
-                    return Err(error.into());
+                    return Err(MigrateError::Rejected(error));
                 }
                 Err(_) => {}
             }
         }
     }
 
+    /// Sends the transaction once, without the edits in `unfit`. Those that it leaves out are added
+    /// there, so that another attempt does not count them again.
     fn try_to_write(
         &mut self,
         edits: &Batch,
-        unfit: &BTreeSet<usize>,
+        unfit: &mut BTreeSet<usize>,
         progress: Option<&Progress>,
     ) -> Result<(), Failure> {
         let mut request = Vec::new();
@@ -170,9 +182,13 @@ impl<'o> Handover<'o> {
         command(&mut request, &[b"MULTI"]);
         let (mut selected, mut sent) = (None, Vec::new());
         let of_own = |label| Sent { label, edit: None };
-        for (at, (edit, bytes)) in edits.iter().enumerate().filter(|(at, _)| !unfit.contains(at)) {
+        for (at, (edit, bytes)) in edits.iter().enumerate() {
+            if unfit.contains(&at) {
+                continue;
+            }
             if !self.has_database(edit.db)? {
-                self.refuse(&format!(
+                unfit.insert(at);
+                self.left_out.report(&format!(
                     "database {}, which Headcount does not have: raise `databases` there, or map it by --db-map",
                     edit.db
                 ));
@@ -195,6 +211,8 @@ impl<'o> Handover<'o> {
         }
         command(&mut request, &[b"EXEC"]);
         command(&mut request, &[b"WATCH", &self.key]);
+        // The counts are on disk before the position moves past their writes.
+        self.left_out.save();
         self.client.send_raw(&request).map_err(broken)?;
         self.replies(&sent)
     }
@@ -217,22 +235,21 @@ impl<'o> Handover<'o> {
         // It refuses WATCH only if it refuses the transaction, too.
         self.client.receive().map_err(broken)?;
         match (refusal, result) {
-            (None, _) if !unfit.is_empty() => {
-                self.refuse("keys that are linearizable in Headcount");
-                Err(Failure::Unfit(unfit))
-            }
+            (None, _) if !unfit.is_empty() => Err(Failure::Unfit(unfit)),
             (None, Reply::Array(results)) => {
-                for (Sent { label, .. }, result) in sent.iter().zip(results) {
-                    if let Reply::Error(text) = result {
-                        let text = String::from_utf8_lossy(&text);
-                        self.refuse(&format!("{}: {text}", label.to_uppercase()));
-                    }
+                for (Sent { label, edit }, result) in sent.iter().zip(results) {
+                    let Reply::Error(text) = result else {
+                        self.applied += u64::from(edit.is_some());
+                        continue;
+                    };
+                    let text = String::from_utf8_lossy(&text);
+                    self.left_out.report(&format!("{}: {text}", label.to_uppercase()));
                 }
                 Ok(())
             }
-            (Some(text), _) | (None, Reply::Error(text)) => Err(failure(&text)),
+            (Some(text), _) | (None, Reply::Error(text)) => Err(failure(&text, self.login)),
             (None, Reply::Null | Reply::NullArray) => Err(Failure::Moved),
-            (None, other) => Err(Failure::Fatal(unexpected(&other).into())),
+            (None, other) => Err(Failure::Fatal(MigrateError::Rejected(unexpected(&other)))),
         }
     }
 
@@ -288,16 +305,6 @@ impl<'o> Handover<'o> {
     pub fn is_empty(&mut self) -> Result<bool, MigrateError> {
         Ok(databases(&mut self.client)?.is_empty())
     }
-
-    /// Reports what does not reach Headcount, and why; once for each reason.
-    pub fn refuse(&mut self, reason: &str) {
-        // The rest of some texts quotes the arguments.
-        let reason = reason.split(", with args").next().unwrap_or_default();
-        if !self.refused.contains(reason) {
-            eprintln!("Left out: {reason}");
-            self.refused.insert(reason.to_owned());
-        }
-    }
 }
 
 /// Connects, after a server that has just started has loaded its data.
@@ -320,7 +327,7 @@ fn broken(error: std::io::Error) -> Failure {
     Failure::Broken(RemoteError::Broken(error))
 }
 
-fn failure(text: &[u8]) -> Failure {
+fn failure(text: &[u8], login: &Login) -> Failure {
     let shown = String::from_utf8_lossy(text).into_owned();
     if is_outcome_unknown(text) {
         return Failure::Broken(RemoteError::Refused(shown));
@@ -328,8 +335,11 @@ fn failure(text: &[u8]) -> Failure {
     if is_lasting(text) || text.starts_with(b"TRYAGAIN ") || text.starts_with(b"BUSY ") {
         return Failure::Refused(shown);
     }
+    if shown.contains("CROSSSLOT ") {
+        return Failure::Fatal(MigrateError::Divided(login.target.clone()));
+    }
     Failure::Fatal(match shown.to_lowercase().contains("unknown command 'guest'") {
         true => MigrateError::OldTarget,
-        false => RemoteError::Refused(shown).into(),
+        false => MigrateError::Rejected(RemoteError::Refused(shown)),
     })
 }

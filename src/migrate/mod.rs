@@ -4,7 +4,6 @@
 //! `compare` finds keys that differ. For the way back, `back` keeps Redis up to date from
 //! Headcount, and `export` writes a file that Redis loads.
 
-mod absolute;
 mod applier;
 mod back;
 mod back_pass;
@@ -20,6 +19,7 @@ mod follow;
 mod full_copy;
 mod handover;
 mod history;
+mod left_out;
 mod list_ends;
 mod observer;
 mod own_slots;
@@ -30,6 +30,7 @@ mod redis_writer;
 mod resume;
 mod segment;
 mod source;
+mod stopping;
 mod stream_parts;
 mod touch;
 mod whole_keys;

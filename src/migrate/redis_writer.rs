@@ -5,6 +5,7 @@
 
 use super::content::pipeline;
 use super::error::MigrateError;
+use super::left_out::LeftOut;
 use super::whole_keys::{MEMBERS, WholeKey};
 use crate::cli::{Login, Target};
 use crate::client::{Client, Reply};
@@ -12,12 +13,9 @@ use crate::import::stream_commands;
 use crate::rdb::{Element, Value, read_payload, write_plain_payload};
 use crate::remote::{self, Link, RemoteError, is_lasting, longest_argument};
 use crate::resp::{Protocol, ReplyWriter};
-use std::collections::BTreeSet;
 
 /// Size from which collected commands are sent.
 const REQUEST_BYTES: usize = 4 << 20;
-/// Maximum number of different errors that are remembered, so that each is shown once.
-const ERRORS: usize = 100;
 
 /// Which collections can have deadlines for their members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +63,7 @@ pub struct RedisWriter {
     /// Keys that RESTORE has not written, and that are to be written again.
     pub again: Vec<Vec<u8>>,
     /// What the server has refused.
-    refused: BTreeSet<String>,
+    pub left_out: LeftOut,
 }
 
 struct Collected {
@@ -74,7 +72,7 @@ struct Collected {
 }
 
 impl RedisWriter {
-    pub fn connect(login: &Login) -> Result<RedisWriter, MigrateError> {
+    pub fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, MigrateError> {
         let mut link = remote::connect(login).map_err(MigrateError::Source)?;
         let mut knows = |form: Form| {
             let asked = remote::ask(&mut link, &[form.ask, b"headcount:", form.word, b"1", b"a"]);
@@ -91,7 +89,7 @@ impl RedisWriter {
             collected: Vec::new(),
             written: 0,
             again: Vec::new(),
-            refused: BTreeSet::new(),
+            left_out,
         })
     }
 
@@ -266,9 +264,9 @@ impl RedisWriter {
         Ok(())
     }
 
-    /// Shows what the server has refused, each thing once.
+    /// Counts what the server has refused, and shows each thing once.
     pub fn refuse(&mut self, what: &str) {
-        if self.refused.len() < ERRORS && self.refused.insert(what.to_owned()) {
+        if self.left_out.count(what) {
             eprintln!("Not copied to {}: {what}", self.target);
         }
     }

@@ -6,6 +6,7 @@ use super::folder::{COMMANDS, Folder, Place};
 use super::full_copy::{load, write_all};
 use super::position::Progress;
 use super::segment::Segment;
+use crate::cli::KeyMap;
 use crate::remote::Local;
 use std::fs;
 use std::path::Path;
@@ -66,7 +67,7 @@ fn open_data(
     memory_max_bytes: Option<u64>,
 ) -> Result<Applier, MigrateError> {
     if path.extension().is_none_or(|extension| extension != COMMANDS) {
-        return Ok(Applier::new(load(path, memory_max_bytes)?.0));
+        return Ok(Applier::new(load(path, &KeyMap::default(), memory_max_bytes)?.0));
     }
     let data = Segment::open(path.to_owned(), 0).map_err(|error| folder.io_error(error))?;
     let data = data.ok_or_else(|| MigrateError::Gone(folder.path().to_owned()))?;

@@ -4,9 +4,12 @@ mod back;
 mod both_sides;
 mod compare;
 mod export;
+mod groups;
 mod known_source;
 mod random;
+mod replicated;
 mod restarts;
+mod unapplied;
 
 use crate::support::{Running, Server, eventually, program, show};
 use headcount::client::Client;
@@ -223,18 +226,6 @@ fn all_types_arrive_and_later_changes_too() {
     {
         assert!(report.contains(line), "{report}");
     }
-}
-
-#[test]
-fn commands_that_headcount_does_not_know_are_told() {
-    let flags = ["--repl-diskless-sync-delay", "0", "--rename-command", "INCR", "COUNT"];
-    let Some(redis) = Server::redis(&flags) else { return };
-    let headcount = Server::headcount(&[]);
-    let _following = follow(&redis, &headcount);
-    eventually("it is in step", || messages(&headcount).contains("In step"));
-    ask(&mut redis.connect(), "COUNT views");
-    let told = "Left out: COUNT: unknown command";
-    eventually("it is told", || messages(&headcount).contains(told));
 }
 
 #[test]

@@ -15,9 +15,12 @@ pub fn contents(client: &mut Client) -> Contents {
     let mut contents = Contents::new();
     for db in DATABASES {
         ask(client, &format!("SELECT {db}"));
-        let Ok(Reply::Array(names)) = client.call(&["KEYS", "*"]) else { panic!("no keys") };
+        let names = client.call(&["KEYS", "*"]);
+        let Ok(Reply::Array(names)) = names else { panic!("no keys: {}", show(&names)) };
         for name in names.iter().map(print::text) {
-            if !name.starts_with("headcount:follow:") {
+            let kind = show(&client.call(&["TYPE", &name]));
+            let is_lacking = ["array", "vectorset"].contains(&kind.as_str());
+            if !name.starts_with("headcount:follow:") && !is_lacking {
                 contents.insert((db, name.clone()), content(client, &name));
             }
         }

@@ -1,0 +1,145 @@
+//! The writes that a move could not apply, counted by reason. They decide its exit code.
+
+use super::error::MigrateError;
+use crate::remote::grouped;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Maximum number of reasons that are told apart. Some quote keys, so there can be any number.
+const REASONS_MAX: usize = 100;
+/// Maximum number of characters of a reason.
+const REASON_CHARS: usize = 300;
+const OTHERS: &str = "further reasons";
+
+/// A handle to the counts, which its clones share.
+#[derive(Clone, Default)]
+pub struct LeftOut(Arc<Mutex<Counts>>);
+
+#[derive(Default)]
+struct Counts {
+    by_reason: BTreeMap<String, u64>,
+    /// The file in which the counts outlast a restart.
+    file: Option<PathBuf>,
+    is_changed: bool,
+}
+
+impl LeftOut {
+    /// Keeps the counts in a file from now on, and begins with those that an earlier run has left.
+    pub fn keep_in(&self, file: PathBuf) {
+        let mut counts = self.0.lock();
+        for line in fs::read_to_string(&file).unwrap_or_default().lines() {
+            // A line that is damaged still says that something is missing.
+            let parsed = line.split_once(' ').and_then(|(n, rest)| Some((n.parse().ok()?, rest)));
+            let (count, reason) = parsed.unwrap_or((1, line));
+            counts.update(reason, |_| count);
+        }
+        counts.file = Some(file);
+    }
+
+    /// Counts one write. Returns whether it is the first with this reason.
+    pub fn count(&self, reason: &str) -> bool {
+        self.0.lock().update(reason, |count| count.saturating_add(1))
+    }
+
+    /// Counts one write that does not reach Headcount, and prints each reason once.
+    pub fn report(&self, reason: &str) {
+        if self.count(reason) {
+            eprintln!("Left out: {}", one_line(reason));
+        }
+    }
+
+    /// Notes that at least so many keys are missing. Each full copy finds the same keys again.
+    pub fn at_least(&self, reason: &str, keys: u64) {
+        self.0.lock().update(reason, |count| count.max(keys));
+    }
+
+    /// Begins again at zero, because all data is copied again.
+    pub fn clear(&self) {
+        let mut counts = self.0.lock();
+        counts.by_reason.clear();
+        counts.is_changed = true;
+    }
+
+    /// Writes the counts to their file if they have changed. If that fails, as on a full disk, the
+    /// next call tries again.
+    pub fn save(&self) {
+        let (file, text) = {
+            let mut counts = self.0.lock();
+            let file = counts.file.clone().filter(|_| counts.is_changed);
+            let Some(file) = file else { return };
+            counts.is_changed = false;
+            let lines = counts.by_reason.iter().map(|(reason, n)| format!("{n} {reason}\n"));
+            (file, lines.collect::<String>())
+        };
+        let part = file.with_extension("new");
+        if fs::write(&part, text).and_then(|()| fs::rename(part, file)).is_err() {
+            self.0.lock().is_changed = true;
+        }
+    }
+
+    /// The end of a line about the progress, which is empty as long as nothing is left out.
+    pub fn suffix(&self) -> String {
+        match self.0.lock().total() {
+            0 => String::new(),
+            total => format!(", {} left out", grouped(total)),
+        }
+    }
+
+    /// Fails with the list of all reasons if anything was left out.
+    pub fn verdict(&self) -> Result<(), MigrateError> {
+        let counts = self.0.lock();
+        let line =
+            |(reason, count): (&String, &u64)| format!("\n{:>12}  {reason}", grouped(*count));
+        match counts.total() {
+            0 => Ok(()),
+            _ => Err(MigrateError::LeftOut(counts.by_reason.iter().map(line).collect())),
+        }
+    }
+}
+
+impl Counts {
+    /// Changes the count of a reason, and returns whether the reason is new.
+    fn update(&mut self, reason: &str, change: impl FnOnce(u64) -> u64) -> bool {
+        let mut reason = one_line(reason);
+        let mut is_new = !self.by_reason.contains_key(&reason);
+        if is_new && self.by_reason.len() >= REASONS_MAX {
+            (reason, is_new) = (OTHERS.to_owned(), false);
+        }
+        let count = self.by_reason.entry(reason).or_default();
+        *count = change(*count);
+        self.is_changed = true;
+        is_new
+    }
+
+    fn total(&self) -> u64 {
+        self.by_reason.values().fold(0, |sum, count| sum.saturating_add(*count))
+    }
+}
+
+fn one_line(reason: &str) -> String {
+    let chars = reason.chars().take(REASON_CHARS);
+    chars.map(|char| if char.is_control() { ' ' } else { char }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_write_is_counted_although_the_reasons_are_limited() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (earlier, later) = (LeftOut::default(), LeftOut::default());
+        earlier.keep_in(folder.path().join("left-out"));
+        assert!(earlier.verdict().is_ok());
+        let named = (0..1_000).filter(|n| earlier.count(&format!("key\n{}", n / 2))).count();
+        assert_eq!(named, REASONS_MAX);
+        earlier.save();
+        later.keep_in(folder.path().join("left-out"));
+        assert_eq!(later.suffix(), ", 1,000 left out");
+        let listed = later.verdict().expect_err("something is missing").to_string();
+        assert!(listed.contains("  2  key 7\n") && listed.contains("800  further"), "{listed}");
+    }
+}

@@ -1,0 +1,138 @@
+//! A write that cannot be applied is counted and named, and fails the move.
+
+use super::{ask, end, follow, follow_with, messages, redis};
+use crate::support::{Server, eventually, free_port, program};
+use headcount::resp::{Protocol, ReplyWriter};
+use std::fs;
+use std::process::{Command, Output, Stdio};
+
+/// An array of Redis 8.8 replaces three strings, and a string replaces an array. A fourth string is
+/// replaced by a command with an option that only Valkey has.
+const LOG: &str = "MSET renamed 1 restored 2 kept 3 found 6\nSELECT 1\nSET copied 4\nSELECT 0\n\
+                   ARSET array 0 x\nARSET other 0 y\nCOPY array copied DB 1 REPLACE\n\
+                   RENAME array renamed\nRESTORE restored 0 array REPLACE\nSET other 5 XX\n\
+                   GEOSEARCHSTORE found map BYPOLYGON 3 0 0 0 1 1 0";
+
+/// Writes an append-only file with a command for each line, and returns its folder. That lies in
+/// the directory of a server that does not use it.
+pub(super) fn write_log(server: &Server, log: &str) -> String {
+    let mut bytes = Vec::new();
+    for line in log.lines() {
+        let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
+        ReplyWriter::new(&mut bytes, Protocol::Resp2).request(&words);
+    }
+    let folder = server.path("redis");
+    fs::create_dir(&folder).expect("a folder");
+    fs::write(folder.join("appendonly.aof"), bytes).expect("a file");
+    folder.display().to_string()
+}
+
+pub(super) fn run(arguments: &[&str]) -> (bool, String) {
+    let output = Command::new(program()).args(arguments).stdin(Stdio::null()).output();
+    let Output { status, stdout, stderr } = output.expect("the program");
+    (status.success(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+}
+
+#[test]
+fn an_import_names_such_writes_and_leaves_no_old_values() {
+    let server = Server::headcount(&[]);
+    let (file, port) = (write_log(&server, LOG) + "/appendonly.aof", server.port.to_string());
+    assert!(run(&["import", &file, "--port", &port, "--pattern", "kept"]).0);
+    let (is_success, said) = run(&["import", &file, "--port", &port]);
+    assert!(!is_success, "{said}");
+    for part in [
+        "'arset' 'array': unknown command (and 1 more)",
+        "'rename' 'array': its key has a type that Headcount lacks",
+        "6 commands could not be replayed",
+    ] {
+        assert!(said.contains(part), "{said}");
+    }
+    let mut client = server.connect();
+    let values = ask(&mut client, "MGET renamed restored kept other found");
+    assert_eq!(values, "1) (nil)\n2) (nil)\n3) \"3\"\n4) \"5\"\n5) (nil)");
+    ask(&mut client, "SELECT 1");
+    assert_eq!(ask(&mut client, "DBSIZE"), "(integer) 0");
+}
+
+#[test]
+fn they_stop_the_first_start_every_time() {
+    let server = Server::headcount(&[]);
+    let (folder, port) = (write_log(&server, LOG), free_port().to_string());
+    for _ in 0..2 {
+        let (is_success, said) = run(&["--dir", &folder, "--port", &port, "--appendonly", "yes"]);
+        assert!(!is_success && said.contains("'arset' 'array': unknown command"), "{said}");
+        assert!(said.contains("`import-redis-data no`"), "{said}");
+    }
+}
+
+#[test]
+fn follow_counts_them_across_restarts_and_in_its_exit_code() {
+    let flags = ["--repl-diskless-sync-delay", "0", "--rename-command", "INCR", "COUNT"];
+    let Some(redis) = Server::redis(&flags) else { return };
+    let headcount = Server::headcount(&["--databases", "4"]);
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    let is_in_step = |times| messages(&headcount).matches("In step").count() == times;
+    let mut following = follow(&redis, &headcount);
+    eventually("it is in step", || is_in_step(1));
+    for command in ["COUNT a", "COUNT b", "SELECT 7", "SET far 1", "SELECT 0", "SET last 1"] {
+        ask(&mut old, command);
+    }
+    eventually("the last change arrives", || ask(&mut new, "GET last") == "\"1\"");
+    assert!(messages(&headcount).contains("Left out: COUNT: unknown command"));
+    for times in [1, 2] {
+        assert_eq!(following.stop().code(), Some(1));
+        let said = messages(&headcount);
+        assert_eq!(said.matches(" 2  COUNT: unknown command\n").count(), times, "{said}");
+        assert_eq!(said.matches(" 1  database 7, which").count(), times, "{said}");
+        if times == 2 {
+            assert!(said.contains(", 3 left out: clients can"), "{said}");
+            ask(&mut old, "FLUSHALL");
+        }
+        following = follow_with(&redis, &headcount, &["--again"][..times - 1]);
+        eventually("it is in step", || is_in_step(times + 1));
+    }
+    assert!(following.stop().success(), "{}", messages(&headcount));
+}
+
+#[test]
+fn follow_counts_what_headcount_refuses() {
+    let Some(redis) = redis() else { return };
+    let headcount = Server::headcount(&[]);
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    let mut following = follow(&redis, &headcount);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    ask(&mut new, "SADD bits own");
+    ask(&mut old, "SETBIT bits 1 1");
+    eventually("it is reported", || messages(&headcount).contains("Left out: SETBIT: WRONGTYPE"));
+    assert_eq!(following.stop().code(), Some(1));
+}
+
+#[test]
+fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
+    let Some(redis) = redis() else { return };
+    let headcount = Server::headcount(&[]);
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    let following = follow(&redis, &headcount);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    ask(&mut new, "ACL SETUSER default resetkeys ~headcount:*");
+    ask(&mut old, "INCR views");
+    assert_eq!(end(following).code(), Some(1));
+    assert!(messages(&headcount).contains("NOPERM"), "{}", messages(&headcount));
+    ask(&mut new, "ACL SETUSER default allkeys");
+    let mut following = follow(&redis, &headcount);
+    eventually("the increment arrives", || ask(&mut new, "GET views") == "\"1\"");
+    assert!(following.stop().success(), "{}", messages(&headcount));
+}
+
+#[test]
+fn follow_back_counts_what_redis_refuses() {
+    let Some(redis) = Server::redis(&["--databases", "4"]) else { return };
+    let headcount = Server::headcount(&[]);
+    let mut new = headcount.connect();
+    ask(&mut new, "SELECT 7");
+    ask(&mut new, "SET far 1");
+    let mut following = follow_with(&redis, &headcount, &["--back"]);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    assert_eq!(following.stop().code(), Some(1));
+    assert!(messages(&headcount).contains(" 1  it has no database 7\n"));
+}
