@@ -3,6 +3,7 @@
 mod back;
 mod both_sides;
 mod compare;
+mod every_write;
 mod export;
 mod groups;
 mod known_source;
