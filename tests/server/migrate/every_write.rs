@@ -8,7 +8,7 @@
 mod grammar;
 
 use super::random::contents::{Contents, contents, differences, written_out};
-use super::unapplied::run;
+use super::unapplied::import;
 use super::{ask, follow, messages};
 use crate::differential::{Command, from_env};
 use crate::support::{Server, eventually, print};
@@ -66,10 +66,8 @@ fn move_in_every_way(source: &mut Source) {
     source.expect_report(status.success(), &messages(&followed));
 
     let cluster = if source.has_two_groups { two_groups() } else { Cluster::start(OneNode) };
-    let imported = &cluster.nodes[NEAR];
     let folder = source.folder.path().display().to_string();
-    let (files, port) = (format!("{folder}/appendonlydir"), imported.port.to_string());
-    let (is_success, said) = run(&["import", &files, "--port", &port]);
+    let (is_success, said) = import(&cluster.nodes[NEAR], &format!("{folder}/appendonlydir"), &[]);
     source.expect_report(is_success, &said);
     source.expect_data_in(&cluster.nodes.iter().collect::<Vec<_>>(), "import");
 

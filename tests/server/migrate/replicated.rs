@@ -1,6 +1,6 @@
 //! Commands that Redis and Valkey accept only from a master or an append-only file.
 
-use super::unapplied::{run, write_log};
+use super::unapplied::{import, write_log};
 use super::{ask, follow, messages, redis};
 use crate::support::{Server, eventually};
 
@@ -35,7 +35,7 @@ fn the_last_deadline_of_an_hsetex_counts() {
     let server = Server::headcount(&[]);
     let log = "HSETEX h EX 1 PXAT 4000000000000 FIELDS 1 a 1";
     let file = write_log(&server, log) + "/appendonly.aof";
-    let (is_success, said) = run(&["import", &file, "--port", &server.port.to_string()]);
+    let (is_success, said) = import(&server, &file, &[]);
     assert!(is_success, "{said}");
     let deadline = ask(&mut server.connect(), "HPEXPIRETIME h FIELDS 1 a");
     assert_eq!(deadline, "1) (integer) 4000000000000");
@@ -47,7 +47,7 @@ fn keys_of_slots_that_have_left_a_node_of_a_redis_cluster_are_not_imported() {
     let server = Server::headcount(&[]);
     let log = "MSET a 1 b 2 c 3\nTRIMSLOTS RANGES 1 3000 3300\nCLUSTER FLUSHSLOT 15495 ASYNC";
     let file = write_log(&server, log) + "/appendonly.aof";
-    let (is_success, said) = run(&["import", &file, "--port", &server.port.to_string()]);
+    let (is_success, said) = import(&server, &file, &[]);
     assert!(is_success, "{said}");
     assert_eq!(ask(&mut server.connect(), "KEYS *"), "1) \"c\"");
 }

@@ -27,18 +27,24 @@ pub(super) fn write_log(server: &Server, log: &str) -> String {
     folder.display().to_string()
 }
 
-pub(super) fn run(arguments: &[&str]) -> (bool, String) {
+fn run(arguments: &[&str]) -> (bool, String) {
     let output = Command::new(program()).args(arguments).stdin(Stdio::null()).output();
     let Output { status, stdout, stderr } = output.expect("the program");
     (status.success(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
 }
 
+/// Imports a file once the server has loaded its data. Returns the success and the messages.
+pub(super) fn import(server: &Server, file: &str, options: &[&str]) -> (bool, String) {
+    drop(server.connect());
+    run(&[&["import", file, "--port", &server.port.to_string()], options].concat())
+}
+
 #[test]
 fn an_import_names_such_writes_and_leaves_no_old_values() {
     let server = Server::headcount(&[]);
-    let (file, port) = (write_log(&server, LOG) + "/appendonly.aof", server.port.to_string());
-    assert!(run(&["import", &file, "--port", &port, "--pattern", "kept"]).0);
-    let (is_success, said) = run(&["import", &file, "--port", &port]);
+    let file = write_log(&server, LOG) + "/appendonly.aof";
+    assert!(import(&server, &file, &["--pattern", "kept"]).0);
+    let (is_success, said) = import(&server, &file, &[]);
     assert!(!is_success, "{said}");
     for part in [
         "'arset' 'array': unknown command (and 1 more)",
