@@ -50,3 +50,4 @@ mod topology;
 mod tracking;
 mod transactions;
 mod transcripts;
+mod wrappers;

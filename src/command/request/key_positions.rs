@@ -64,8 +64,13 @@ pub fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
 
 /// Returns the command that a request of ONCE runs, or `None` for any other command.
 pub fn nested_command(row: &Command, args: Args<'_>) -> Option<&'static Entry> {
+    resolve(nested_request(row, args)?, None).ok()
+}
+
+/// Returns the request within a request of ONCE, or `None` for any other command.
+pub fn nested_request<'a>(row: &Command, args: Args<'a>) -> Option<Args<'a>> {
     row.keys.iter().find_map(|spec| match spec.place {
-        Place::Nested { at } => resolve(args.from(usize::from(at.unsigned_abs())), None).ok(),
+        Place::Nested { at } => Some(args.from(usize::from(at.unsigned_abs()))),
         _ => None,
     })
 }
@@ -115,7 +120,7 @@ fn nested(at: usize, args: Args<'_>) -> SmallVec<[usize; 4]> {
     let Ok(entry) = resolve(request, None) else { return SmallVec::new() };
     let plain = |spec: &&KeySpec| !matches!(spec.place, Place::Nested { .. });
     let specs = entry.command.keys.iter().filter(plain);
-    specs.flat_map(|spec| row(spec.place, request)).map(|position| at + position).collect()
+    specs.flat_map(|spec| positions(spec.place, request)).map(|position| at + position).collect()
 }
 
 /// Converts an index of a key spec, where negative ones count from the end.
@@ -169,6 +174,8 @@ mod tests {
         assert_eq!(keys("once token incr a"), ["a"]);
         assert_eq!(keys("once token lmpop 2 a b left"), ["a", "b"]);
         assert_eq!(keys("once token sinterstore a b c"), ["a", "b", "c"]);
+        assert_eq!(keys("once token xreadgroup group g c streams a b > >"), ["a", "b"]);
+        assert_eq!(keys("once token georadius a 1 2 3 km store b"), ["a", "b"]);
         assert!(keys("once token once other incr a").is_empty());
         assert!(keys("once token nosuch a").is_empty());
         assert!(keys("once token incr").is_empty());

@@ -2,6 +2,7 @@
 
 use super::{ADMINISTRATION, BASE};
 use crate::command::registry;
+use crate::command::request::key_positions::{nested_command, nested_request};
 use crate::command::request::permission::{check, text};
 use crate::command::request::refusal::fits;
 use crate::command::table::Command;
@@ -30,13 +31,15 @@ fn dryrun(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if !fits(entry.command.arity, request.len()) {
         return Err(CommandError::arity(&entry.full_name));
     }
-    let request = ResolvedRequest::new(entry, request);
-    match check(&account, &request) {
-        Ok(()) => call.reply.ok(),
-        Err(denied) => {
-            let text = text(denied, &account.name, &request, true);
-            call.reply.bulk(text.as_bytes());
-        }
+    let denial = |(entry, args)| {
+        let request = ResolvedRequest::new(entry, args);
+        check(&account, &request).err().map(|denied| text(denied, &account.name, &request, true))
+    };
+    // ONCE needs the permissions of the command that it runs, too.
+    let nested = nested_command(entry.command, request).zip(nested_request(entry.command, request));
+    match denial((entry, request)).or_else(|| denial(nested?)) {
+        None => call.reply.ok(),
+        Some(text) => call.reply.bulk(text.as_bytes()),
     }
     Ok(())
 }
