@@ -9,6 +9,10 @@ use std::sync::Arc;
 /// Maximum length of a token.
 pub const TOKEN_BYTES_MAX: usize = 128;
 
+/// A register whose tokens have replies of this size takes no new ones. GETSET and its like reply
+/// with whole values, and a register has to fit into one message.
+const REPLIES_BYTES_MAX: usize = 64 << 20;
+
 /// The client's name for an operation. A retry under the same name is answered without running
 /// again.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -57,7 +61,11 @@ impl Tokens {
     /// Whether another token can be stored. Tokens are only removed by age, never to make room: a
     /// retry would then count twice.
     pub(super) fn has_room(&self, limits: &TokenLimits) -> bool {
-        self.0.len() < limits.max
+        let bytes = |used: &Remembered| match &used.reply {
+            Reply::Text(value) => value.len(),
+            _ => 0,
+        };
+        self.0.len() < limits.max && self.0.iter().map(bytes).sum::<usize>() < REPLIES_BYTES_MAX
     }
 
     /// Whether a token has not expired yet.
@@ -139,6 +147,20 @@ mod tests {
         tokens.age(&LIMITS, 106);
         assert_eq!(tokens.len(), 1);
         assert!(tokens.has_room(&LIMITS));
+    }
+
+    #[test]
+    fn large_replies_fill_a_register_until_they_expire() {
+        let limits = TokenLimits { max: 1_000, ..LIMITS };
+        let (mut tokens, reply) = (Tokens::default(), Reply::Text(vec![0; 1 << 20].into()));
+        for at_ms in 0..64 {
+            assert!(tokens.has_room(&limits));
+            tokens.remember(&token(&at_ms.to_string(), 1), &reply, at_ms);
+        }
+        assert!(!tokens.has_room(&limits));
+        assert!(tokens.find(&token("0", 1)) == Ok(Some(&reply)));
+        tokens.age(&limits, 101);
+        assert!(tokens.has_room(&limits));
     }
 
     #[test]

@@ -22,6 +22,8 @@ const SAMPLE: Duration = Duration::from_millis(100);
 const GARBAGE: Duration = Duration::from_millis(100);
 /// Interval at which the counts of repeated commands are cancelled.
 const RETRIES: Duration = Duration::from_millis(100);
+/// Interval at which the surplus of ONCE's large replies is dropped.
+const REPLIES: Duration = Duration::from_millis(100);
 /// Poll interval while a running script delays clients that wait for keys.
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which idle clients are closed.
@@ -40,6 +42,7 @@ pub fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(serve_waiting(node.clone()));
     timers.spawn_local(sample(node.clone()));
     timers.spawn_local(cancel_repeats(node.clone()));
+    timers.spawn_local(drop_replies(node.clone()));
     timers.spawn_local(close_idle(node.clone()));
     timers.spawn_local(watch_certificates(node.clone()));
     timers.spawn_local(check_health(node.clone()));
@@ -163,6 +166,18 @@ async fn cancel_repeats(node: Arc<Node>) {
         if !node.is_loading() && node.keyspace.has_peers() {
             retries.step(&node.keyspace, unix_ms());
             node.tracking.broadcast();
+        }
+    }
+}
+
+/// Drops the oldest of the large replies that ONCE has stored, while they take too much memory.
+async fn drop_replies(node: Arc<Node>) {
+    let mut ticks = interval(REPLIES);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        ticks.tick().await;
+        while !node.is_loading() && node.keyspace.drop_surplus_reply(&node.config(), unix_ms()) {
+            tokio::task::coop::consume_budget().await;
         }
     }
 }

@@ -26,7 +26,7 @@ pub use locks::{LockManager, Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
 pub use table::{
     ChangeHistory, DatabaseStats, DeferredFrees, EvictionState, ExpirySweep, Keyspace,
-    KeyspaceStats, MERGING_MS, PURGE_STEP, Removals, SlotSet,
+    KeyspaceStats, LargeReplies, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, Removals, SlotSet,
 };
 pub use watchers::{
     BlockedOperation, BlockedRead, Edge, Observed, Observer, Reader, Requester, Served, Stage,

@@ -32,6 +32,7 @@ const ADDED: &[&str] = &[
     "headcount_writes_refused",
     "headcount_limits_allowed",
     "headcount_limits_refused",
+    "headcount_once_replies_bytes",
     "headcount_version",
     "# Linearizable",
     "linearizable_enabled",

@@ -2,7 +2,9 @@
 //! not kept.
 
 use crate::support::{Kind, Server, eventually, show};
+use crate::topology::{Cluster, Topology};
 use headcount::client::Client;
+use rustix::process::Signal;
 use std::time::Duration;
 
 fn call(client: &mut Client, words: &str) -> String {
@@ -204,4 +206,80 @@ fn of_retries_at_one_time_one_runs() {
     });
     let mut client = server.connect();
     assert!((0..200).all(|at| call(&mut client, &format!("GET k{at}")) == "\"1\""));
+}
+
+const DROPPED: &str =
+    "(error) NOREPLY the command has run under this token, but its reply is no longer kept";
+
+/// Pops 100 kB under a token, from a list that was just given them.
+fn pop_large(client: &mut Client, token: usize) -> String {
+    call(client, &format!("RPUSH l {}", "x".repeat(100_000)));
+    call(client, &format!("ONCE t{token} LPOP l"))
+}
+
+fn bytes_of(server: &Server, field: &str) -> u64 {
+    server.info(field).and_then(|bytes| bytes.parse().ok()).expect("a number")
+}
+
+fn wait_for_replies_within(server: &Server, bytes: u64) {
+    eventually("replies are dropped", || bytes_of(server, "headcount_once_replies_bytes") <= bytes);
+}
+
+#[test]
+fn the_oldest_large_replies_are_dropped_but_their_commands_do_not_run_again() {
+    for user in ["default", "ann"] {
+        let flags = ["--once-replies-max-size", "500kb", "--appendonly", "yes"];
+        let mut server = Server::headcount(&flags);
+        let mut client = server.connect();
+        call(&mut client, "ACL SETUSER ann on nopass +@all ~l ~n");
+        call(&mut client, &format!("AUTH {user} any"));
+        call(&mut client, "ONCE small INCR n");
+        let before = bytes_of(&server, "used_memory");
+        let replies: Vec<String> = (0..100).map(|token| pop_large(&mut client, token)).collect();
+        wait_for_replies_within(&server, 500 << 10);
+        eventually("memory is freed", || bytes_of(&server, "used_memory") < before + 5_000_000);
+        call(&mut client, "RPUSH l next");
+        assert_eq!(call(&mut client, "ONCE t0 LPOP l"), DROPPED);
+        assert_eq!(call(&mut client, "ONCE t99 LPOP l"), replies[99]);
+        assert_eq!(call(&mut client, "ONCE small INCR n"), "(integer) 1");
+        assert!(call(&mut client, "ONCE t0 INCR n").contains("another command"));
+
+        server.send_signal(Signal::TERM);
+        server.start_again();
+        let mut client = server.connect();
+        assert!(bytes_of(&server, "headcount_once_replies_bytes") > 100_000, "they are loaded");
+        assert_eq!(call(&mut client, "ONCE t0 LPOP l"), DROPPED);
+        call(&mut client, "CONFIG SET once-replies-max-size 0");
+        wait_for_replies_within(&server, 0);
+        assert_eq!(call(&mut client, "ONCE t99 LPOP l"), DROPPED);
+        assert_eq!(call(&mut client, "LRANGE l 0 -1"), "1) \"next\"");
+    }
+}
+
+#[test]
+fn large_replies_leave_most_of_maxmemory_to_keys() {
+    let server = Server::headcount(&[]);
+    let mut client = server.connect();
+    let max = bytes_of(&server, "used_memory") + 6_000_000;
+    call(&mut client, &format!("CONFIG SET maxmemory {max}"));
+    for token in 0..150 {
+        assert!(pop_large(&mut client, token).len() > 100_000, "request {token} is refused");
+    }
+    wait_for_replies_within(&server, max / 4);
+}
+
+#[test]
+fn flushall_drops_the_large_replies_on_all_nodes() {
+    let cluster = Cluster::start(Topology::ThreeNodes);
+    let mut client = cluster.nodes[0].connect();
+    let reply = pop_large(&mut client, 0);
+    assert_eq!(call(&mut client, "WAIT 2 0"), "(integer) 2");
+    let mut other = cluster.nodes[1].connect();
+    assert_eq!(call(&mut other, "ONCE t0 LPOP l"), reply);
+    assert_eq!(call(&mut other, "FLUSHALL"), "OK");
+    for node in &cluster.nodes {
+        wait_for_replies_within(node, 0);
+        assert_eq!(call(&mut node.connect(), "ONCE t0 LPOP l"), DROPPED);
+    }
+    assert_eq!(pop_large(&mut other, 1), call(&mut other, "ONCE t1 LPOP l"));
 }

@@ -102,6 +102,7 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.keys.flush(db);
     }
     call.keys.forget_guests();
+    call.node.keyspace.large_replies.give_up_all();
     save_flushed(call);
     Ok(())
 }

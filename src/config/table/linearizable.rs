@@ -51,7 +51,8 @@ NOQUORUM: it was not executed. UNKNOWN: it may have been; retry with the same ON
             "linearizable-tokens-max",
             AtStart,
             number!(linearizable.tokens_max, Plain, 0..=100_000),
-            "Maximum number of ONCE tokens that a linearizable key remembers. Beyond it, new tokens are refused.",
+            "Maximum number of ONCE tokens that a linearizable key remembers. Beyond it, or once their
+replies take 64 MiB, new tokens are refused.",
         ),
         Directive::new(
             "linearizable-voters",

@@ -71,6 +71,9 @@ impl Keyspace {
             if used_bytes() <= limit_bytes || self.sweep.is_paused(now_ms) {
                 return Room::Enough;
             }
+            if self.drop_surplus_reply(config, now_ms) {
+                continue;
+            }
             let now = moment(policy, now_ms);
             if !is_needed && self.eviction.exhausted_at.load(Ordering::Relaxed) == now {
                 return Room::Exhausted;

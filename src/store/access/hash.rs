@@ -4,7 +4,7 @@ use super::members::{Edit, Missing, Target, View};
 use crate::base::decimal::Decimal;
 use crate::base::number::parse_i64;
 use crate::crdt::{Field, MemberDeadline, PackedValue, Reading, Visible};
-use crate::store::forms::{AccessError, Text};
+use crate::store::forms::{AccessError, Entry, Text};
 use crate::store::key::KeyRef;
 use crate::store::scope::Keys;
 use either::{Either, Left, Right};
@@ -46,6 +46,15 @@ impl Keys<'_> {
         };
         // The key was just deleted, so it cannot have another type.
         let _ = self.edit_hash(key, Missing::Create, put);
+    }
+}
+
+impl Entry {
+    /// Visits the names and values of the fields, if the entry is a hash.
+    pub fn for_each_field(&self, now_ms: u64, mut visit: impl FnMut(&[u8], &[u8])) {
+        if let Ok(Some(hash)) = self.members::<Field>(now_ms) {
+            hash.fields().for_each(|(name, value)| visit(name, &value));
+        }
     }
 }
 

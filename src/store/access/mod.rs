@@ -20,6 +20,7 @@ mod members;
 pub mod once_tokens;
 mod registers;
 mod reload;
+mod reply_drops;
 mod retries;
 mod set;
 mod sorted_set;

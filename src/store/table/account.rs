@@ -5,6 +5,7 @@ use super::shard::Account;
 use crate::base::{Replica, Tag};
 use crate::crdt::Write;
 use crate::store::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
+use crate::store::key::TOKENS;
 use std::sync::atomic::Ordering;
 
 impl Keyspace {
@@ -34,6 +35,9 @@ impl Keyspace {
         before: &Account,
         now_ms: u64,
     ) {
+        if db == TOKENS {
+            self.note_replies(entry, now_ms);
+        }
         if !self.keeps_history() {
             // An entry that has become invisible is removed (`is_gone`), so only visible ones stay.
             entry.flags.put(VISIBLE, true);

@@ -4,6 +4,7 @@ use super::deferred_frees::DeferredFrees;
 use super::eviction_pool::EvictionState;
 use super::expiry::ExpirySweep;
 use super::history::ChangeHistory;
+use super::large_replies::LargeReplies;
 use super::mark::DirtyShards;
 use super::removals::Removals;
 use super::retried::Retried;
@@ -74,6 +75,8 @@ pub struct Keyspace {
     pub(in crate::store) ever_noted_ms: AtomicU64,
     /// See [`Keyspace::take_retried`].
     pub(in crate::store) retried: Mutex<Retried>,
+    /// The records of ONCE that have large replies.
+    pub large_replies: LargeReplies,
     /// When the last GC epoch was closed.
     pub(in crate::store) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made for peers to receive.
@@ -118,6 +121,7 @@ impl Keyspace {
             noted_ms: AtomicU64::new(0),
             ever_noted_ms: AtomicU64::new(0),
             retried: Mutex::default(),
+            large_replies: LargeReplies::default(),
             closed_ms: AtomicU64::new(0),
             gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),

@@ -2,13 +2,13 @@
 
 use crate::command::Args;
 use crate::resp::Protocol;
+use crate::store::RECORD_HEAD_BYTES;
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// Version of the record's format.
 const FORM: u8 = 1;
-/// Size of the header: version, protocol and request hash.
-const HEAD_BYTES: usize = 10;
 
+/// The header of a record has its version, the protocol and the request's hash. The reply follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'r> {
     /// The protocol in which the reply is encoded.
@@ -29,7 +29,7 @@ impl<'r> Record<'r> {
 
     /// Parses a record. Returns `None` if the bytes are not a valid one.
     pub fn read(bytes: &'r [u8]) -> Option<Record<'r>> {
-        let (head, reply) = bytes.split_at_checked(HEAD_BYTES)?;
+        let (head, reply) = bytes.split_at_checked(RECORD_HEAD_BYTES)?;
         let protocol = match head {
             [FORM, 2, ..] => Protocol::Resp2,
             [FORM, 3, ..] => Protocol::Resp3,

@@ -4,7 +4,9 @@ use super::ANOTHER_COMMAND;
 use super::record::Record;
 use crate::command::CommandError;
 use crate::node::Account;
-use crate::store::{Deadline, KeyRef, Keys, MemberDeadline, Missing, TOKENS, once_tokens};
+use crate::store::{
+    Deadline, KeyRef, Keys, MemberDeadline, Missing, RECORD_HEAD_BYTES, TOKENS, once_tokens,
+};
 
 const RESERVED: CommandError = CommandError::fixed("ERR the token begins with a reserved prefix");
 
@@ -42,8 +44,11 @@ impl<'a> UserToken<'a> {
         if is_same(&shared) {
             return Ok(Some(shared.to_vec()));
         }
+        // Only the headers are compared, because either record may have given up its reply.
+        let is_shared =
+            |one: &[u8]| one.get(..RECORD_HEAD_BYTES) == shared.get(..RECORD_HEAD_BYTES);
         let is_of_user =
-            || of_users.iter().flat_map(|all| all.fields()).any(|(_, one)| *one == *shared);
+            || of_users.iter().flat_map(|all| all.fields()).any(|(_, one)| is_shared(&one));
         if self.user.is_some() || is_of_user() { Ok(None) } else { Err(ANOTHER_COMMAND) }
     }
 

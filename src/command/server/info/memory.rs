@@ -48,6 +48,7 @@ pub fn memory(node: &Node, report: &mut Report) {
     report.constant(0, &["active_defrag_running"]);
     report.field("lazyfree_pending_objects", node.keyspace.deferred_frees.waiting());
     report.field("lazyfreed_objects", node.keyspace.deferred_frees.freed());
+    report.field("headcount_once_replies_bytes", node.keyspace.large_replies.bytes());
 }
 
 /// Writes the fields on scripts and functions. Both run in the same Lua states, one for each

@@ -1,0 +1,64 @@
+//! Bounds the memory of the replies that ONCE has stored.
+//!
+//! A record never goes before its time, because its command could run again. Instead its reply is
+//! replaced by an error that says so. This is an ordinary write, which reaches peers and the disk,
+//! and nodes of earlier releases send that error as they would any stored reply.
+
+use super::members::Missing;
+use crate::base::Name;
+use crate::config::Config;
+use crate::crdt::{Deadline, MemberDeadline};
+use crate::store::key::{KeyRef, TOKENS};
+use crate::store::scope::{Keys, Mode};
+use crate::store::table::{Keyspace, RECORD_HEAD_BYTES, is_large_record, is_record_field};
+
+/// The reply to a retry whose first reply was dropped. Its code is not `ERR`, because after other
+/// errors nothing was done.
+const DROPPED: &[u8] =
+    b"-NOREPLY the command has run under this token, but its reply is no longer kept\r\n";
+
+/// Large replies take at most this fraction of `maxmemory` (1/4).
+const PART_OF_MAXMEMORY: u64 = 4;
+
+impl Keyspace {
+    /// Drops the oldest large reply, if there are too many. Returns false if there is none to drop,
+    /// or if its key is in use. The caller holds no scope.
+    pub fn drop_surplus_reply(&self, config: &Config, now_ms: u64) -> bool {
+        let max_bytes = match config.maxmemory_bytes {
+            0 => config.once.replies_max_bytes,
+            all => config.once.replies_max_bytes.min(all / PART_OF_MAXMEMORY),
+        };
+        let Some(name) = self.large_replies.surplus(max_bytes) else { return false };
+        if self.sweep.is_paused(now_ms) {
+            return false;
+        }
+        let key = KeyRef::new(TOKENS, &name);
+        let Some(mut keys) = self.open_nowait(key, Mode::Exclusive, now_ms) else { return false };
+        keys.drop_large_replies(key);
+        // The key may have been removed without being accounted for.
+        self.large_replies.note(&name, 0, 0);
+        true
+    }
+}
+
+impl Keys<'_> {
+    fn drop_large_replies(&mut self, key: KeyRef<'_>) {
+        let shortened = |record: &[u8]| {
+            is_large_record(record).then(|| [&record[..RECORD_HEAD_BYTES], DROPPED].concat())
+        };
+        if let Some(record) = self.text(key).ok().flatten().and_then(|it| shortened(&it)) {
+            return self.set_text(key, &record, Deadline::Keep);
+        }
+        let Ok(Some(of_users)) = self.hash(key) else { return };
+        let records = of_users.fields().filter(|(name, _)| is_record_field(name));
+        let records: Vec<(Name, Vec<u8>)> = records
+            .filter_map(|(user, it)| Some((Name::from_slice(user), shortened(&it)?)))
+            .collect();
+        drop(of_users);
+        for (user, record) in records {
+            // The key was just read as a hash, so it cannot have another type.
+            let _ = self
+                .edit_hash(key, Missing::Skip, |all| all.set(&user, &record, MemberDeadline::Keep));
+        }
+    }
+}

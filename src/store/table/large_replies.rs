@@ -1,0 +1,111 @@
+//! The records of ONCE that have large replies, in the order in which they give them up.
+
+use super::Keyspace;
+use crate::base::Name;
+use crate::store::forms::Entry;
+use parking_lot::Mutex;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Size of the header of a record, which the reply follows.
+pub const RECORD_HEAD_BYTES: usize = 10;
+/// Replies up to this size are kept as long as their tokens.
+const SMALL_REPLY_BYTES: usize = 1024;
+/// Stands in place of the expiry time of a record that has to give up its reply in any case.
+const AT_ONCE_MS: u64 = 0;
+
+/// The keys in the database of tokens that have large replies.
+#[derive(Debug, Default)]
+pub struct LargeReplies {
+    /// The size of all of them. It changes only while `keys` is locked.
+    bytes: AtomicU64,
+    keys: Mutex<ByAge>,
+}
+
+#[derive(Debug, Default)]
+struct ByAge {
+    by_name: HashMap<Name, Noted>,
+    /// Expiry times and names. The record that expires first is the oldest.
+    in_order: BTreeSet<(u64, Name)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Noted {
+    expires_at_ms: u64,
+    bytes: u64,
+}
+
+/// Whether a record has a large reply.
+pub fn is_large_record(record: &[u8]) -> bool {
+    record.len() > RECORD_HEAD_BYTES + SMALL_REPLY_BYTES
+}
+
+/// Whether a field in the hash of a token is the record of a user, and not the note of a count.
+pub fn is_record_field(name: &[u8]) -> bool {
+    name.first() != Some(&0)
+}
+
+impl LargeReplies {
+    /// The size of all records with large replies.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Relaxed)
+    }
+
+    /// Makes all replies that are stored now surplus (FLUSHALL).
+    pub fn give_up_all(&self) {
+        let mut keys = self.keys.lock();
+        keys.by_name.values_mut().for_each(|noted| noted.expires_at_ms = AT_ONCE_MS);
+        keys.in_order = keys.by_name.keys().map(|name| (AT_ONCE_MS, name.clone())).collect();
+    }
+
+    /// The key whose replies have to be dropped next, if no more than `max_bytes` may stay.
+    pub(in crate::store) fn surplus(&self, max_bytes: u64) -> Option<Name> {
+        if self.bytes() == 0 {
+            return None;
+        }
+        let keys = self.keys.lock();
+        let (expires_at_ms, name) = keys.in_order.first()?;
+        (self.bytes() > max_bytes || *expires_at_ms == AT_ONCE_MS).then(|| name.clone())
+    }
+
+    /// Notes that a key has large replies of this size now, which may be 0.
+    pub(in crate::store) fn note(&self, name: &Name, bytes: u64, mut expires_at_ms: u64) {
+        if bytes == 0 && self.bytes() == 0 {
+            return;
+        }
+        let mut keys = self.keys.lock();
+        if let Some(known) = keys.by_name.remove(name) {
+            keys.in_order.remove(&(known.expires_at_ms, name.clone()));
+            self.bytes.fetch_sub(known.bytes, Relaxed);
+            // A change that has left the replies as they are does not save them from FLUSHALL.
+            if known.bytes == bytes {
+                expires_at_ms = expires_at_ms.min(known.expires_at_ms);
+            }
+        }
+        if bytes > 0 {
+            keys.by_name.insert(name.clone(), Noted { expires_at_ms, bytes });
+            keys.in_order.insert((expires_at_ms, name.clone()));
+            self.bytes.fetch_add(bytes, Relaxed);
+        }
+    }
+}
+
+impl Keyspace {
+    /// Accounts for a key in the database of tokens, after any change of it.
+    pub(super) fn note_replies(&self, entry: &Entry, now_ms: u64) {
+        let size = |record: &[u8]| if is_large_record(record) { record.len() as u64 } else { 0 };
+        let bytes = match entry.text(now_ms) {
+            Ok(record) => record.map_or(0, |record| size(&record)),
+            Err(_) => {
+                let mut bytes = 0;
+                entry.for_each_field(now_ms, |name, value| {
+                    bytes += if is_record_field(name) { size(value) } else { 0 };
+                });
+                bytes
+            }
+        };
+        self.large_replies.note(&entry.name, bytes, entry.due_ms());
+    }
+}
