@@ -1,7 +1,7 @@
 //! The generic cell rate algorithm of CL.THROTTLE, which ordinary and linearizable keys share.
 //!
 //! It needs one number: the time at which the bucket will be full again. A request moves that time
-//! by an interval for each unit that it takes.
+//! by an interval for each unit that it takes, or back for each that it returns.
 
 const NS: i128 = 1_000_000_000;
 const NS_PER_MS: i128 = 1_000_000;
@@ -13,6 +13,7 @@ pub struct ThrottleRequest {
     pub burst: i64,
     /// Nanoseconds in which the bucket gets another unit.
     pub interval_ns: i64,
+    /// Negative to give units back.
     pub quantity: i64,
 }
 
@@ -21,11 +22,11 @@ pub struct ThrottleRequest {
 pub struct Verdict {
     /// The reply of CL.THROTTLE.
     pub numbers: [i64; 5],
-    /// What has to be stored, if the request has taken anything.
+    /// What has to be stored, if the request has taken or given back anything.
     pub bucket: Option<Bucket>,
 }
 
-/// A bucket from which something was taken.
+/// A bucket that a request has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
     /// When the bucket is full, in Unix nanoseconds.
@@ -52,16 +53,18 @@ impl ThrottleRequest {
         let now_ns = i128::from(now_ms) * NS_PER_MS;
         let interval_ns = i128::from(self.interval_ns.max(1));
         let [bucket_ns, needed_ns] =
-            [self.burst, self.quantity].map(|units| interval_ns * i128::from(units.max(0)));
+            [self.burst, self.quantity].map(|units| interval_ns * i128::from(units));
         let before_ns = full_at_ns.map_or(0, |at_ns| (i128::from(at_ns) - now_ns).max(0));
         let late_ns = before_ns + needed_ns - bucket_ns;
         let passes = late_ns <= 0;
-        let full_in_ns = if passes { before_ns + needed_ns } else { before_ns };
-        let bucket = match passes && needed_ns > 0 {
+        let full_in_ns = if passes { (before_ns + needed_ns).max(0) } else { before_ns };
+        let bucket = match full_in_ns != before_ns {
             true => Some(Bucket {
                 full_at_ns: (now_ns + full_in_ns).try_into().ok()?,
                 was_full: before_ns == 0,
-                ends_ms: i64::try_from((now_ns + bucket_ns) / NS_PER_MS + 1).ok()?.unsigned_abs(),
+                ends_ms: i64::try_from((now_ns + bucket_ns.max(0)) / NS_PER_MS + 1)
+                    .ok()?
+                    .unsigned_abs(),
             }),
             false => None,
         };
@@ -97,6 +100,21 @@ mod tests {
     }
 
     #[test]
+    fn units_are_given_back_until_the_bucket_is_full() {
+        let judge = |quantity, full_at| {
+            let request = ThrottleRequest::new(16, 30, 60, quantity).expect("a rate");
+            let verdict = request.judge(full_at, NOW_MS).expect("times in range");
+            (verdict.numbers, verdict.bucket.map(|bucket| bucket.full_at_ns))
+        };
+        let (_, after_five) = judge(5, None);
+        assert_eq!(judge(-2, after_five), ([0, 16, 13, -1, 6], judge(3, None).1));
+        let (numbers, after_all) = judge(i64::MIN, after_five);
+        assert_eq!(numbers, [0, 16, 16, -1, 0]);
+        assert_eq!(judge(17, after_all), ([1, 16, 16, -1, 0], None));
+        assert_eq!(judge(-1, None), ([0, 16, 16, -1, 0], None));
+    }
+
+    #[test]
     fn more_than_a_burst_never_passes() {
         let verdict = ThrottleRequest::new(3, 1, 1, 4).and_then(|it| it.judge(None, NOW_MS));
         assert_eq!(verdict, Some(Verdict { numbers: [1, 3, 3, -1, 0], bucket: None }));
@@ -109,5 +127,11 @@ mod tests {
         assert_eq!(request.judge(Some(i64::MAX), NOW_MS), None);
         let verdict = ThrottleRequest { quantity: i64::MAX, ..request }.judge(Some(i64::MAX), 0);
         assert_eq!(verdict.map(|verdict| verdict.numbers[0]), Some(1));
+        for (burst, quantity) in
+            [(i64::MIN + 1, i64::MAX), (i64::MAX, i64::MIN), (i64::MIN + 1, i64::MIN)]
+        {
+            let verdict = ThrottleRequest { burst, quantity, ..request }.judge(None, NOW_MS);
+            assert_eq!(verdict.map(|verdict| verdict.bucket), Some(None));
+        }
     }
 }

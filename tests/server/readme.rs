@@ -112,3 +112,29 @@ fn root() -> &'static Path {
 fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
+
+/// The page shows commands in its tables and sentences, too.
+#[test]
+fn limits_md_can_be_typed_from_top_to_bottom() {
+    let server = Server::headcount(&[]);
+    let (mut client, text) = (server.connect(), read("docs/limits.md"));
+    let mut run =
+        |command: &str| print::redis_cli(&client.call(&words::split(command)).expect("a reply"));
+    let sessions = session::sessions(&text);
+    let mut typed = 0;
+    for (index, line) in text.lines().enumerate() {
+        let code = line.split('`').skip(1).step_by(2);
+        let is_command = |it: &&str| {
+            ["LIMIT ", "MLIMIT ", "CL.THROTTLE "].iter().any(|name| it.starts_with(name))
+        };
+        for command in code.filter(is_command) {
+            let reply = run(command);
+            assert!(!reply.starts_with("(error)"), "{command}: {reply}");
+            typed += 1;
+        }
+        for step in sessions.iter().filter(|it| it.line == index + 1).flat_map(|it| &it.steps) {
+            assert_eq!(run(&step.command), step.expected, "{}", step.command);
+        }
+    }
+    assert!(typed >= 7, "only {typed} commands were found");
+}

@@ -23,6 +23,11 @@ pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     let verdict = request.judge(known, call.now_ms()).ok_or(CommandError::OVERFLOW)?;
     if let Some(bucket) = verdict.bucket {
+        let node = call.node;
+        let is_exhausted = || node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes());
+        if request.quantity > 0 && is_exhausted() {
+            return Err(CommandError::fixed(OUT_OF_MEMORY));
+        }
         store(call, known, bucket)?;
     }
     if request.quantity > 0 {
@@ -41,10 +46,7 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 
 /// Stores the time at which the bucket is full. `known` is the time that the key holds now.
 fn store(call: &mut Call<'_, '_>, known: Option<i64>, bucket: Bucket) -> Result<(), CommandError> {
-    let (node, key) = (call.node, call.key(1));
-    if node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes()) {
-        return Err(CommandError::fixed(OUT_OF_MEMORY));
-    }
+    let key = call.key(1);
     let Bucket { full_at_ns, was_full, ends_ms } = bucket;
     match known.filter(|_| !was_full) {
         Some(known) => {
@@ -62,10 +64,12 @@ fn parse(args: Args<'_>) -> Result<ThrottleRequest, CommandError> {
         return Err(CommandError::arity("cl.throttle"));
     }
     let at_least = |min: i64, at: usize| {
-        parse_i64(&args[at]).filter(|number| *number >= min).ok_or(CommandError::NOT_INTEGER)
+        // In contrast to Redis, redis-cell accepts `+5` and `05`.
+        let number = str::from_utf8(&args[at]).ok().and_then(|it| it.parse().ok());
+        number.filter(|number: &i64| *number >= min).ok_or(CommandError::NOT_INTEGER)
     };
-    let burst = at_least(0, 2)?.checked_add(1).ok_or(CommandError::NOT_INTEGER)?;
+    let burst = at_least(i64::MIN, 2)?.checked_add(1).ok_or(CommandError::NOT_INTEGER)?;
     let (count, period_s) = (at_least(1, 3)?, at_least(1, 4)?);
-    let quantity = if args.len() > 5 { at_least(0, 5)? } else { 1 };
+    let quantity = if args.len() > 5 { at_least(i64::MIN, 5)? } else { 1 };
     ThrottleRequest::new(burst, count, period_s, quantity).ok_or(CommandError::OVERFLOW)
 }

@@ -32,6 +32,9 @@ fn limits_hold_over_all_nodes() {
     assert_eq!(take_all(&voters, |client, _| ask::<[i64; 4]>(client, &limit)[0] == 1), MAX);
     let throttle = format!("CL.THROTTLE exact:bucket {} 1 100000", MAX - 1);
     assert_eq!(take_all(&voters, |client, _| ask::<[i64; 5]>(client, &throttle)[0] == 0), MAX);
+    let [_, _, given_back, ..]: [i64; 5] = ask(&mut voters.connect(1), &format!("{throttle} -7"));
+    assert_eq!(given_back, 7);
+    assert_eq!(take_all(&voters, |client, _| ask::<[i64; 5]>(client, &throttle)[0] == 0), 7);
 }
 
 #[test]
