@@ -100,7 +100,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
     pub fn deadline_ms(self) -> Option<u64> {
         match self {
             MemberRef::Packed(record, header) => {
-                Member::new(record.parts(header).0, ()).deadline_ms()
+                Member::new(record.parts(header).0, V::default()).deadline_ms()
             }
             MemberRef::Unpacked(other) => other.member.deadline_ms(),
         }
