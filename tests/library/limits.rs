@@ -2,10 +2,11 @@
 
 use crate::random::Random;
 use crate::seeds::seeds;
-use headcount::base::limit::LimitRequest;
+use headcount::base::limit::{Answer, LimitRequest};
 use headcount::base::{Name, Replica};
-use headcount::crdt::Key;
+use headcount::crdt::{Key, Taken};
 use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode};
+use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
 
 const NODES: usize = 3;
@@ -163,5 +164,112 @@ fn a_busy_limit_stays_small() {
         assert!(bytes.is_some_and(|bytes| bytes <= 600), "{bytes:?} bytes at {now_ms}");
         drop(keys);
         node.drain(now_ms, &mut |_| {});
+    }
+}
+
+/// The CPU time of this thread, which a busy machine does not lengthen.
+fn cpu_ns() -> i64 {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    time.tv_sec * 1_000_000_000 + time.tv_nsec
+}
+
+/// Lets a name ask for an amount, as LIMIT does.
+fn ask(node: &Keyspace, name: u64, max: u64, seconds: u64, amount: u64) -> Answer {
+    let (key, name) = (KeyRef::new(0, b"limit"), name.to_le_bytes());
+    let request = LimitRequest { max, period_ms: seconds * 1_000, amount, is_forced: false };
+    let mut keys = node.open(key, Mode::Exclusive, START_MS);
+    let usage = keys.limit_usage(key, Some(&name)).expect("a limit");
+    let answer = match request.passes(&usage) {
+        true => keys.take_from_limit(key, &request, Some(&name), &usage),
+        false => keys.refuse_from_limit(key, &request, &usage, Some(amount)),
+    };
+    answer.expect("a limit")
+}
+
+fn ends_ms(node: &Keyspace, now_ms: u64) -> Option<u64> {
+    let key = KeyRef::new(0, b"limit");
+    node.open(key, Mode::Exclusive, now_ms).limit_ends_ms(key).expect("no expired data")
+}
+
+/// A node with a limit of which each name holds 1 for a period of its own.
+fn with_holders(holders: u64) -> Keyspace {
+    let node = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, START_MS);
+    for name in 0..holders {
+        assert_eq!(ask(&node, name, holders, 64 + name, 1).taken, 1);
+    }
+    node.drain(START_MS, &mut |_| {});
+    node
+}
+
+#[test]
+fn no_request_reads_all_holders() {
+    let costs_ns = |holders: u64| {
+        let node = with_holders(holders);
+        let heartbeat = || {
+            assert_eq!(ask(&node, 1, holders, 64, 1).taken, 1);
+            node.drain(START_MS, &mut |_| {});
+        };
+        let refusal = || assert_eq!(ask(&node, holders, 5, 64, 1).taken, 0);
+        let ttl = || assert!(ends_ms(&node, START_MS).is_some());
+        let requests: [&dyn Fn(); 3] = [&heartbeat, &refusal, &ttl];
+        requests.map(|request| {
+            let cost_ns = |_| {
+                let before_ns = cpu_ns();
+                (0..20).for_each(|_| request());
+                cpu_ns() - before_ns
+            };
+            (0..5).map(cost_ns).min().expect("a try")
+        })
+    };
+    let (few, many) = (costs_ns(200), costs_ns(10_000));
+    assert!(few.iter().zip(many).all(|(few, many)| many < 5 * few), "{few:?} and {many:?} ns");
+}
+
+#[test]
+fn a_large_limit_ends_with_its_last_name_even_if_that_has_given_back() {
+    let node = with_holders(1_000);
+    let last_ms = ends_ms(&node, START_MS).expect("a limit");
+    assert!(last_ms >= START_MS + 1_063_000);
+    ask(&node, 999, 1_000, 1, 0);
+    assert_eq!(ends_ms(&node, START_MS), Some(last_ms));
+    assert_eq!(ends_ms(&node, last_ms - 1), Some(last_ms));
+    assert_eq!(ends_ms(&node, last_ms), None);
+}
+
+/// The oracle reads the deadlines of all names.
+#[test]
+fn the_end_of_a_large_limit_follows_merges_deletions_and_expiry() {
+    let key = KeyRef::new(0, b"limit");
+    for seed in seeds(3) {
+        let (mut random, mut now_ms) = (Random::new(seed, 0), START_MS);
+        let other = Replica { node: 2, epoch: 1 };
+        let nodes = [with_holders(600), Keyspace::new(1, other, ChangeHistory::Replicated, now_ms)];
+        for _ in 0..150 {
+            now_ms += if random.chance(15) { 300_000 } else { random.below(2_000) };
+            let at = random.index(2);
+            let (node, peer) = (&nodes[at], &nodes[1 - at]);
+            node.expire(now_ms, 10_000);
+            match random.below(30) {
+                0 => _ = node.open(key, Mode::Exclusive, now_ms).delete(key),
+                1..8 => {
+                    let state = peer.state(0, key.name).unwrap_or_default();
+                    node.merge_delta(0, key.name, &state, now_ms);
+                }
+                _ => {
+                    let (name, period_ms) = (random.below(20), 1 + random.below(2_000_000));
+                    let request =
+                        LimitRequest { max: 999, period_ms, amount: name % 3, is_forced: true };
+                    let name = name.to_le_bytes();
+                    let mut keys = node.open(key, Mode::Exclusive, now_ms);
+                    let usage = keys.limit_usage(key, Some(&name)).expect("a limit");
+                    keys.take_from_limit(key, &request, Some(&name), &usage).expect("a limit");
+                }
+            }
+            let state = node.state(0, key.name).unwrap_or_default();
+            let deadlines = state.members::<Taken>(now_ms).flat_map(|limit| {
+                limit.iter().filter_map(|name| limit.deadline_ms(name).flatten())
+            });
+            assert_eq!(ends_ms(node, now_ms), deadlines.max(), "HEADCOUNT_SEED={seed}");
+        }
     }
 }

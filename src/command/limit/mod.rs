@@ -21,7 +21,8 @@ pub const ROWS: &[Command] = &[
         keys: &[KeySpec::first(&["RW", "access", "update"])],
         summary: "Takes an amount from a limit, if no more than the maximum is in use afterwards. It \
                   counts for the given number of seconds.",
-        complexity: "O(1)",
+        complexity: "O(log N) where N is the number of names that hold something; O(N) on a \
+                     linearizable key.",
         syntax: "key maximum seconds [BY amount] [ID name] [FORCE]",
         linearizable: Some(take::linearizable),
         run: take::limit,
@@ -36,7 +37,7 @@ pub const ROWS: &[Command] = &[
             access: &["RW", "access", "update"],
         }],
         summary: "Takes amounts from several limits, or from none of them.",
-        complexity: "O(N) where N is the number of limits.",
+        complexity: "That of LIMIT for each limit.",
         syntax: "numkeys key maximum seconds amount [key maximum seconds amount ...] [ID name] \
                  [FORCE]",
         linearizable: Some(take::linearizable_mlimit),

@@ -58,6 +58,11 @@ impl<V: Value> Collection<V> {
         self.members.extract(is_due, |name, member| {
             expired += 1;
             self.index.remove_member(&name, &member.value);
+            if !V::LEAVES_TOMBSTONES
+                && let Some(at_ms) = member.deadline_ms()
+            {
+                self.index.remove_deadline(at_ms);
+            }
             if let Some(tracking) = &mut self.tracking {
                 tracking.remove_member(&name, &member);
             }

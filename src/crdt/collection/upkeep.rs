@@ -96,6 +96,11 @@ impl<V: Value> Collection<V> {
             tracking.add_member(name, &member);
         }
         let after = member.deadline_ms();
+        if !V::LEAVES_TOMBSTONES
+            && let Some(at_ms) = after
+        {
+            self.index.add_deadline(at_ms);
+        }
         self.fill(place, name, member);
         // Only an earlier deadline needs a new entry.
         if let Some(at_ms) = after
@@ -112,10 +117,16 @@ impl<V: Value> Collection<V> {
         self.remove_from_sums(name, member);
     }
 
-    /// Removes a member from the digest, before it is changed or removed.
+    /// Removes a member from the digest and the deadlines of the index, before it is changed or
+    /// removed.
     pub(super) fn remove_from_sums(&mut self, name: &[u8], member: &Member<V>) {
         if let Some(tracking) = &mut self.tracking {
             tracking.remove_member(name, member);
+        }
+        if !V::LEAVES_TOMBSTONES
+            && let Some(at_ms) = member.deadline_ms()
+        {
+            self.index.remove_deadline(at_ms);
         }
     }
 

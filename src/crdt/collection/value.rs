@@ -195,6 +195,13 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     /// Removes a member that was added with this value.
     fn remove_member(&mut self, name: &[u8], value: &V);
 
+    /// Notes the deadline of a member that was added. Only called for values without
+    /// [`Value::LEAVES_TOMBSTONES`].
+    fn add_deadline(&mut self, _at_ms: u64) {}
+
+    /// Removes a deadline that was added.
+    fn remove_deadline(&mut self, _at_ms: u64) {}
+
     /// Forgets in which order merges have brought the members.
     fn forget_arrival_order(&mut self) {}
 

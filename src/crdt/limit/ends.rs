@@ -1,31 +1,60 @@
 //! What was taken from a limit by all takers together, so that a request need not read them all.
 
+use super::sum_tree::SumTree;
 use super::taken::Taken;
 use super::taker::Taker;
-use crate::base::limit::Portion;
+use crate::base::limit::{Portion, Usage};
 use crate::base::{Name, Replica};
 use crate::crdt::Index;
 use std::collections::BTreeMap;
 
-/// The sum of all portions that end at the same time, by that time; and the windows.
-///
-/// Requests to limits with a large maximum share their ends ([`LimitRequest::ends_ms`]), so there
-/// are few of them.
-///
-/// [`LimitRequest::ends_ms`]: crate::base::limit::LimitRequest::ends_ms
+/// The index of a limit. No operation takes more than logarithmic time in the number of takers.
 #[derive(Clone, Debug, Default)]
 pub struct Ends {
-    sums: BTreeMap<u64, u128>,
+    /// The amounts of all portions, by their ends.
+    amounts: SumTree,
+    /// Number of different ends in `amounts`.
+    len: usize,
+    /// Number of takers by their deadlines. A name that has given back stays beyond its portion.
+    deadlines: BTreeMap<u64, u32>,
     windows: Vec<Name>,
 }
 
 impl Ends {
-    /// The portions, in the order of their ends.
-    pub fn iter(&self) -> impl Iterator<Item = Portion> + Clone {
-        self.sums.iter().map(|(ends_ms, amount)| Portion {
-            ends_ms: *ends_ms,
-            amount: u64::try_from(*amount).unwrap_or(u64::MAX),
+    /// Visits the sum of the portions for each end.
+    pub fn for_each_sum(&self, mut visit: impl FnMut(Portion)) {
+        self.amounts.for_each(&mut |ends_ms, amount| {
+            visit(Portion { ends_ms, amount: u64::try_from(amount).unwrap_or(u64::MAX) });
+        });
+    }
+
+    /// As [`Usage::of`] for all portions.
+    #[must_use]
+    pub fn usage(&self, own: Portion, now_ms: u64) -> Usage {
+        let own = if own.is_live(now_ms) { own } else { Portion::default() };
+        let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
+        let mut usage =
+            Usage { own, others: live.saturating_sub(own.amount.into()), others_end_ms: 0 };
+        if usage.others > 0 {
+            usage.others_end_ms = self.time_when_left(&usage, 0);
+        }
+        usage
+    }
+
+    /// As [`Usage::wait_ms`] for all portions.
+    #[must_use]
+    pub fn wait_ms(&self, usage: &Usage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
+        let most_before = u128::from(max.checked_sub(amount)?);
+        Some(match usage.others <= most_before {
+            true => 0,
+            false => self.time_when_left(usage, most_before).saturating_sub(now_ms),
         })
+    }
+
+    /// When the last taker expires.
+    #[must_use]
+    pub fn last_deadline_ms(&self) -> Option<u64> {
+        self.deadlines.last_key_value().map(|(at_ms, _)| *at_ms)
     }
 
     /// The name of a replica's window.
@@ -33,12 +62,23 @@ impl Ends {
     pub fn window_of(&self, me: Replica) -> Option<&Name> {
         self.windows.iter().find(|name| Taker::is_window_of(name, me))
     }
+
+    /// When no more than `most` is left of what others have taken, which is more than that now.
+    fn time_when_left(&self, usage: &Usage, most: u128) -> u64 {
+        let with_own = self.amounts.total().saturating_sub(most);
+        let at_ms = self.amounts.time_of_sum(with_own.saturating_sub(usage.own.amount.into()));
+        // From its end on, the own portion is part of the sums.
+        match usage.own.amount > 0 && at_ms >= usage.own.ends_ms {
+            true => self.amounts.time_of_sum(with_own),
+            false => at_ms,
+        }
+    }
 }
 
 impl Index<Taken> for Ends {
     fn add_member(&mut self, name: &[u8], taken: &Taken) {
         for Portion { ends_ms, amount } in taken.portions().filter(|portion| portion.amount > 0) {
-            *self.sums.entry(ends_ms).or_default() += u128::from(amount);
+            self.len += usize::from(self.amounts.add(ends_ms, amount.into()));
         }
         if matches!(Taker::of(name), Some(Taker::Window { .. })) {
             self.windows.push(Name::from_slice(name));
@@ -47,17 +87,64 @@ impl Index<Taken> for Ends {
 
     fn remove_member(&mut self, name: &[u8], taken: &Taken) {
         for Portion { ends_ms, amount } in taken.portions().filter(|portion| portion.amount > 0) {
-            if let Some(sum) = self.sums.get_mut(&ends_ms) {
-                *sum = sum.saturating_sub(u128::from(amount));
-                if *sum == 0 {
-                    self.sums.remove(&ends_ms);
-                }
-            }
+            self.len -= usize::from(self.amounts.subtract(ends_ms, amount.into()));
         }
         self.windows.retain(|known| **known != *name);
     }
 
+    fn add_deadline(&mut self, at_ms: u64) {
+        *self.deadlines.entry(at_ms).or_default() += 1;
+    }
+
+    fn remove_deadline(&mut self, at_ms: u64) {
+        match self.deadlines.get_mut(&at_ms) {
+            Some(takers) if *takers > 1 => *takers -= 1,
+            _ => drop(self.deadlines.remove(&at_ms)),
+        }
+    }
+
     fn heap_bytes(&self) -> usize {
-        self.sums.len() * 2 * size_of::<(u64, u128)>() + self.windows.capacity() * size_of::<Name>()
+        self.len.saturating_sub(1) * size_of::<[SumTree; 2]>()
+            + self.deadlines.len() * 2 * (size_of::<u64>() + size_of::<u32>())
+            + self.windows.capacity() * size_of::<Name>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Tag;
+    use rand::rngs::StdRng;
+    use rand::{RngExt, SeedableRng};
+
+    /// The oracle is the scan of all portions that small limits and linearizable keys use.
+    #[test]
+    fn the_index_answers_as_a_scan_of_all_portions_does() {
+        let mut rng = StdRng::seed_from_u64(1);
+        for spread_ms in [2, 40, 1 << 20, u64::MAX] {
+            let (mut ends, mut held) = (Ends::default(), Vec::<Portion>::new());
+            for _ in 0..1_500 {
+                if held.len() > rng.random_range(0..30) {
+                    let portion = held.swap_remove(rng.random_range(0..held.len()));
+                    ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
+                } else {
+                    let amount = [0, 1, 1, 7, i64::MAX as u64][rng.random_range(0..5)];
+                    let portion = Portion { ends_ms: rng.random_range(0..=spread_ms), amount };
+                    ends.add_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
+                    held.push(portion);
+                }
+                let own = held.get(rng.random_range(0..30)).copied().unwrap_or_default();
+                let now_ms = rng.random_range(0..=spread_ms);
+                let usage = Usage::of(held.iter().copied(), own, now_ms);
+                assert_eq!(ends.usage(own, now_ms), usage, "{held:?}");
+                let (amount, max) = (rng.random_range(0..9), rng.random_range(0..30));
+                let wait_ms = usage.wait_ms(held.iter().copied(), amount, max, now_ms);
+                assert_eq!(ends.wait_ms(&usage, amount, max, now_ms), wait_ms, "{held:?}");
+            }
+            for portion in held {
+                ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
+            }
+            assert_eq!((ends.len, ends.amounts.total()), (0, 0));
+        }
     }
 }

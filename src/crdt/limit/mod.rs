@@ -15,6 +15,7 @@
 
 mod ends;
 mod portion;
+mod sum_tree;
 mod taken;
 mod taker;
 

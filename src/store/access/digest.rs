@@ -134,7 +134,7 @@ fn mix_limit(digest: &mut Digest, limit: &Limit, now_ms: u64) {
             xor(digest, &[of, &ends_ms, &amount].concat());
         }
     };
-    limit.index().iter().for_each(|sum| portion(b"", sum));
+    limit.index().for_each_sum(|sum| portion(b"", sum));
     for name in limit.iter().filter(|name| matches!(Taker::of(name), Some(Taker::Name(_)))) {
         let held = limit.get(name).unwrap_or_default();
         held.portions().for_each(|held| portion(name, held));

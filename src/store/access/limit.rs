@@ -3,7 +3,7 @@
 use super::members::{Edit, Missing, Target, View};
 use crate::base::Name;
 use crate::base::limit::{Answer, LimitRequest, Portion, Usage};
-use crate::crdt::{MemberDeadline, Taken, Taker, Write};
+use crate::crdt::{MemberDeadline, Packed, Taken, Taker, Write};
 use crate::store::forms::AccessError;
 use crate::store::key::KeyRef;
 use crate::store::scope::Keys;
@@ -47,9 +47,12 @@ impl Keys<'_> {
         waits_for: Option<u64>,
     ) -> Result<Answer, AccessError> {
         let wait_ms = |amount| {
-            let limit = self.limit(key)?;
-            let portions = limit.iter().flat_map(LimitView::portions);
-            Ok(usage.wait_ms(portions, amount, request.max, self.now_ms))
+            let (limit, max, now_ms) = (self.limit(key)?, request.max, self.now_ms);
+            Ok(match limit.as_ref().map(LimitView::either) {
+                Some(Left(packed)) => usage.wait_ms(portions(packed), amount, max, now_ms),
+                Some(Right(full)) => full.index().wait_ms(usage, amount, max, now_ms),
+                None => usage.wait_ms(std::iter::empty(), amount, max, now_ms),
+            })
         };
         let retry_ms = waits_for.map_or(Ok(Some(0)), wait_ms)?;
         Ok(usage.refused(request, self.now_ms, retry_ms))
@@ -76,8 +79,9 @@ impl Keys<'_> {
     pub fn limit_ends_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
         let entry = self.entry(key)?;
         let limit = entry.and_then(|entry| entry.members::<Taken>(self.now_ms).ok().flatten());
-        let ends_ms = |limit: &LimitView<'_>| {
-            limit.iter().filter_map(|name| limit.deadline(name).flatten()).max()
+        let ends_ms = |limit: &LimitView<'_>| match limit.either() {
+            Left(packed) => packed.iter().filter_map(|name| packed.deadline_ms(name)?).max(),
+            Right(full) => full.index().last_deadline_ms(),
         };
         Ok(limit.as_ref().and_then(ends_ms))
     }
@@ -111,19 +115,17 @@ impl Keys<'_> {
     }
 }
 
+/// What all takers of a small limit have taken.
+fn portions(limit: &Packed<Taken>) -> impl Iterator<Item = Portion> {
+    limit.values().flat_map(|(_, taken)| Taken::packed_portions(taken))
+}
+
 impl LimitView<'_> {
     fn usage(&self, name: Option<&[u8]>, now_ms: u64) -> Usage {
-        let own = name.and_then(|name| self.held_by(name));
-        Usage::of(self.portions(), own.unwrap_or_default(), now_ms)
-    }
-
-    /// What all takers have taken.
-    fn portions(&self) -> impl Iterator<Item = Portion> + '_ {
+        let own = name.and_then(|name| self.held_by(name)).unwrap_or_default();
         match self.either() {
-            Left(packed) => {
-                Left(packed.values().flat_map(|(_, taken)| Taken::packed_portions(taken)))
-            }
-            Right(full) => Right(full.index().iter()),
+            Left(packed) => Usage::of(portions(packed), own, now_ms),
+            Right(full) => full.index().usage(own, now_ms),
         }
     }
 
