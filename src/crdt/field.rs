@@ -10,6 +10,9 @@ use crate::base::codec::Malformed;
 use crate::base::decimal::Decimal;
 use crate::base::{Name, Replica, Stamp, Tag};
 
+/// No record has room for a longer value, so it is not copied into one only to find that out.
+const PACKED_BYTES_MAX: usize = 1 << 10;
+
 /// A hash. HSET writes a field, HINCRBY counts on it, and HDEL forgets what it has seen of it.
 pub type Hash = Collection<Field>;
 
@@ -338,6 +341,7 @@ impl Value for Field {
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
+            Form::Text { text, .. } if text.len() > PACKED_BYTES_MAX => None,
             Form::Text { tag, text } if *tag == out.latest() => {
                 out.bytes(text);
                 Some(packed_field::TEXT)
