@@ -211,6 +211,22 @@ fn a_group_without_replicas_goes_and_a_cluster_without_any_only_stops() {
 }
 
 #[test]
+fn there_are_no_jobs_that_the_directives_would_lock_out() {
+    if !is_installed("helm") {
+        return;
+    }
+    for (config, jobs) in [
+        ("{ user: [ann on, default off] }", 0),
+        ("{ rename-command CLUSTER: '' }", 0),
+        ("{ Cluster-Announce: a:1 }", 0),
+        ("{ user: default-reader on, rename-command: KEYS K, cluster-announce-ip: a }", 2),
+    ] {
+        let objects = rendered(&format!("config: {config}")).expect(config);
+        assert_eq!(objects.of_kind("Job").len(), jobs, "{config}");
+    }
+}
+
+#[test]
 fn https_may_have_a_secret_of_its_own() {
     if !is_installed("helm") {
         return;

@@ -11,9 +11,10 @@ give their own default to each value that version 0.1.0 lacks.
 {{- /* Names the directives in `config` with which the jobs could not find the nodes or log in. There are no jobs then. */}}
 {{- define "headcount.overrides" -}}
 {{- $found := list }}
-{{- range $name, $_ := .Values.config }}
-{{- if has ($name | splitList " " | first | lower) (list "aclfile" "cluster-announce" "cluster-group" "cluster-port" "port" "requirepass") }}
-{{- $found = append $found $name }}
+{{- $pattern := `(?i)^(aclfile|cluster-(announce|group|port)|port|requirepass|user\W+default|rename-command\W+(auth|cluster|info|ping))["']?( |$)` }}
+{{- range $name, $value := .Values.config }}
+{{- range ternary $value (list $value) (kindIs "slice" $value) }}
+{{- with regexFind $pattern (printf "%s %v" $name .) }}{{ $found = append $found (trim .) }}{{ end }}
 {{- end }}
 {{- end }}
 {{- join ", " $found }}
