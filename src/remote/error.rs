@@ -32,8 +32,9 @@ pub enum RemoteError {
     #[error("{target} refuses this login: {reason}")]
     Login { target: Target, reason: String },
     #[error(
-        "{target} does not answer like a Redis server: {}. Is this the port for clients, and does it need --tls?",
-        reason(error)
+        "{target} does not answer like a Redis server: {}. {}Is this the port for clients, and does it need --tls?",
+        reason(error),
+        if is_timeout(error) { "If it is frozen or overloaded, ask another node. " } else { "" }
     )]
     NoAnswer { target: Target, error: io::Error },
     #[error(
@@ -56,11 +57,15 @@ pub enum RemoteError {
     Broken(io::Error),
 }
 
+fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+}
+
 fn reason(error: &io::Error) -> String {
-    match error.kind() {
+    match is_timeout(error) {
         // The system's text for a timeout would be "Resource temporarily unavailable".
-        ErrorKind::WouldBlock | ErrorKind::TimedOut => "no answer in time".to_owned(),
-        _ => match error.get_ref().and_then(|inner| inner.downcast_ref()).and_then(tls_hint) {
+        true => "no answer in time".to_owned(),
+        false => match error.get_ref().and_then(|inner| inner.downcast_ref()).and_then(tls_hint) {
             Some(hint) => format!("{}. {hint}", failure_text(error)),
             None if error.raw_os_error().is_none() => failure_text(error),
             None => error_text(error),
