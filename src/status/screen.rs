@@ -83,10 +83,11 @@ fn totals(overview: &Overview) -> String {
         0 | 1 => String::new(),
         count => format!(" in {count} groups"),
     };
+    let is_estimated = totals.has_all_groups && !overview.moves.is_empty();
     let bound = |is_whole| if is_whole { "" } else { "at least " };
     format!(
         "{nodes}{groups}: {}{}, {}{} of memory and {} operations/s",
-        bound(totals.has_all_groups),
+        if is_estimated { "about " } else { bound(totals.has_all_groups) },
         keys(totals.keys),
         bound(totals.has_all_nodes),
         size(totals.memory_bytes),

@@ -48,10 +48,11 @@ function move(it) {
     make('span', it.stalled_on ? 'doubtful' : '', parts.filter(Boolean).join(', ')));
 }
 
-function totalFacts(it) {
+function totalFacts([it, isMoving]) {
   const partly = !it.has_all_nodes && 'without the nodes marked ?';
   return [
-    fact('Keys', whole(it.keys), !it.has_all_groups && 'without the groups marked ?'), fact('Nodes up', `${it.nodes_up} of ${it.nodes}`),
+    fact('Keys', whole(it.keys), !it.has_all_groups ? 'without the groups marked ?' : isMoving && 'estimated while keys move'),
+    fact('Nodes up', `${it.nodes_up} of ${it.nodes}`),
     fact('Operations', rate(it.commands_per_second), partly), fact('Memory', bytes(it.memory_bytes), partly),
   ];
 }
@@ -62,7 +63,7 @@ export function showNodes({ cluster: { totals, groups, nodes, moves } }) {
   fill($('node'), known.get(own.id ?? ''), nodeName);
   $('nodes-section').hidden = nodes.length === 1 && groups.length === 1;
   if ($('nodes-section').hidden) return;
-  fill($('totals'), totals, totalFacts);
+  fill($('totals'), [totals, moves.length > 0], totalFacts);
   fill($('nodes'), [groups, nodes], () => table(COLUMNS,
     groups.flatMap(group => [groupRow(group), ...nodes.filter(it => it.group === group.name).map(nodeRow)])));
   $('moves').hidden = !moves.length;

@@ -131,7 +131,9 @@ fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
     let title = format!("Cut off from {}", away.names());
     let problem = Problem::new(Severity::Critical, "peer-away", title)
         .effect("Both sides keep counting, and merge when they are connected again.");
-    let advice = "Check that it runs, and that this machine can reach its cluster-port.";
+    let it = if away.peers.len() == 1 { "it" } else { "each" };
+    let advice =
+        &format!("Check that {it} runs, and that this machine can reach its cluster-port.");
     Some(away.complete(facts, away.advise(facts, problem, advice)))
 }
 
@@ -181,9 +183,13 @@ fn replaced(facts: &Facts, _: &Rises) -> Option<Problem> {
     let away = Absent::of(facts, Absence::Replaced)?;
     let old = away.peers.first()?;
     let title = format!("{} was started without its data", old.address);
-    let effect = match successor_group(facts.cluster.as_ref()?, old) {
+    let status = facts.cluster.as_ref()?;
+    let effect = match successor_group(status, old) {
         Some(group) if group != old.group => {
             format!("It has joined group '{group}', so group '{}' has a node less.", old.group)
+        }
+        _ if status.losses.contains_key(&old.group) => {
+            format!("No other node of group '{}' had the data.", old.group)
         }
         _ => {
             "It has fetched the data of the others. Writes that only it had are missing.".to_owned()
@@ -301,5 +307,7 @@ pub(super) mod tests {
         let mut facts = facts(vec![peer(1), down(2)]);
         facts.cluster.as_mut().expect("a cluster").address = peer(2).address;
         assert_eq!(found(&facts)[0].kind, "peer-replaced");
+        facts.cluster.as_mut().expect("a cluster").losses.insert(peer(2).group, 1);
+        assert_eq!(found(&facts)[0].effect, "No other node of group 'main' had the data.");
     }
 }

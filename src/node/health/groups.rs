@@ -97,14 +97,16 @@ fn single_copy(facts: &Facts, _: &Rises) -> Option<Problem> {
 /// Says how a group gets a second node.
 fn second_copy(status: &Status, group: &str) -> String {
     let directive = format!("`cluster-group {group}`");
-    let away = status.peers.iter().find(|peer| peer.group == group && is_away(peer));
+    let mut away = status.peers.iter().filter(|peer| peer.group == group && is_away(peer));
+    // A node that was replaced within its group is not missing.
+    let away = away.find(|old| successor_group(status, old) != Some(group));
     match (away, away.and_then(|old| successor_group(status, old))) {
-        (Some(old), Some(joined)) if joined != group => format!(
+        (Some(old), Some(joined)) => format!(
             "The new node at {} has joined '{joined}' instead. Stop it, empty its dir, and start it \
              with {directive}.",
             old.address
         ),
-        (Some(old), _) => {
+        (Some(old), None) => {
             format!("Start {} again, or a new node with {directive}.", name(old))
         }
         (None, _) if group == FIRST_GROUP => format!("Start another node with {directive}."),
@@ -140,7 +142,18 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
         ))
         .docs("cluster/groups.md")
         .after(RECONNECT_MS);
+    let status = facts.cluster.as_ref()?;
+    let is_source = |group: &GroupStatus<'_>| facts.moves.iter().any(|it| it.from == group.name);
+    let lacks_keys = status.groups_down().iter().chain(&status.groups_lost()).any(is_source);
     Some(match stall {
+        // Without the lost nodes the move would end, and the new group would refuse the backup.
+        Stall::Away(_) if lacks_keys => problem
+            .advice(
+                "Start the nodes that are away. If the old group has lost its data, cancel the move \
+                 before you remove any node, and move slots only after the restore:",
+            )
+            .command("CLUSTER CANCELSLOTMIGRATIONS")
+            .docs("recovery.md#a-group-is-lost"),
         Stall::Away(_) => problem.advice(
             "A move needs every node. Start those that are away, or remove those that are gone for \
              good by CLUSTER FORGET. It then goes on by itself.",
@@ -226,6 +239,20 @@ mod tests {
         assert!(found(&facts(vec![peer(1), in_b(peer(2))])).is_empty());
         assert!(found(&facts(vec![down(1), down(2)])).is_empty(), "the others may have copies");
         assert_eq!(found(&facts(vec![]))[0].severity, Severity::Hint);
+    }
+
+    #[test]
+    fn a_move_from_a_lost_group_has_to_be_cancelled() {
+        let command = |lost: &str| {
+            let mut facts = moving(100, [0, 0]);
+            let status = facts.cluster.as_mut().expect("a cluster");
+            (status.peers[2], status.service) = (down(3), Service::Since(1));
+            status.losses.insert(lost.to_owned(), 1);
+            (facts.moves, facts.stall) = Tracker::default().follow(&facts);
+            stalled_move(&facts, &Rises::default()).expect("a problem").command
+        };
+        assert_eq!(command("main").as_deref(), Some("CLUSTER CANCELSLOTMIGRATIONS"));
+        assert_eq!(command("b"), None);
     }
 
     #[test]
