@@ -168,7 +168,7 @@ fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
 }
 
 #[test]
-fn a_loss_outlasts_a_later_backup_and_ends_with_a_restart() {
+fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     let Some(mut site) = backed_up() else { return };
     let lost = site.lose(&OF_B);
     site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
@@ -177,6 +177,7 @@ fn a_loss_outlasts_a_later_backup_and_ends_with_a_restart() {
     count(&site, 7001, 1_000);
     site.run("headcount dump --port 7001 > later.hcb");
     site.run("headcount restore later.hcb --group b --port 7001");
+    site.run("headcount rebalance --weight b=2 --port 7001");
     for port in [7008, 7009, 7001] {
         expect_status(&site, port, &["data-lost"], &["b data-lost"], KEYS);
     }

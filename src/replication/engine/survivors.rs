@@ -3,8 +3,9 @@
 //!
 //! A node that starts without data assumes that its group has started from nothing, and says so in
 //! its version reports. It stops assuming it once a node of its group says otherwise, or its group
-//! gets slots from another one. Nothing is stored: after a restart of one of the group's nodes, the
-//! operator has to state the loss.
+//! gets slots from another one; a loss that is not restored is then still shown to operators.
+//! Nothing is stored: after a restart of one of the group's nodes, the operator has to state the
+//! loss.
 
 use super::Engine;
 use crate::base::Stamp;
@@ -29,12 +30,17 @@ impl Engine {
         let mut reports = peers.filter_map(|(_, peer)| peer.version_report());
         let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
         let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
-        self.empty_start = joined.filter(|_| !gets_slots);
-        if let Some(start) = self.empty_start.as_mut().filter(|it| it.finding == Finding::Lost)
-            && self.collector.record().has_restored()
-        {
-            start.finding = Finding::Restored;
-        }
+        let has_restored = self.collector.record().has_restored();
+        self.empty_start = joined.and_then(|start| {
+            let finding = match (start.finding, gets_slots) {
+                (Finding::Lost, false) if has_restored => Finding::Restored,
+                (Finding::LostBeforeMove, _) if has_restored => return None,
+                (Finding::Lost | Finding::LostBeforeMove, true) => Finding::LostBeforeMove,
+                (_, true) => return None,
+                (finding, false) => finding,
+            };
+            Some(EmptyStart { finding, ..start })
+        });
     }
 
     /// Returns the groups whose connected nodes agree that they have lost the group's data and have
@@ -47,7 +53,9 @@ impl Engine {
             *known = known.zip(reported).map(|(known, reported)| known.join(reported));
         }
         let lost = starts.into_iter().filter_map(|(group, start)| {
-            start.filter(|it| it.finding == Finding::Lost).map(|it| (group.to_owned(), it.at_ms))
+            let EmptyStart { at_ms, finding } = start?;
+            matches!(finding, Finding::Lost | Finding::LostBeforeMove)
+                .then(|| (group.to_owned(), at_ms))
         });
         lost.collect()
     }
@@ -63,7 +71,8 @@ impl Engine {
                 is_in_my_group: self.view.is_in_my_group(*node),
             })
         });
-        let lost = self.empty_start.filter(|start| start.finding >= Finding::Lost);
+        let lost =
+            self.empty_start.filter(|it| matches!(it.finding, Finding::Lost | Finding::Restored));
         let lost_ms = lost.map(|EmptyStart { at_ms, .. }| at_ms);
         Survivors { nodes: others.chain([me]).collect(), lost_ms }
     }

@@ -103,6 +103,8 @@ pub enum Finding {
     New,
     /// The group had slots already, so it has lost their keys.
     Lost,
+    /// The group has lost its keys, and slots have been moved to it since, whose keys are not lost.
+    LostBeforeMove,
     /// The group has lost its keys, and has merged some from a backup that precedes the loss.
     Restored,
 }
