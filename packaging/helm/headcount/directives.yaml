@@ -206,6 +206,7 @@ mptcp: inert
 no-appendfsync-on-rewrite: inert
 node-forget-after: number
 notify-keyspace-events: string
+once-replies-max-size: number
 once-retention: number
 once-tokens-max: number
 oom-score-adj-values: inert
