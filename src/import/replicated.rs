@@ -128,12 +128,13 @@ fn dropped_slots(name: &str, args: Args<'_>) -> Option<Vec<RangeInclusive<u64>>>
 fn without_option(name: &str, args: Args<'_>) -> Option<Words> {
     let left_out = match name {
         "xadd" | "xtrim" => exact_limits(args),
-        "hsetex" => overridden_deadlines(args),
+        "hsetex" => overridden_deadlines(args, 2),
         // The condition XX was met, perhaps by a key that the copy lacks.
         "set" => conditions_on_existence(args, 3),
         "msetex" => {
             let pairs = usize::try_from(parse_u64(args.get(1)?)?).ok()?;
-            conditions_on_existence(args, pairs.checked_mul(2)?.checked_add(2)?)
+            let options = pairs.checked_mul(2)?.checked_add(2)?;
+            [conditions_on_existence(args, options), overridden_deadlines(args, options)].concat()
         }
         _ => return None,
     };
@@ -152,14 +153,14 @@ fn conditions_on_existence(args: Args<'_>, mut at: usize) -> Vec<usize> {
     places
 }
 
-/// The places of all options of HSETEX on the deadline except the last. Valkey lets clients repeat
-/// them before FIELDS, and makes only the last one absolute.
-fn overridden_deadlines(args: Args<'_>) -> Vec<usize> {
+/// The places of all options on the deadline except the last, from `first` up to FIELDS. A source
+/// that lets its clients repeat such an option makes only the last one absolute.
+fn overridden_deadlines(args: Args<'_>, first: usize) -> Vec<usize> {
     let width = |at| match at {
         _ if ["ex", "px", "exat", "pxat"].iter().any(|word| is(args, at, word)) => Some(2),
         _ => is(args, at, "keepttl").then_some(1),
     };
-    let before_fields = (2..args.len()).take_while(|at| !is(args, *at, "fields"));
+    let before_fields = (first..args.len()).take_while(|at| !is(args, *at, "fields"));
     let mut options: Vec<_> = before_fields.filter_map(|at| Some(at..at + width(at)?)).collect();
     options.pop();
     options.into_iter().flatten().collect()
@@ -228,6 +229,7 @@ mod tests {
             ("XTRIM s MAXLEN ~ 5 LIMIT 2", "XTRIM s MAXLEN ~ 5 LIMIT 2"),
             ("HSETEX h EX 1 PXAT 5 FIELDS 1 ex 1", "HSETEX h PXAT 5 FIELDS 1 ex 1"),
             ("HSETEX h KEEPTTL keepttl FIELDS 1 a 1", "HSETEX h keepttl FIELDS 1 a 1"),
+            ("MSETEX 1 px 1 PX 1 XX PXAT 5", "MSETEX 1 px 1 PXAT 5"),
             ("SET xx xx XX EX 1", "SET xx xx PXAT 2000"),
             ("SET xx a IFEQ xx", "SET xx a IFEQ xx"),
             ("MSETEX 1 xx xx xx KEEPTTL", "MSETEX 1 xx xx KEEPTTL"),

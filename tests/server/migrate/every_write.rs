@@ -218,7 +218,7 @@ impl Source {
     fn expect_report(&self, is_success: bool, report: &str) {
         let is_loss = |line: &&str| line.starts_with("Left out: ") || line.starts_with("  byte ");
         for line in report.lines().filter(is_loss) {
-            let reasons = ["unknown command", "Headcount lacks", "Bad data format"];
+            let reasons = ["unknown command", "Headcount lacks", "this type", "Bad data format"];
             let is_of_type = reasons.iter().any(|reason| line.contains(reason));
             assert!(self.has_lacking_types && is_of_type && !is_success, "{report}");
         }

@@ -29,16 +29,17 @@ fn a_trim_with_a_limit_is_followed_but_refused_to_clients() {
     }
 }
 
-/// This is what Valkey 9.1 logs for `HSETEX h EX 1 EX n FIELDS 1 a 1`.
+/// Valkey 9.1 logs these commands for `EX 1 EX n`, and Redis 8.8 the second one.
 #[test]
-fn the_last_deadline_of_an_hsetex_counts() {
+fn the_last_of_several_deadlines_counts() {
     let server = Server::headcount(&[]);
-    let log = "HSETEX h EX 1 PXAT 4000000000000 FIELDS 1 a 1";
+    let log = "HSETEX h EX 1 PXAT 4000000000000 FIELDS 1 a 1\nMSETEX 1 a 1 EX 1 PXAT 4000000000000";
     let file = write_log(&server, log) + "/appendonly.aof";
     let (is_success, said) = import(&server, &file, &[]);
     assert!(is_success, "{said}");
     let deadline = ask(&mut server.connect(), "HPEXPIRETIME h FIELDS 1 a");
     assert_eq!(deadline, "1) (integer) 4000000000000");
+    assert_eq!(ask(&mut server.connect(), "PEXPIRETIME a"), "(integer) 4000000000000");
 }
 
 /// The key `a` is in slot 15495, `b` in 3300, and `c` in 7365.

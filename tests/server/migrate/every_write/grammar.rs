@@ -43,13 +43,11 @@ const VALUES: &[(&str, &[&str])] = &[
     ("ttl", &["0", "4000000000000"]),
     ("min-idle-time timeout", &["0"]),
     ("db index1 index2", &["0", "0", "1"]),
-    ("longitude", &["13.1", "13.4", "13.8", "14.2"]),
-    ("latitude", &["36.9", "37.3", "37.7"]),
     ("radius width height", &["30", "500", "90000"]),
     ("encoding", &["u4", "i8", "u16"]),
     ("operation", &["AND", "OR", "XOR", "NOT"]),
     ("subcommand", &["TODENSE", "GETREG"]),
-    ("pattern", &["#", "nosort", "h1->*", "z*"]),
+    ("pattern", &["#", "nosort", "h*->a", "*"]),
     ("group consumer pid iid", &["a", "a", "b"]),
     ("library-name", &["one", "two"]),
     ("bound entries", &["0", "3", "20", "100"]),
@@ -206,15 +204,14 @@ impl Grammar {
         let mut pieces = filler.pieces;
         for at in 0..pieces.len() {
             if pieces[at].is_option && rng.random_bool(0.3) {
-                // Valkey cannot load what it logs for an HSETEX that repeats EX, PX or EXAT, so there
-                // would be no data to expect. `replicated` tests that form.
-                let is_rewritten = |word: &Vec<u8>| matches!(&word[..], b"EX" | b"PX" | b"EXAT");
-                let is_single =
-                    write.name == "hsetex" && pieces[at].words.first().is_some_and(is_rewritten);
-                let is_repeated = rng.random_bool(0.2) && !is_single;
+                let is_repeated = rng.random_bool(0.2) && pieces[at].may_repeat_in(write);
                 let piece = if is_repeated { pieces[at].clone() } else { pieces.remove(at) };
                 pieces.insert(rng.random_range(pieces.len().min(1)..=pieces.len()), piece);
             }
+        }
+        // With ALPHA, Redis sorts elements of equal weights in an order that differs between runs.
+        if pieces.iter().any(|it| it.begins_with("BY") && it.words[1].contains(&b'*')) {
+            pieces.retain(|piece| !piece.begins_with("ALPHA"));
         }
         let words = pieces.into_iter().flat_map(|piece| piece.words);
         (write.name.clone(), write.name.split('|').map(Vec::from).chain(words).collect())
@@ -230,6 +227,19 @@ fn size(argument: &Argument) -> usize {
 struct Piece {
     words: Command,
     is_option: bool,
+}
+
+impl Piece {
+    fn begins_with(&self, token: &str) -> bool {
+        self.words.first().is_some_and(|word| word == token.as_bytes())
+    }
+
+    /// Redis and Valkey cannot load what they log for some repeated deadlines, so there would be no
+    /// data to expect. `replicated` tests these forms.
+    fn may_repeat_in(&self, write: &Write) -> bool {
+        let is_deadline = ["EX", "PX", "EXAT"].iter().any(|token| self.begins_with(token));
+        !(is_deadline && ["hsetex", "msetex"].contains(&write.name.as_str()))
+    }
 }
 
 /// Fills in the arguments of one command.
@@ -301,6 +311,9 @@ impl Filler<'_> {
             "serialized-value" if group == "scripting" => functions.clone(),
             "serialized-value" => payloads.choose(rng).expect("a payload").clone(),
             "function-code" => library(["one", "two"][rng.random_range(0..2)], rng.random()),
+            // No two places are equally far from a third, where COUNT could choose either.
+            "longitude" => rng.random_range(13.0..14.2_f64).to_string().into(),
+            "latitude" => rng.random_range(36.9..37.7_f64).to_string().into(),
             "vector" => one_of(&["\0\0\0\x01\0\0\0\x02"], rng),
             "id" if self.write.name == "xreadgroup" && rng.random_bool(0.7) => ">".into(),
             "id" | "last-id" if ["xadd", "xsetid"].contains(&self.write.name.as_str()) => {
