@@ -139,6 +139,9 @@ impl Source {
         }
         for _ in 0..ROUND {
             let (name, command) = self.grammar.write(&mut self.rng);
+            if let Some(preparation) = equal_scores(&command) {
+                self.run(preparation);
+            }
             if self.run(command) {
                 self.accepted.insert(name);
             }
@@ -224,6 +227,18 @@ impl Source {
         }
         assert!(is_success || self.has_lacking_types, "{report}");
     }
+}
+
+/// Returns a command that makes all scores equal before a range by names, which is undefined
+/// otherwise.
+fn equal_scores(command: &Command) -> Option<Command> {
+    let key = match &command[0][..] {
+        b"zremrangebylex" => command.get(1)?,
+        b"zrangestore" if command.contains(&b"BYLEX".to_vec()) => command.get(2)?,
+        _ => return None,
+    };
+    let key = String::from_utf8_lossy(key);
+    Some(split(&format!("ZUNIONSTORE {key} 1 {key} WEIGHTS 0")))
 }
 
 /// The keys of a server with all details of its streams, and its functions.

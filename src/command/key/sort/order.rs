@@ -50,9 +50,10 @@ fn weight(
     }
 }
 
-/// Parses a number like C's `strtod`: leading blanks are skipped, and an empty text is 0.
+/// Parses a number like C's `strtod`: leading blanks are skipped, a zero byte ends it, and an empty
+/// text is 0.
 fn number(text: &[u8]) -> Option<f64> {
-    let text = text.trim_ascii_start();
+    let text = text.split(|byte| *byte == 0).next().unwrap_or_default().trim_ascii_start();
     if text.is_empty() { Some(0.0) } else { parse_f64(text) }
 }
 

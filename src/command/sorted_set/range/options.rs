@@ -63,6 +63,8 @@ impl<'a> Query<'a> {
         let text = |at| args.get(at).unwrap_or_default();
         let bounds = Bounds::parse(by, text(min), text(max))?;
         let Options { with_scores, offset, count, .. } = options;
+        // Redis takes the count -1 for no LIMIT, so a range of ranks ignores the offset beside it.
+        let offset = if by == By::Rank { 0 } else { offset };
         Ok(Query { bounds, reverse, with_scores, offset, count })
     }
 
