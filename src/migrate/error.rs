@@ -25,7 +25,7 @@ pub enum MigrateError {
          them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
     )]
     Divided(Target),
-    /// Unlike [`MigrateError::Remote`], this always ends `follow`, whose copy is ahead of Headcount.
+    /// Unlike [`MigrateError::Remote`], this ends `follow`, whose copy is ahead of Headcount.
     #[error(
         "Headcount does not take the next changes. {0}\nNone of them is lost: remove the cause, and start `headcount \
          follow` again"

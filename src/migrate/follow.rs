@@ -69,12 +69,11 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
     }
     let folder = Folder::open(options, handover.stored.copy())?;
     left_out.keep_in(folder.left_out_file());
-    let observer = Observer::start(&options.source);
     let mut follower = Follower {
         options,
         handover,
         folder,
-        observer,
+        observer: Observer::start(&options.source),
         applier: None,
         guest: guest.unwrap_or_default(),
         renewal: None,

@@ -1,5 +1,5 @@
-//! Every write that redis-server has, with random options: `headcount follow`, `headcount import` of
-//! the append-only file and a first start on that file have to reproduce the data.
+//! Every write that redis-server has, with random options: `headcount follow`, `headcount import`
+//! of the append-only file and a first start on that file have to reproduce the data.
 //!
 //! The data to expect is what redis-server itself loads from the file, because it does not pass on
 //! every effect of a command. `HEADCOUNT_DIFFERENTIAL_SEED` and `HEADCOUNT_DIFFERENTIAL_COMMANDS`
