@@ -45,8 +45,8 @@ pub mod wire;
 
 pub(in crate::crdt) use collection::Member;
 pub use collection::{
-    Chunked, ChunkedValues, Collection, Compact, Index, MemberDeadline, MemberRemoval, Ordered,
-    Packed, PackedValue, Packer, Sequence, Series, Unpacker, Value,
+    Chunked, ChunkedValues, Collection, Compact, Emptied, Index, MemberDeadline, MemberRemoval,
+    Ordered, Packed, PackedValue, Packer, Sequence, Series, Unpacker, Value,
 };
 pub use collections::{Collections, InCollections};
 pub use counter::Counter;

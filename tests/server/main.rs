@@ -46,6 +46,7 @@ mod status;
 mod stock_configuration;
 mod streams;
 mod tls;
+mod tombstones;
 mod topology;
 mod tracking;
 mod transactions;

@@ -7,6 +7,7 @@ mod collect;
 mod compact;
 mod delta;
 mod dots;
+mod emptied;
 mod gaps;
 mod guest;
 mod member;
@@ -25,6 +26,7 @@ mod write;
 
 pub use chunked::{Chunked, ChunkedValues};
 pub use compact::{Compact, MemberRemoval};
+pub use emptied::Emptied;
 pub use member::Member;
 pub use packed::{Packed, PackedValue, Packer, Unpacker};
 pub use sequence::{Ordered, Sequence};

@@ -6,7 +6,9 @@ use super::dots::{Dot, DotState};
 use super::gaps::Gaps;
 use super::member::Member;
 use super::unsent::Unsent;
+use crate::base::codec::Malformed;
 use crate::base::{Name, Replica, Stamp, Tag};
+use crate::crdt::wire::{Decoder, Encoder};
 use crate::crdt::{LocalContribution, ReplicaMap};
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -266,6 +268,56 @@ impl Tracking {
         self.drained = Tag::new(chain.upto, me);
         self.unsent.tidy();
         (std::mem::take(&mut self.unsent), chain)
+    }
+}
+
+/// The encoding within an [`Emptied`](super::Emptied) collection.
+impl Tracking {
+    /// Whether [`Tracking::encode`] keeps everything, if the collection has no live members.
+    pub fn can_be_encoded(&self) -> bool {
+        // All fields are named, so that a new one is not forgotten here.
+        let Tracking {
+            chain,
+            ahead,
+            gaps,
+            baselines,
+            unsent,
+            // These are encoded.
+            seen: _,
+            drained: _,
+            unbounded: _,
+            // These are 0 without baselines and live members.
+            sorted_baselines: _,
+            digest: _,
+            partly_forgotten: _,
+            forgotten_digest: _,
+        } = self;
+        chain.is_none()
+            && ahead.is_none()
+            && gaps.is_empty()
+            && baselines.is_empty()
+            && !matches!(unsent, Unsent::From(..))
+    }
+
+    pub fn encode(&self, out: &mut Encoder) {
+        out.stamps(&self.seen);
+        out.tag(self.drained);
+        out.varint(self.unbounded as u64);
+        // The number is 0 if everything is unsent, and else one more than that of the names.
+        out.varint(self.names().map_or(0, |names| names.len() as u64 + 1));
+        self.names().into_iter().flatten().for_each(|name| out.bytes(name));
+    }
+
+    pub fn decode(from: &mut Decoder<'_>) -> Result<Tracking, Malformed> {
+        let (seen, drained, unbounded) = (from.stamps()?, from.tag()?, from.varint()? as usize);
+        let unsent = match from.varint()? {
+            0 => Unsent::All,
+            count => {
+                let names = (1..count).map(|_| from.bytes().map(Name::from_slice));
+                Unsent::Names(names.collect::<Result<_, _>>()?)
+            }
+        };
+        Ok(Tracking { seen, drained, unbounded, unsent, ..Tracking::default() })
     }
 }
 

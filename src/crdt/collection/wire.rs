@@ -68,6 +68,13 @@ pub(super) fn encode_member<V: Value>(out: &mut Encoder, name: &[u8], member: &M
     member.value.encode(out);
 }
 
+/// Reads what [`encode_member`] has written after the name.
+pub(super) fn decode_member<V: Value>(from: &mut Decoder<'_>) -> Result<Member<V>, Malformed> {
+    let mut member: Member<V> = decode_dots(from)?;
+    member.value = V::decode(from)?;
+    Ok(member)
+}
+
 impl<V: Value> Collection<V> {
     pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
         let head = Head {
@@ -107,9 +114,7 @@ impl<V: Value> Collection<V> {
             if set.find(name).is_some() {
                 return Err(Malformed("a duplicate member"));
             }
-            let mut member: Member<V> = decode_dots(from)?;
-            member.value = V::decode(from)?;
-            set.put(name, member);
+            set.put(name, decode_member(from)?);
         }
         Ok(set)
     }

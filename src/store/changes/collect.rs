@@ -183,6 +183,7 @@ impl Keyspace {
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
         entry.set_key(state, self.me(), now_ms);
+        entry.state.shrink_emptied(usize::MAX);
         self.account(key.db, entry, &before, now_ms);
         if is_empty && !is_gone {
             // A dirty entry is removed in a later GC epoch, once it has been drained.

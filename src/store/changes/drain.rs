@@ -201,6 +201,7 @@ impl Keyspace {
         let is_grouped = entry.flags.has(GROUPED);
         entry.flags.lower(DIRTY | GROUPED);
         let mut state = entry.take_delta(self.me());
+        entry.state.shrink_emptied(0);
         let Dirty { mut baseline, since, .. } = dirty;
         state.note_baselines(&mut baseline);
         if self.has_peers() {

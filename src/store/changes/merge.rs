@@ -160,6 +160,7 @@ impl Keyspace {
         {
             return (Merged { whole, ..Merged::USUAL }, 0);
         }
+        let removable = entry.state.removable();
         let mut key = entry.take_key(me);
         let is_new = key.incarnations().is_empty();
         let expired = key.expired(now_ms);
@@ -186,6 +187,7 @@ impl Keyspace {
         if is_new && !self.has_peers() {
             entry.state.compact_list();
         }
+        entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });
         (Merged { whole, conflict, news: false, revived, has_removed }, fingerprint)
     }
 

@@ -1,11 +1,12 @@
-//! Deleted counters and texts, whose tombstones stay in the entry itself.
+//! Deleted counters and texts, whose tombstones stay in the entry itself or are encoded.
 
 use super::form::{Form, Origin, own_of};
 use super::state::State;
 #[cfg(debug_assertions)]
 use crate::base::planted::{self, Bug};
-use crate::base::{Replica, ShortStamp, Stamp, Tag};
+use crate::base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
 use crate::crdt::{Counter, Kind, LocalContribution, PlainSlot};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A counter that one replica had incremented, and that was deleted.
 #[derive(Debug)]
@@ -20,6 +21,10 @@ pub struct DeletedCount {
 pub struct DeletedText {
     pub stamp: Stamp,
 }
+
+/// Any other deleted string, such as a counter of several replicas, encoded as for the log.
+#[derive(Debug)]
+pub struct DeletedString(SlimBytes);
 
 impl State {
     /// What a deletion turns the commonest forms into.
@@ -79,6 +84,42 @@ impl DeletedText {
         counter.write(Tag::new(self.stamp, writer), b"");
         counter.forget();
         counter
+    }
+}
+
+impl DeletedString {
+    /// Returns `None` unless everything is forgotten, or if the string has bits or registers.
+    pub fn of(counter: &Counter) -> Option<DeletedString> {
+        if counter.has_value() || counter.has_overlays() || !counter.has_tombstones() {
+            return None;
+        }
+        let bytes = counter.to_bytes();
+        debug_assert_eq!(Counter::from_bytes(&bytes).as_ref(), Ok(counter));
+        let fits = bytes.len() <= SlimBytes::MAX_LEN;
+        fits.then(|| DeletedString(SlimBytes::new(bytes.as_slice().into())))
+    }
+}
+
+impl Form for DeletedString {
+    fn kind(&self, _now_ms: u64) -> Option<Kind> {
+        None
+    }
+
+    fn to_counter(&self, _origin: &Origin) -> Counter {
+        Counter::from_bytes(&self.0)
+            .expect("the bytes are those that `DeletedString::of` has written")
+    }
+
+    fn own(&self, origin: &Origin) -> LocalContribution {
+        self.to_counter(origin).own(origin.me)
+    }
+
+    fn tombstones(&self) -> u64 {
+        xxh3_64(&self.0).max(1)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.len()
     }
 }
 

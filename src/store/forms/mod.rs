@@ -5,6 +5,7 @@
 //! - texts: `stamped_text`, `growing_text`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
+//! - tombstones of collections: `emptied`;
 //! - anything else: `whole`, a whole CRDT state, and `counted`, which can be counted on, too.
 //!
 //! `smallest_form` chooses among them, and `whole_key` converts between a form and the whole state.
@@ -18,6 +19,7 @@ mod collection;
 mod counted;
 mod deleted;
 mod edit_text;
+mod emptied;
 mod entry;
 mod extras;
 mod flags;

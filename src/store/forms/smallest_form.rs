@@ -2,7 +2,7 @@
 
 use super::atomic_counter::AtomicCounter;
 use super::based_count::BasedCount;
-use super::deleted::compact_deleted;
+use super::deleted::{DeletedString, compact_deleted};
 use super::entry::NEVER_DUE;
 use super::extras::EndsWriter;
 use super::merged_count::MergedCount;
@@ -45,7 +45,9 @@ pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     }
     let writer = named_writer(ends_by, me)?;
     let state = if *incarnation.collections() == Collections::default() {
-        merged_count(counter, me).or_else(|| PackedNumber::of(counter, me).map(State::Packed))?
+        merged_count(counter, me)
+            .or_else(|| PackedNumber::of(counter, me).map(State::Packed))
+            .or_else(|| DeletedString::of(counter).map(State::DeletedString))?
     } else if *counter == Counter::default() {
         let kind = incarnation.collections().only()?.kind();
         State::of_members(kind, key.take_collections())?

@@ -2,7 +2,8 @@
 
 use super::based_count::BasedCount;
 use super::counted::Counted;
-use super::deleted::{DeletedCount, DeletedText};
+use super::deleted::{DeletedCount, DeletedString, DeletedText};
+use super::emptied::EmptiedMembers;
 use super::entry::NEVER_DUE;
 use super::form::Form;
 use super::growing_text::GrowingText;
@@ -14,7 +15,7 @@ use super::stamped_text::StampedText;
 use super::whole::Whole;
 use crate::base::{ShortStamp, Stamp};
 use crate::crdt::{
-    Collections, Compact, Key, Kind, LongList, MemberDeadline, Members, Value, Write,
+    Collections, Compact, Emptied, Key, Kind, LongList, MemberDeadline, Members, Value, Write,
     for_collection_types,
 };
 
@@ -48,9 +49,11 @@ macro_rules! state {
             Growing(Box<GrowingText>),
             DeletedCount(DeletedCount),
             DeletedText(DeletedText),
+            DeletedString(DeletedString),
             $($(#[$only])* $kind(Compact<$value>),)*
             /// A list on a node without peers that is too long for one block.
             LongList(Box<LongList>),
+            Emptied(Box<EmptiedMembers>),
             Counted(Box<Counted>),
             Whole(Box<Whole>),
         }
@@ -68,8 +71,10 @@ macro_rules! state {
                     State::Growing($form) => $result,
                     State::DeletedCount($form) => $result,
                     State::DeletedText($form) => $result,
+                    State::DeletedString($form) => $result,
                     $($(#[$only])* State::$kind($form) => $result,)*
                     State::LongList($form) => $result,
+                    State::Emptied($form) => $result,
                     State::Counted($form) => $result,
                     State::Whole($form) => $result,
                 }
@@ -82,6 +87,7 @@ macro_rules! state {
                 match self {
                     $($(#[$only])* State::$kind(members) => Some(members),)*
                     State::LongList(list) => Some(&**list),
+                    State::Emptied(emptied) => Some(&*emptied.0),
                     _ => None,
                 }
             }
@@ -90,6 +96,17 @@ macro_rules! state {
                 match self {
                     $($(#[$only])* State::$kind(members) => Some(members),)*
                     State::LongList(list) => Some(&mut **list),
+                    State::Emptied(emptied) => Some(&mut *emptied.0),
+                    _ => None,
+                }
+            }
+
+            /// As [`Emptied::of`].
+            pub(super) fn to_emptied(&self, max: usize) -> Option<EmptiedMembers> {
+                match self {
+                    $($(#[$only])* State::$kind(Compact::Full(full)) => {
+                        Some(EmptiedMembers(Box::new(Emptied::of(full, max)?)))
+                    })*
                     _ => None,
                 }
             }

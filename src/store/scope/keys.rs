@@ -23,6 +23,13 @@ pub enum Mode {
     Exclusive,
 }
 
+/// What the command does with a key that it has deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Afterwards {
+    StaysDeleted,
+    IsWritten,
+}
+
 /// Locked access to keys.
 pub struct Keys<'k> {
     pub(in crate::store) keyspace: &'k Keyspace,
@@ -175,13 +182,22 @@ impl<'k> Keys<'k> {
 
     /// DEL: returns whether the key existed.
     pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
+        self.delete_before(key, Afterwards::StaysDeleted)
+    }
+
+    /// Deletes a key; returns whether it existed.
+    pub(super) fn delete_before(&mut self, key: KeyRef<'_>, afterwards: Afterwards) -> bool {
         if self.needs_no_tombstones() {
             return self.remove(key);
         }
         let me = self.keyspace.me();
         let visible = self.change(key, |entry, write| {
             let visible = entry.kind(write.now_ms).is_some();
+            let removed = entry.state.removable();
             entry.delete(me, write);
+            if afterwards == Afterwards::StaysDeleted {
+                entry.state.shrink_emptied(removed);
+            }
             visible
         });
         visible.unwrap_or(false)

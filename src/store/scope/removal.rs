@@ -1,7 +1,7 @@
 //! Removing keys together with everything that is known of them, if no peer needs a tombstone
 //! ([`removals`](crate::store::table::removals)).
 
-use super::keys::Keys;
+use super::keys::{Afterwards, Keys};
 use crate::base::Name;
 use crate::crdt::{Compact, MemberRemoval, Tombstones, Value};
 use crate::store::forms::Entry;
@@ -110,7 +110,7 @@ impl<'k> Keys<'k> {
     /// Deletes a key that gets another value. Returns whether users saw it. The command promises
     /// nothing about the memory of the old value, so a large one is freed on the background thread.
     pub(in crate::store) fn vacate(&mut self, key: KeyRef<'_>) -> bool {
-        let was_visible = self.delete(key);
+        let was_visible = self.delete_before(key, Afterwards::IsWritten);
         if self.has_garbage() {
             self.free_later();
         }

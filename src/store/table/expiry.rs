@@ -205,6 +205,9 @@ impl Keyspace {
         let kind = self.observed.reports_events().then(|| entry.kind(now_ms)).flatten();
         let expired = if is_past { 0 } else { purge_members(entry) };
         let gone = entry.kind(now_ms).is_none();
+        if gone {
+            entry.state.shrink_emptied(expired);
+        }
         let is_spent = entry.is_spent() && !entry.flags.has(DIRTY);
         if is_spent {
             entry.flags.put(VISIBLE, false);

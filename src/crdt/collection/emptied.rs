@@ -1,0 +1,183 @@
+//! Collections of which only tombstones are left, as bytes.
+//!
+//! The full form takes more than a kilobyte for a single tombstone, and FLUSHALL leaves one
+//! collection for each key until all peers have confirmed it. Nobody reads them meanwhile, so they
+//! are encoded. Each operation that needs more than a summary decodes the full form again, with
+//! all of its bookkeeping. The bytes exist only in memory, so their format may change.
+
+use super::tracking::Tracking;
+use super::wire::{decode_member, encode_member};
+use super::{Collection, Index, Tombstone, Value};
+use crate::base::codec::Malformed;
+use crate::base::{Name, Replica, Stamp};
+use crate::crdt::members::fingerprint_alone;
+use crate::crdt::wire::{Decoder, Encoder};
+use crate::crdt::{
+    Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, Members, Tombstones,
+};
+use std::marker::PhantomData;
+
+/// A collection without live members.
+#[derive(Debug)]
+pub struct Emptied<V> {
+    bytes: Box<[u8]>,
+    created: Stamp,
+    /// As [`Collection::tombstones_hash`].
+    tombstones_hash: u64,
+    has_member_tombstones: bool,
+    values: PhantomData<fn() -> V>,
+}
+
+impl<V: Value> Emptied<V> {
+    /// Encodes a collection. Returns `None` if it has live members, no tombstones, tombstones of
+    /// more than `max` members, or bookkeeping for which the encoding has no room.
+    #[must_use]
+    pub fn of(full: &Collection<V>, max: usize) -> Option<Emptied<V>> {
+        let is_emptied = full.is_empty() && !full.is_blank() && full.tombstones.len() <= max;
+        let tracking = full.tracking.as_ref().filter(|_| is_emptied)?;
+        let has_dots = |it: &Tombstone<V>| V::COUNTS || !it.member.dots().is_empty();
+        let fits = tracking.can_be_encoded()
+            && !full.index.is_kept()
+            && full.tombstones.values().all(has_dots);
+        fits.then(|| Emptied::encoding(full, tracking))
+    }
+
+    fn encoding(full: &Collection<V>, tracking: &Tracking) -> Emptied<V> {
+        let mut out = Encoder::new(full.created);
+        out.stamps(&full.forgotten);
+        tracking.encode(&mut out);
+        for (name, Tombstone { member, gc_epoch }) in &full.tombstones {
+            out.varint(gc_epoch.0.into());
+            encode_member(&mut out, name, member);
+        }
+        let emptied = Emptied {
+            // A copy has no spare capacity, which an allocator may leave when it shrinks a block.
+            bytes: out.finish().as_slice().into(),
+            created: full.created,
+            tombstones_hash: full.tombstones_hash(),
+            has_member_tombstones: full.has_member_tombstones(),
+            values: PhantomData,
+        };
+        debug_assert!(emptied.to_collection() == *full, "{full:?}");
+        emptied
+    }
+
+    fn decode(&self) -> Result<Collection<V>, Malformed> {
+        let mut from = Decoder::new(&self.bytes)?;
+        let (forgotten, tracking) = (from.stamps()?, Some(Tracking::decode(&mut from)?.into()));
+        let mut full =
+            Collection { created: self.created, forgotten, tracking, ..Collection::default() };
+        while !from.is_empty() {
+            let (gc_epoch, name) = (GcEpoch(from.varint()? as u32), from.bytes()?);
+            let member = decode_member(&mut from)?;
+            full.tombstones.insert(Name::from_slice(name), Tombstone { member, gc_epoch });
+        }
+        Ok(full)
+    }
+
+    fn to_collection(&self) -> Collection<V> {
+        self.decode().expect("the bytes are those that `Emptied::encoding` has written")
+    }
+
+    /// Changes the bookkeeping of the full form.
+    fn edit<R>(&mut self, edit: impl FnOnce(&mut Collection<V>) -> R) -> R {
+        let mut full = self.to_collection();
+        let result = edit(&mut full);
+        if let Some(tracking) = &full.tracking {
+            *self = Emptied::encoding(&full, tracking);
+        }
+        result
+    }
+}
+
+impl<V: Value> Members for Emptied<V> {
+    fn kind(&self) -> Kind {
+        V::KIND
+    }
+
+    fn len(&self) -> usize {
+        0
+    }
+
+    fn created(&self) -> Stamp {
+        if V::LEAVES_TOMBSTONES { self.created } else { Stamp::NEVER }
+    }
+
+    fn is_empty(&self) -> bool {
+        true
+    }
+
+    fn is_blank(&self) -> bool {
+        false
+    }
+
+    fn digest(&self) -> u64 {
+        0
+    }
+
+    fn next_due_ms(&self) -> Option<u64> {
+        None
+    }
+
+    fn has_member_tombstones(&self) -> bool {
+        self.has_member_tombstones
+    }
+
+    fn has_tombstones(&self) -> bool {
+        true
+    }
+
+    fn tombstones_hash(&self) -> u64 {
+        self.tombstones_hash
+    }
+
+    fn max_stamp(&self) -> Stamp {
+        self.to_collection().max_stamp()
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size_of::<Emptied<V>>() + self.bytes.len()
+    }
+
+    fn has_live_member(&self, _now_ms: u64) -> bool {
+        false
+    }
+
+    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        fingerprint_alone(self, ends, name, now_ms)
+    }
+
+    fn purge_expired(&mut self, _now_ms: u64, _tombstones: Tombstones) -> usize {
+        0
+    }
+
+    fn purge_some_expired(&mut self, _now_ms: u64, _tombstones: Tombstones, _max: usize) -> usize {
+        0
+    }
+
+    fn take_delta(&mut self, me: Replica) -> Collections {
+        self.edit(|full| Members::take_delta(full, me))
+    }
+
+    fn to_collections(&self) -> Collections {
+        Box::new(self.to_collection()).into()
+    }
+
+    fn part(&self, delta: &Collections) -> Collections {
+        Members::part(&self.to_collection(), delta)
+    }
+
+    /// Only live members are dropped, and there are none.
+    fn drop_member(&mut self, _name: &[u8]) {}
+
+    fn mark_all_unsent(&mut self, tombstones: Tombstones) {
+        self.edit(|full| full.mark_all_unsent(tombstones));
+    }
+
+    /// A collection with baselines is not encoded.
+    fn note_baselines(&self, _own: &mut LocalContribution) {}
+
+    fn encode(&self, out: &mut Encoder) {
+        self.to_collection().encode(out);
+    }
+}

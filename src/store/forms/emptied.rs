@@ -1,0 +1,59 @@
+//! Collections of which only tombstones are left ([`Emptied`]).
+
+use super::collection::LARGE;
+use super::form::Form;
+use super::state::State;
+use crate::base::Replica;
+#[cfg(doc)]
+use crate::crdt::Emptied;
+use crate::crdt::{Collections, Kind, Members};
+use std::fmt;
+
+/// An emptied collection of any type.
+pub struct EmptiedMembers(pub Box<dyn Members + Send + Sync>);
+
+impl fmt::Debug for EmptiedMembers {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_tuple("EmptiedMembers").field(&self.0.to_collections()).finish()
+    }
+}
+
+impl State {
+    /// Number of members that a change can remove, for [`State::shrink_emptied`].
+    pub fn removable(&self) -> usize {
+        match self {
+            State::Whole(whole) => {
+                whole.key.newest().and_then(|it| it.collections().only()).map_or(0, Members::len)
+            }
+            _ => self.members().map_or(0, Members::len),
+        }
+    }
+
+    /// Encodes a collection that has no live members. That takes time for each tombstone, and so
+    /// does the next write. So a large one is encoded only if the caller has just spent about as
+    /// much time on it, by handling `handled` members.
+    pub fn shrink_emptied(&mut self, handled: usize) {
+        let max = handled.saturating_mul(2).saturating_add(LARGE / 2);
+        if let Some(emptied) = self.to_emptied(max) {
+            *self = State::Emptied(Box::new(emptied));
+        }
+    }
+}
+
+impl Form for EmptiedMembers {
+    fn kind(&self, _now_ms: u64) -> Option<Kind> {
+        None
+    }
+
+    fn to_collections(&self, _me: Replica) -> Collections {
+        self.0.to_collections()
+    }
+
+    fn tombstones(&self) -> u64 {
+        self.0.tombstones_hash()
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size_of::<EmptiedMembers>() + self.0.heap_bytes()
+    }
+}
