@@ -114,37 +114,41 @@ impl Index<Taken> for Ends {
 mod tests {
     use super::*;
     use crate::base::Tag;
-    use rand::rngs::StdRng;
-    use rand::{RngExt, SeedableRng};
+    use proptest::prelude::*;
+    use proptest::sample::select;
 
-    /// The oracle is the scan of all portions that small limits and linearizable keys use.
-    #[test]
-    fn the_index_answers_as_a_scan_of_all_portions_does() {
-        let mut rng = StdRng::seed_from_u64(1);
-        for spread_ms in [2, 40, 1 << 20, u64::MAX] {
+    proptest! {
+        /// The oracle is the scan of all portions that small limits and linearizable keys use.
+        #[test]
+        fn the_index_answers_as_a_scan_of_all_portions_does(
+            last_ms in select(&[3, 63, (1 << 20) - 1, u64::MAX]),
+            changes in prop::collection::vec(
+                (any::<u64>(), select(&[0, 1, 1, 7, i64::MAX as u64]), 0..40usize),
+                1..60,
+            ),
+            requests in prop::collection::vec((any::<u64>(), 0..20usize, 0..9u64, 0..30u64), 60),
+        ) {
             let (mut ends, mut held) = (Ends::default(), Vec::<Portion>::new());
-            for _ in 0..1_500 {
-                if held.len() > rng.random_range(0..30) {
-                    let portion = held.swap_remove(rng.random_range(0..held.len()));
+            for ((ends_ms, amount, removed), request) in changes.into_iter().zip(requests) {
+                if removed < held.len() {
+                    let portion = held.swap_remove(removed);
                     ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
                 } else {
-                    let amount = [0, 1, 1, 7, i64::MAX as u64][rng.random_range(0..5)];
-                    let portion = Portion { ends_ms: rng.random_range(0..=spread_ms), amount };
+                    let portion = Portion { ends_ms: ends_ms & last_ms, amount };
                     ends.add_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
                     held.push(portion);
                 }
-                let own = held.get(rng.random_range(0..30)).copied().unwrap_or_default();
-                let now_ms = rng.random_range(0..=spread_ms);
+                let (now_ms, own, amount, max) = request;
+                let (now_ms, own) = (now_ms & last_ms, held.get(own).copied().unwrap_or_default());
                 let usage = Usage::of(held.iter().copied(), own, now_ms);
-                assert_eq!(ends.usage(own, now_ms), usage, "{held:?}");
-                let (amount, max) = (rng.random_range(0..9), rng.random_range(0..30));
+                prop_assert_eq!(ends.usage(own, now_ms), usage);
                 let wait_ms = usage.wait_ms(held.iter().copied(), amount, max, now_ms);
-                assert_eq!(ends.wait_ms(&usage, amount, max, now_ms), wait_ms, "{held:?}");
+                prop_assert_eq!(ends.wait_ms(&usage, amount, max, now_ms), wait_ms);
             }
             for portion in held {
                 ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
             }
-            assert_eq!((ends.len, ends.amounts.total()), (0, 0));
+            prop_assert_eq!((ends.len, ends.amounts.total()), (0, 0));
         }
     }
 }
