@@ -127,6 +127,12 @@ groups:
           summary: "Prometheus has no metrics of any Headcount server"
           description: "All are down, or Prometheus has lost their targets."
 
+      - alert: HeadcountDataLost
+        expr: max by (job, namespace, app_kubernetes_io_instance, group) (headcount_group_data_lost) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The group {{ $labels.group }} in {{ $labels.job }} has started again without its data"
+          description: "Its counts have begun again at 0. Restore a backup with `headcount restore --group`, as docs/recovery.md says."
       # A node that is down is still a member, and has an alert of its own.
       - alert: HeadcountSingleCopy
         expr: |

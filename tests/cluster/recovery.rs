@@ -181,10 +181,13 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     for port in [7008, 7009, 7001] {
         expect_status(&site, port, &["data-lost"], &["b data-lost"], KEYS);
     }
+    let info = |site: &Site| ask::<String>(&mut site.connect(7001), "INFO replication");
+    assert!(info(&site).contains("data_lost_in:b\r\n"));
     site.restart(7009);
     for port in [7008, 7001] {
         expect_well(&site, port, KEYS);
     }
+    assert!(info(&site).contains("data_lost_in:\r\n"));
 }
 
 #[test]

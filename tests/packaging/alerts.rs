@@ -27,6 +27,8 @@ struct State {
     removed: &'static [usize],
     /// The group that has no slots yet, and is getting some.
     new_group: Option<&'static str>,
+    /// The group that has started again without its data.
+    empty_group: Option<&'static str>,
     /// More metrics of each node, with their values in the notation of `promtool`, without a
     /// length.
     metrics: &'static [(&'static str, &'static str)],
@@ -87,6 +89,7 @@ impl State {
             let (slots, arriving) = if self.new_group == Some(group) { (0, 100) } else { (100, 0) };
             add("headcount_group_slots", &labels, slots);
             add("headcount_group_slots_arriving", &labels, arriving);
+            add("headcount_group_data_lost", &labels, (self.empty_group == Some(group)).into());
             let reached = nodes().filter(|peer| self.reaches(node, *peer)).count();
             add("headcount_group_nodes_reachable", &labels, reached);
         }
@@ -154,6 +157,7 @@ fn one_fault_fires_one_alert() {
             &["GroupDown critical c", "Down warning main"],
         ),
         case("all nodes", &dead(&[0, 1, 2, 3, 4, 5, 6]), &all_groups),
+        case("lost data", &State { empty_group: Some("b"), ..healthy() }, &["DataLost critical b"]),
         case("a link", &State { broken_link: Some([0, 1]), ..healthy() }, &["LinksDown warning"]),
     ]);
 }

@@ -57,6 +57,12 @@ fn write_groups(text: &mut Exposition, info: &str) {
         let count = members.filter(is_reached).count() + usize::from(group == field(info, "group"));
         text.sample(name, &[("group", group)], count as f64);
     }
+    let name = "headcount_group_data_lost";
+    text.family(name, Kind::Gauge, "1 when the group has started again without its data.");
+    for group in numbered(info, "group").map(|group| part(group, "name")) {
+        let is_lost = field(info, "data_lost_in").split(',').any(|lost| lost == group);
+        text.sample(name, &[("group", group)], f64::from(u8::from(is_lost)));
+    }
 }
 
 #[cfg(test)]
@@ -72,7 +78,7 @@ mod tests {
     #[test]
     fn a_group_counts_the_nodes_that_are_reached() {
         let samples = samples(
-            "node_id:01\r\nnode_address:a:1\r\ngroup:main\r\ngroups:2\r\n\
+            "node_id:01\r\nnode_address:a:1\r\ngroup:main\r\ndata_lost_in:a,b\r\ngroups:2\r\n\
              peer0:node=02,addr=b:1,health=alive,link=up,group=main\r\n\
              peer1:node=03,addr=c:1,health=alive,link=down,group=b\r\n\
              peer2:node=04,addr=d:1,health=suspect,link=up,group=b\r\n\
@@ -88,6 +94,8 @@ mod tests {
             r#"headcount_group_nodes_reachable{group="b"} 0"#,
             r#"headcount_group_slots{group="main"} 16384"#,
             r#"headcount_group_slots_arriving{group="b"} 7"#,
+            r#"headcount_group_data_lost{group="main"} 0"#,
+            r#"headcount_group_data_lost{group="b"} 1"#,
         ] {
             assert!(samples.iter().any(|sample| sample == expected), "{expected}: {samples:#?}");
         }

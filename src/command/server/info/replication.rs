@@ -72,6 +72,8 @@ fn write_groups(status: &Status, report: &mut Report) {
     report.field("slots_down", status.groups_down().iter().map(|it| it.slots).sum::<usize>());
     report.field("slots_moving", status.slots_moving());
     report.field("moves_wait_for", status.moves_wait_for.join(", "));
+    let lost: Vec<&str> = status.groups_lost().iter().map(|group| group.name).collect();
+    report.field("data_lost_in", lost.join(","));
     report.field("groups", groups.len());
     for (number, group) in groups.iter().enumerate() {
         let GroupStatus { name, nodes, slots, arriving, ranges } = group;
