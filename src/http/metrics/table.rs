@@ -78,6 +78,7 @@ pub const TABLE: &[Metric] = &[
     counter("headcount_limits_allowed", "headcount_limits_allowed_total", "Requests that a limit has allowed."),
     counter("headcount_limits_refused", "headcount_limits_refused_total", "Requests that a limit has refused."),
     gauge("lazyfree_pending_objects", "headcount_lazyfree_pending_objects", "Values that wait for their memory to be freed."),
+    gauge("headcount_once_replies_bytes", "headcount_once_replies_bytes", "Size of the replies above 1 kB that ONCE keeps."),
     gauge("loading", "headcount_loading", "1 while the data is loaded."),
     gauge("rdb_changes_since_last_save", "headcount_changes_since_snapshot", "Writes since the last snapshot."),
     gauge("rdb_last_save_time", "headcount_snapshot_last_timestamp_seconds", "When the last snapshot was taken."),
