@@ -51,15 +51,17 @@ impl CanonicalForm {
     /// Begins an incarnation whose value was `created` or last set at this stamp.
     ///
     /// A later write that has removed the deadline (PERSIST) is included, because it has to win
-    /// over deadlines that are still under way. An earlier one has come with the value.
-    pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister, created: Stamp) {
+    /// over deadlines that are still under way. An earlier one has come with the value. A limit
+    /// has no such stamp, and takes no PERSIST: there such a write is left from a deleted key, which
+    /// other nodes may have collected.
+    pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister, created: Option<Stamp>) {
         self.mark(Mark::Incarnation);
         self.tag(id);
         if let Some(at_ms) = ends.at_ms() {
             self.mark(Mark::Deadline);
             self.tag(ends.tag());
             put_varint(&mut self.bytes, at_ms);
-        } else if ends.tag().stamp > created {
+        } else if created.is_some_and(|created| ends.tag().stamp > created) {
             self.mark(Mark::NoDeadline);
             self.tag(ends.tag());
         }

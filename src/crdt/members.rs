@@ -217,7 +217,8 @@ pub(super) fn fingerprint_alone(
 ) -> u64 {
     let mut form = CanonicalForm::new();
     if !members.is_empty() && !ends.is_past(now_ms) {
-        form.incarnation(Tag::NEVER, ends, members.created());
+        let created = (members.kind() != Kind::Limit).then(|| members.created());
+        form.incarnation(Tag::NEVER, ends, created);
         form.collection(members.kind(), members.created(), members.digest());
     }
     form.fingerprint(name)

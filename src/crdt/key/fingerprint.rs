@@ -4,7 +4,7 @@
 use super::Key;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::canonical::CanonicalForm;
-use crate::crdt::{DeadlineRegister, Slot};
+use crate::crdt::{DeadlineRegister, Kind, Slot};
 
 impl Key {
     /// Returns a hash of the key's name and live state, which is 0 only if nothing is live. All
@@ -17,8 +17,9 @@ impl Key {
         let mut form = CanonicalForm::new();
         for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
             let set = incarnation.counter.base().get().map(|(tag, _)| tag.stamp);
-            let created = incarnation.live_types().map(|(created, _)| created).chain(set).max();
-            form.incarnation(incarnation.id, &incarnation.deadline, created.unwrap_or_default());
+            let stamped = incarnation.live_types().filter(|(_, kind)| *kind != Kind::Limit);
+            let created = stamped.map(|(created, _)| created).chain(set).max();
+            form.incarnation(incarnation.id, &incarnation.deadline, created);
             if incarnation.counter.has_value() {
                 form.counter(&incarnation.counter);
             }
@@ -41,7 +42,7 @@ impl Key {
         slots: impl Iterator<Item = (Replica, &'s Slot)>,
     ) -> u64 {
         let mut form = CanonicalForm::new();
-        form.incarnation(Tag::NEVER, ends, created);
+        form.incarnation(Tag::NEVER, ends, Some(created));
         form.counter_created(created);
         slots.for_each(|(replica, slot)| form.slot(replica, slot));
         form.fingerprint(name)
