@@ -79,7 +79,9 @@ impl Keyspace {
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
         // Peers may have dropped the value that a mere deadline has revived here. Unless they get
         // it, they take that deadline for one of a deleted key, and have all nodes forget it.
-        if merged.revived && self.has_peers() && theirs.kind(now_ms).is_none() {
+        let has_value =
+            || shard.find(key.hash, key.name).is_some_and(|it| it.kind(now_ms).is_some());
+        if merged.revived && self.has_peers() && theirs.kind(now_ms).is_none() && has_value() {
             self.mark_merged(&shard, key);
         }
         merged
