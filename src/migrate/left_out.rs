@@ -105,7 +105,8 @@ impl Counts {
     fn update(&mut self, reason: &str, change: impl FnOnce(u64) -> u64) -> bool {
         let mut reason = one_line(reason);
         let mut is_new = !self.by_reason.contains_key(&reason);
-        if is_new && self.by_reason.len() >= REASONS_MAX {
+        let named = self.by_reason.len() - usize::from(self.by_reason.contains_key(OTHERS));
+        if is_new && named >= REASONS_MAX {
             (reason, is_new) = (OTHERS.to_owned(), false);
         }
         let count = self.by_reason.entry(reason).or_default();
