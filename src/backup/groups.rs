@@ -1,21 +1,31 @@
-//! Finds the key slots of the groups that `headcount restore --group` names.
+//! Asks the server about the groups that `headcount restore --group` names.
 
 use super::error::BackupError;
 use crate::base::FIRST_GROUP;
 use crate::client::Reply;
 use crate::remote::{self, Link};
-use crate::resp::info_text::{fields, numbered};
+use crate::resp::info_text::{field, fields, numbered};
 use crate::store::SlotSet;
 
-/// Returns the slots that these groups have now.
+/// What the cluster knows of some groups.
+pub struct Named {
+    /// The slots that they have now.
+    pub slots: SlotSet,
+    /// Whether all of them have lost their data, and have not restored it yet.
+    pub are_lost: bool,
+}
+
+/// Returns what the cluster knows of these groups.
 ///
 /// # Errors
 /// Fails if the server cannot be asked, or if a group is unknown or has no slots.
-pub fn slots_of(link: &mut dyn Link, groups: &[String]) -> Result<SlotSet, BackupError> {
-    match remote::call(link, &[b"INFO", b"replication"])? {
-        Reply::Bulk(info) => slots_in(&String::from_utf8_lossy(&info), groups),
-        other => Err(remote::unexpected(&other).into()),
-    }
+pub fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<Named, BackupError> {
+    let info = match remote::call(link, &[b"INFO", b"replication"])? {
+        Reply::Bulk(info) => String::from_utf8_lossy(&info).into_owned(),
+        other => return Err(remote::unexpected(&other).into()),
+    };
+    let is_lost = |group: &String| field(&info, "data_lost_in").split(',').any(|it| it == group);
+    Ok(Named { slots: slots_in(&info, groups)?, are_lost: groups.iter().all(is_lost) })
 }
 
 fn slots_in(info: &str, groups: &[String]) -> Result<SlotSet, BackupError> {

@@ -30,7 +30,7 @@ const PASSING: [&[u8]; 4] = [b"TRYAGAIN ", b"LOADING ", b"CLUSTERDOWN ", b"UNAVA
 /// Beginning of the error of a node that needs the report of each member before it merges.
 const UNINFORMED: &[u8] = b"TRYAGAIN this node has yet to learn";
 const MEMBER_AWAY: &str = "the server has not heard from all members. Start those that are down, or remove them by \
-    CLUSTER FORGET. If the keys' group has lost its data, name it with --group";
+    CLUSTER FORGET. If the keys' group has lost its data since the backup, add --lost";
 /// Beginning of the error of a server that has dropped tombstones since the backup. It refuses keys
 /// that it does not have, because they may have been deleted.
 const STALE: &[u8] = b"STALE the payload may";
@@ -58,12 +58,13 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     let mut client = remote::connect(&options.login)?;
     let argument_bytes_max = longest_argument(&mut client)?;
     let is_selective = !options.groups.is_empty();
-    let slots = is_selective.then(|| groups::slots_of(&mut client, &options.groups)).transpose()?;
+    let named = is_selective.then(|| groups::look_up(&mut client, &options.groups)).transpose()?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let mut restore = Restore {
         client,
         is_new: options.new,
-        slots,
+        is_lost: options.lost || named.as_ref().is_some_and(|named| named.are_lost),
+        slots: named.map(|named| named.slots),
         argument_bytes_max,
         database: None,
         filling: Batch::default(),
@@ -102,7 +103,9 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
 struct Restore {
     client: Client,
     is_new: bool,
-    /// The slots of the groups that have lost their data; `None` if all keys are restored.
+    /// Whether the keys' groups had lost their data when the restore began.
+    is_lost: bool,
+    /// The slots of the groups that the user has named; `None` if all keys are restored.
     slots: Option<SlotSet>,
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
@@ -141,7 +144,7 @@ impl Restore {
             self.summary.refuse(key.name, TOO_LONG);
         } else if self.is_new {
             self.write_anew(key);
-        } else if self.slots.is_some() {
+        } else if self.is_lost {
             self.filling.push((key.name, b"0", key.payload), &[b"MERGE", b"LOST"]);
         } else {
             self.filling.push((key.name, b"0", key.payload), &[b"MERGE"]);
@@ -226,7 +229,7 @@ impl Restore {
                 (Reply::Error(text), _) if text.starts_with(FORGETFUL) => {
                     self.summary.refuse(name, CANNOT_MERGE);
                 }
-                (Reply::Error(text), _) if text == SYNTAX && self.slots.is_some() => {
+                (Reply::Error(text), _) if text == SYNTAX && self.is_lost => {
                     self.summary.refuse(name, EARLIER_RELEASE);
                 }
                 (Reply::Error(text), _) => {
@@ -242,9 +245,9 @@ impl Restore {
     }
 
     /// Whether a key is sent again after this error. A group that is down is waited for only if
-    /// the user has named it, and so has probably just started its nodes.
+    /// the user has named it or called it lost, and so has probably just started its nodes.
     fn may_pass(&self, error: &[u8]) -> bool {
-        let codes = if self.slots.is_some() { &PASSING[..] } else { &PASSING[..1] };
+        let codes = if self.slots.is_some() || self.is_lost { &PASSING[..] } else { &PASSING[..1] };
         codes.iter().any(|code| error.starts_with(code))
     }
 

@@ -8,7 +8,7 @@ use super::usage;
 use super::walk::{Walked, walk};
 
 const TO_STDOUT: &str =
-    "dump takes neither a file, --new nor --group: it writes all keys to standard output";
+    "dump takes neither a file, --new, --lost nor --group: it writes all keys to standard output";
 
 /// Options of `headcount restore`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +18,9 @@ pub struct RestoreOptions {
     pub file: Option<PathBuf>,
     /// Whether keys are written as new values that replace existing ones, instead of being merged.
     pub new: bool,
-    /// The groups that have lost their data. If there are any, only their keys are restored.
+    /// Whether the user says that the keys' groups have lost their data since the backup.
+    pub lost: bool,
+    /// If there are any groups, only their keys are restored.
     pub groups: Vec<String>,
 }
 
@@ -28,7 +30,9 @@ pub struct RestoreOptions {
 /// Fails if an option is unknown or invalid, lacks its value, or contradicts another one.
 pub fn parse_dump(arguments: &[&[u8]]) -> Result<Login, CliError> {
     match read(arguments) {
-        Ok(RestoreOptions { login, file: None, new: false, groups }) if groups.is_empty() => {
+        Ok(RestoreOptions { login, file: None, new: false, lost: false, groups })
+            if groups.is_empty() =>
+        {
             Ok(login)
         }
         Ok(_) => Err(usage::wrong(TO_STDOUT, usage::DUMP)),
@@ -51,9 +55,13 @@ fn read(arguments: &[&[u8]]) -> Result<RestoreOptions, String> {
         groups.extend(is_group.then(|| String::from_utf8_lossy(value).into_owned()));
         Ok(is_group)
     };
-    let Walked { login, file, switches } = walk(arguments, &[b"--new"], own)?;
+    let Walked { login, file, switches } = walk(arguments, &[b"--new", b"--lost"], own)?;
+    let [new, lost] = [&b"--new"[..], b"--lost"].map(|name| switches.iter().any(|it| *it == name));
+    if new && lost {
+        return Err("--lost applies to a merge, so it does not go with --new".to_owned());
+    }
     let file = file.filter(|file| file.as_os_str() != "-");
-    Ok(RestoreOptions { login, file, new: !switches.is_empty(), groups })
+    Ok(RestoreOptions { login, file, new, lost, groups })
 }
 
 #[cfg(test)]
@@ -74,7 +82,13 @@ mod tests {
         let login = Login { target, user: None, password: Some(b"p".to_vec()), tls: None };
         assert_eq!(
             parsed,
-            RestoreOptions { login: login.clone(), file: Some("f".into()), new: true, groups }
+            RestoreOptions {
+                login: login.clone(),
+                file: Some("f".into()),
+                new: true,
+                lost: false,
+                groups
+            }
         );
         assert_eq!(parse_dump(&words("--port 7001 --pass p")).expect("options"), login);
         assert_eq!(parse_restore(&[]).expect("nothing").file, None);
@@ -87,6 +101,7 @@ mod tests {
             ("a b", "unexpected argument 'b'"),
             ("--port", "--port needs a value"),
             ("--group", "--group needs a value"),
+            ("--lost --new", "--lost applies to a merge"),
             ("--what", "unknown option '--what'"),
             ("--what x", "unknown option '--what'"),
             ("--user u", "--user needs"),
@@ -94,7 +109,7 @@ mod tests {
             let error = parse_restore(&words(arguments)).expect_err(arguments).to_string();
             assert!(error.starts_with(problem) && error.contains("\nUsage: "), "{error}");
         }
-        for arguments in ["f", "--new", "--group b"] {
+        for arguments in ["f", "--new", "--lost", "--group b"] {
             let error = parse_dump(&words(arguments)).expect_err(arguments).to_string();
             assert!(error.starts_with("dump takes neither"), "{error}");
         }

@@ -130,9 +130,10 @@ const SUBCOMMANDS: &[Subcommand] = &[
             ("FILE", "The backup. Without it, or with -, standard input is read."),
             ("--new", "Overwrite existing keys with those of the backup, instead of merging."),
             (
-                "--group GROUP",
-                "Restore only the keys of this group, which has lost its data. May be repeated.",
+                "--lost",
+                "Merge as into nodes that have started empty since the backup, although the cluster does not know that. On nodes that have had the keys, it undoes deletions and can count twice.",
             ),
+            ("--group GROUP", "Restore only the keys of this group. May be repeated."),
         ],
         notes: "",
         examples: &[

@@ -8,7 +8,7 @@ pub const STATUS: &str = "headcount status [--watch] [--json] [SERVER]";
 pub const PING: &str = "headcount ping [SERVER]";
 pub const IMPORT: &str = "headcount import DUMP.rdb [--keep-existing] [KEYS] [SERVER]";
 pub const DUMP: &str = "headcount dump [SERVER] > FILE";
-pub const RESTORE: &str = "headcount restore [FILE] [--new] [--group GROUP]… [SERVER]";
+pub const RESTORE: &str = "headcount restore [FILE] [--new | --lost] [--group GROUP]… [SERVER]";
 /// The second line is the way back.
 pub const FOLLOW: &str = "\
 headcount follow redis://HOST:PORT [--again] [--dir DIRECTORY] [--memory SIZE] [SOURCE] [KEYS] [SERVER]

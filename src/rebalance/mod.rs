@@ -31,6 +31,11 @@ pub enum RebalanceError {
     AllDrained,
     #[error("Group '{0}' has no node that could take keys")]
     NoNode(String),
+    #[error(
+        "No slots move while the data of group '{0}' is lost, because a backup could not be merged afterwards. \
+         Restore it or give it up first: see docs/recovery.md#the-problem-data-lost"
+    )]
+    DataLost(String),
     #[error("Cannot write the output: {0}")]
     Output(#[from] io::Error),
 }
@@ -39,6 +44,8 @@ pub enum RebalanceError {
 struct State {
     groups: Vec<Group>,
     moving: u64,
+    /// A group that has lost its data, if there is any.
+    lost: Option<String>,
 }
 
 /// Runs `headcount rebalance`, and returns once all keys have moved.
@@ -51,7 +58,7 @@ pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     if !options.dry_run {
         await_moves(&mut client, &options.login)?;
     }
-    let State { groups, .. } = read(&mut client, &options.login)?;
+    let State { groups, lost, .. } = read(&mut client, &options.login)?;
     let weights = weights(&groups, &options.weights)?;
     let total = groups.iter().map(|group| group.slots.len()).sum();
     let shares = shares(&weights, total).ok_or(RebalanceError::AllDrained)?;
@@ -61,6 +68,9 @@ pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     let _ = write!(io::stderr(), "{}", cross_slot::warning(&mut client, &options.login));
     if options.dry_run || transfers.is_empty() {
         return Ok(());
+    }
+    if let Some(group) = lost {
+        return Err(RebalanceError::DataLost(group));
     }
     let words = request(&groups, &transfers)?;
     let words: Vec<&[u8]> = words.iter().map(String::as_bytes).collect();
@@ -169,6 +179,7 @@ fn parse(info: &str) -> Option<State> {
     Some(State {
         groups: numbered(info, "group").filter_map(group).collect(),
         moving: value("slots_moving")?.parse().ok()?,
+        lost: value("data_lost_in").and_then(|names| names.split(',').next()).map(str::to_owned),
     })
 }
 

@@ -145,6 +145,35 @@ fn a_lost_group_is_restored_and_the_others_keep_what_they_have() {
     collect_garbage(&site, &[7001, 7008, 7009]);
     site.run("headcount restore counts.hcb --group b --port 7009");
     expect(&site, 7008, |key| restored(key) + 10);
+    expect_resets_to_last(&mut site, &[7008, 7009]);
+}
+
+/// Has clients delete the counters and count anew, and checks that `restore --group b` does not add
+/// the counts of the backup.
+fn expect_resets_to_last(site: &mut Site, ports: &[u16]) {
+    let mut client = site.connect(7001);
+    for key in 0..KEYS {
+        let _: i64 = ask(&mut client, &format!("DEL k{key}"));
+    }
+    collect_garbage(site, ports);
+    count(site, 7001, 50);
+    site.fail("headcount restore counts.hcb --group b --port 7001");
+    expect(site, 7001, |_| 50);
+}
+
+#[test]
+fn a_lost_group_that_was_overwritten_does_not_count_the_backup_again() {
+    let Some(mut site) = backed_up() else { return };
+    let lost = site.lose(&OF_B);
+    site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
+    site.start_node(7008, "b");
+    site.start_node(7009, "b");
+    site.run("headcount restore counts.hcb --new --group b --port 7001");
+    expect_well(&site, 7001, KEYS);
+    // The keys are refused if their tombstones are collected by now, and else stay as they are.
+    site.run("headcount restore counts.hcb --group b --port 7001 || true");
+    expect(&site, 7001, |_| 7);
+    expect_resets_to_last(&mut site, &[7008, 7009]);
 }
 
 #[test]
@@ -177,7 +206,11 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     count(&site, 7001, 1_000);
     site.run("headcount dump --port 7001 > later.hcb");
     site.run("headcount restore later.hcb --group b --port 7001");
-    site.run("headcount rebalance --weight b=2 --port 7001");
+    let said = site.fail("headcount rebalance --drain b --port 7001");
+    assert!(said.contains("No slots move while the data of group 'b' is lost"), "{said}");
+    let new = site.info(7008, "node_id");
+    site.run(&format!("redis-cli -p 7001 CLUSTER MIGRATESLOTS SLOTSRANGE 0 99 NODE {new}"));
+    eventually("the slots have moved", || site.info(7001, "slots_moving") == "0");
     for port in [7008, 7009, 7001] {
         expect_status(&site, port, &["data-lost"], &["b data-lost"], KEYS);
     }
@@ -207,8 +240,10 @@ fn a_group_that_has_its_data_keeps_its_deletions() {
     }
     expect(&site, 7001, |key| i64::from(key != deleted) * 7);
     expect_well(&site, 7001, KEYS - 1);
-    site.fail("headcount restore counts.hcb --port 7001");
-    expect(&site, 7001, |key| i64::from(key != deleted) * 7);
+    for options in ["", "--group b"] {
+        site.fail(&format!("headcount restore counts.hcb {options} --port 7001"));
+        expect(&site, 7001, |key| i64::from(key != deleted) * 7);
+    }
 }
 
 #[test]

@@ -131,6 +131,15 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if let Some(kind) = dumped.kind() {
         check_type(call.node, kind)?;
     }
+    // A group that has lost its data has to see the counts that are overwritten. Otherwise they
+    // would be added when a lost node returns, or when the backup is merged, too.
+    if let Dumped::Payload(payload) = &dumped
+        && options.replace
+        && call.node.engine().is_some_and(|it| it.collected.has_lost(payload, Loss::Unstated))
+    {
+        // What cannot be merged is overwritten all the same.
+        let _ = merge_payload(call, Payload::clone(payload), Loss::Unstated);
+    }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };
     let ends_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
     if ends_ms.is_some_and(|ends_ms| ends_ms <= call.now_ms()) {
@@ -202,11 +211,22 @@ pub(super) fn value_in(bytes: &[u8], name: &[u8]) -> Result<Option<Value>, Comma
 /// Implements RESTORE … MERGE: merges the CRDT state in the payload, with the contributions of all
 /// nodes. Merging is idempotent, so repeating the command is harmless.
 fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
-    let key = call.key(1);
     if call.integer(2)? != 0 {
         return Err(MERGED_TTL);
     }
     let payload = checked(redis_payload::read_state(&call.args[3]))?;
+    merge_payload(call, payload, loss)?;
+    call.keys.notify(EventClasses::GENERIC, "restore", call.key(1));
+    call.reply.ok();
+    Ok(())
+}
+
+fn merge_payload(
+    call: &mut Call<'_, '_>,
+    payload: Payload,
+    loss: Loss,
+) -> Result<(), CommandError> {
+    let key = call.key(1);
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
     let has_lost = engine.collected.has_lost(&payload, loss);
     let Payload { origin, state, .. } = payload;
@@ -239,8 +259,6 @@ fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
             CommandError::text(format!("STALE the payload cannot be merged: {why}"))
         }
     })?;
-    call.keys.notify(EventClasses::GENERIC, "restore", key);
-    call.reply.ok();
     Ok(())
 }
 

@@ -195,7 +195,7 @@ impl Engine {
         self.peers.begin_round(self.versions.holds(), interval_ms, now);
         self.open_if_alone(now);
         self.advance_moves(keyspace, now);
-        self.review_empty_start();
+        self.review_empty_start(now);
         self.send_notice(now);
         self.send_acks(now);
         self.report_progress();

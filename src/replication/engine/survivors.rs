@@ -4,11 +4,12 @@
 //! A node that starts without data assumes that its group has started from nothing, and says so in
 //! its version reports. It stops assuming it once a node of its group says otherwise, or its group
 //! gets slots from another one; a loss that is not restored is then still shown to operators.
-//! Nothing is stored: after a restart of one of the group's nodes, the operator has to state the
-//! loss.
+//! It also stops once a backup was merged. Nothing is stored: after a restart of one of the group's
+//! nodes, the operator has to state the loss.
 
 use super::Engine;
 use crate::base::Stamp;
+use crate::replication::caller::Now;
 use crate::replication::garbage::{LiveNode, Survivors};
 use crate::replication::groups::Home;
 use crate::replication::wire::message::{EmptyStart, Finding};
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 
 impl Engine {
     /// Revises whether this node's group has started from nothing, and what it has found then.
-    pub(super) fn review_empty_start(&mut self) {
+    pub(super) fn review_empty_start(&mut self, now: Now) {
         let Some(mut own) = self.empty_start else { return };
         let (group, slot_map) = (&self.settings().group, self.view.slot_map());
         let has_home = |is_met: &dyn Fn(&Home) -> bool| slot_map.runs().any(|run| is_met(run.home));
@@ -31,9 +32,12 @@ impl Engine {
         let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
         let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
         let has_restored = self.collector.record().has_restored();
+        let is_merging = self.collector.record().is_merging(now);
         self.empty_start = joined.and_then(|start| {
             let finding = match (start.finding, gets_slots) {
                 (Finding::Lost, false) if has_restored => Finding::Restored,
+                // From now on the group has deletions to respect again.
+                (Finding::Restored, _) if has_restored && !is_merging => return None,
                 (Finding::LostBeforeMove, _) if has_restored => return None,
                 (Finding::Lost | Finding::LostBeforeMove, true) => Finding::LostBeforeMove,
                 (_, true) => return None,
