@@ -52,8 +52,8 @@ impl CanonicalForm {
     ///
     /// A later write that has removed the deadline (PERSIST) is included, because it has to win
     /// over deadlines that are still under way. An earlier one has come with the value. A limit
-    /// has no such stamp, and takes no PERSIST: there such a write is left from a deleted key, which
-    /// other nodes may have collected.
+    /// has no such stamp, and takes no PERSIST: there such a write is left from a deleted key,
+    /// which other nodes may have collected.
     pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister, created: Option<Stamp>) {
         self.mark(Mark::Incarnation);
         self.tag(id);
