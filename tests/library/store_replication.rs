@@ -186,10 +186,13 @@ fn nodes_agree_on_a_limit_of_which_one_part_has_ended() {
 #[test]
 fn nodes_agree_on_a_limit_in_place_of_a_deleted_key_that_had_a_deadline() {
     let mut mesh = Mesh::new();
-    Command::Set((0, 0), "5", Some(100)).run(&mesh.nodes[1], mesh.now_ms);
-    Command::Delete((0, 0)).run(&mesh.nodes[1], mesh.now_ms);
-    mesh.now_ms += 200;
-    mesh.collect(&[true, false, false]);
+    Command::Set((0, 0), "5", Some(5)).run(&mesh.nodes[2], mesh.now_ms);
+    mesh.now_ms += 3;
+    Command::Delete((0, 0)).run(&mesh.nodes[2], mesh.now_ms);
+    for collecting in [[false, true, false], [true, false, false], [true, false, false]] {
+        mesh.now_ms += 1;
+        mesh.collect(&collecting);
+    }
     mesh.now_ms += 1;
     Command::Hold((0, 1), 1, 1).run(&mesh.nodes[0], mesh.now_ms);
     Command::Copy((0, 1), (0, 0)).run(&mesh.nodes[0], mesh.now_ms);
