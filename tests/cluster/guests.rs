@@ -137,6 +137,11 @@ fn what_a_forgotten_node_had_of_a_guest_counts_once() {
     ask(&mut old, "", "INCRBY views 10000");
     for client in &mut clients {
         eventually("all arrives", || ask(client, "", "GET views") == "\"11105\"");
+    }
+    // The members catch up with the node key by key, so the count may be ahead of the set.
+    cluster.converge();
+    for client in &mut clients {
+        assert_eq!(ask(client, "", "GET views"), "\"11105\"");
         assert_eq!(ask(client, "", "SCARD online"), "(integer) 1");
     }
 }
