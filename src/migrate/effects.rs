@@ -33,6 +33,8 @@ struct Before {
     taken: Taken,
     /// Members that have nearly expired and get another deadline.
     ending: Vec<Vec<u8>>,
+    /// Fields that are written after their deadline has passed.
+    expired: Vec<Vec<u8>>,
     /// The DUMP of a key that has nearly expired.
     payload: Option<Vec<u8>>,
 }
@@ -131,6 +133,13 @@ impl Effects<'_, '_> {
                     at_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, self.now_ms))
                 };
                 before.ending = names.filter(ends_soon).map(<[u8]>::to_vec).collect();
+            }
+            Touch::Members(places) if kind == Some(Kind::Hash) => {
+                let names = places.iter().filter_map(|at| request.args.get(*at));
+                let is_over = |name: &&[u8]| {
+                    field_deadline(&keys, key, name).flatten().is_some_and(|at| at <= self.now_ms)
+                };
+                before.expired = names.filter(is_over).map(<[u8]>::to_vec).collect();
             }
             Touch::StreamParts => before.value = stream_parts(&keys, key, request),
             Touch::Ends => {
@@ -232,6 +241,14 @@ struct Changed<'c, 'k> {
 }
 
 impl Changed<'_, '_> {
+    /// Removes the expired fields that the command has created again. Valkey sends only HSET for a
+    /// count in such a field, without the HDEL that Redis sends.
+    fn remove_replaced(&self, expired: &[Vec<u8>], edits: &mut Edits<'_>) {
+        let is_new = |name: &&[u8]| field_deadline(&self.keys, self.key, name) == Some(None);
+        let names: Vec<&[u8]> = expired.iter().map(Vec::as_slice).filter(is_new).collect();
+        edits.chunks(self.of, "hdel", &names);
+    }
+
     /// Adds what the command has changed in the value.
     fn tell(
         &mut self,
@@ -259,19 +276,14 @@ impl Changed<'_, '_> {
                     matches!(touch, Touch::Members(_)) || before.ending.iter().any(|it| it == name)
                 };
                 let names: Vec<&[u8]> = names.collect();
+                self.remove_replaced(&before.expired, edits);
                 members(&self.keys, self.key, self.of, &names, is_written, edits);
             }
             Touch::CountMember(at) => {
                 let name = &request.args[*at];
                 if let Some(after) = member_text(&self.keys, self.key, name) {
-                    count_member(
-                        self.kind,
-                        self.of,
-                        name,
-                        before.counted.as_deref(),
-                        &after,
-                        edits,
-                    );
+                    let counted = before.counted.as_deref();
+                    count_member(self.kind, self.of, name, counted, &after, edits);
                 }
             }
             Touch::Ends => {
@@ -301,6 +313,11 @@ fn text(error: RemoteError) -> String {
 
 fn head(keys: &Keys<'_>, key: KeyRef<'_>) -> (Option<Kind>, Option<u64>) {
     (keys.kind(key).ok().flatten(), keys.deadline(key).ok().flatten().flatten())
+}
+
+/// The deadline of a field; `None` if there is no such field.
+fn field_deadline(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Option<u64>> {
+    keys.hash(key).ok()??.deadline(name)
 }
 
 /// Those parts of a stream that a command may change.

@@ -3,8 +3,8 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, MemberDeadline, Value};
-use crate::base::{Name, Replica};
-use crate::crdt::{Kind, Tombstones, Write};
+use crate::base::{Name, Replica, Stamp};
+use crate::crdt::{GuestWrite, Kind, Tombstones, Write};
 
 impl<V: Value> Collection<V> {
     /// Adds a member, or changes the value that the guest has given it.
@@ -56,6 +56,56 @@ impl<V: Value> Collection<V> {
         self.note_change(name);
     }
 
+    /// Like [`Collection::put_as_guest`], but the counts of an expired member do not come back.
+    /// They do if the guest may have written before the expiry time, because it may have renewed
+    /// the member in time.
+    pub fn write_as_guest(
+        &mut self,
+        guest: &GuestWrite,
+        me: Replica,
+        name: &[u8],
+        deadline: MemberDeadline,
+        edit: impl FnOnce(&mut V),
+    ) {
+        let is_continued = |member: &Member<V>| {
+            member.is_of_guest(guest.write.replica().node)
+                && member.deadline_ms().is_some_and(|at_ms| guest.as_of < Stamp::at_ms(at_ms))
+        };
+        if self.expired(name).is_some_and(|member| !is_continued(member)) {
+            self.remove_expired(&guest.write, me, name);
+        }
+        self.put_as_guest(&guest.write, me, name, deadline, edit);
+    }
+
+    /// What remains of a member that has expired, and that nobody has removed since.
+    fn expired(&self, name: &[u8]) -> Option<&Member<V>> {
+        self.tombstones.get(name).map(|tombstone| &tombstone.member).filter(|it| it.is_live())
+    }
+
+    /// The expired members that the guest has written: those among `names`, or else all.
+    pub(in crate::crdt) fn expired_of_guest(
+        &self,
+        node: u32,
+        names: Option<&[&[u8]]>,
+    ) -> Vec<Name> {
+        let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.is_of_guest(node));
+        match names {
+            Some(names) => names.iter().copied().filter(is_meant).map(Name::from_slice).collect(),
+            None => self.tombstones.keys().filter(|name| is_meant(&&name[..])).cloned().collect(),
+        }
+    }
+
+    /// Removes an expired member as a whole, because its expiry has ended all writes to it.
+    pub(in crate::crdt) fn remove_expired(&mut self, write: &Write, me: Replica, name: &[u8]) {
+        self.track(write.tombstones);
+        self.begin_chain(me);
+        if let Some(mut tombstone) = self.tombstones.remove(name) {
+            tombstone.member.remove();
+            self.add_tombstone(name, tombstone.member, write.tombstones);
+            self.note_change(name);
+        }
+    }
+
     /// Removes what the guest has written of a member.
     pub fn remove_as_guest(&mut self, write: &Write, me: Replica, name: &[u8]) {
         if V::KIND == Kind::Stream {
@@ -67,7 +117,10 @@ impl<V: Value> Collection<V> {
             }
             return;
         }
-        self.edit_as_guest(write, me, name, Member::remove);
+        match self.expired(name) {
+            Some(_) => self.remove_expired(write, me, name),
+            None => self.edit_as_guest(write, me, name, Member::remove),
+        }
     }
 
     /// Whether the guest has written the member, and nobody has removed that since.
@@ -92,7 +145,8 @@ impl<V: Value> Collection<V> {
         let node = write.replica().node;
         let names = self.live().map(|(name, _)| name);
         let names = names.filter(|name| self.is_of_guest(name, node));
-        let names: Vec<Name> = names.map(|name| Name::from_slice(&name)).collect();
+        let mut names: Vec<Name> = names.map(|name| Name::from_slice(&name)).collect();
+        names.extend(self.expired_of_guest(node, None));
         names.iter().for_each(|name| self.remove_as_guest(write, me, name));
     }
 

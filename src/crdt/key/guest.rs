@@ -102,6 +102,23 @@ impl Key {
         present.for_each(|incarnation| incarnation.forget_guest(write, me));
     }
 
+    /// Whether the guest has written a field that has expired: one of `names`, or else any.
+    #[must_use]
+    pub fn has_expired_fields_of(&self, node: u32, names: Option<&[&[u8]]>, now_ms: u64) -> bool {
+        let mut hashes = self.present(now_ms).filter_map(Incarnation::members::<Field>);
+        hashes.any(|hash| !hash.expired_of_guest(node, names).is_empty())
+    }
+
+    /// Removes the fields that [`Key::has_expired_fields_of`] finds.
+    pub fn remove_expired_fields(&mut self, write: &Write, me: Replica, names: Option<&[&[u8]]>) {
+        let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
+        for hash in present.filter_map(|it| it.collections.get_mut::<Field>()) {
+            for name in hash.expired_of_guest(write.replica().node, names) {
+                hash.remove_expired(write, me, &name);
+            }
+        }
+    }
+
     /// Whether anything that the guest has written is visible.
     #[must_use]
     pub fn has_guest(&self, node: u32, now_ms: u64) -> bool {

@@ -2,13 +2,14 @@
 //! follows. `crdt/key/guest.rs` has the rule by which they merge.
 
 use super::guest_lists::{pop, put_element, splice};
+use super::guest_names::{NameEdit, edit_names};
 use super::stream_value::write_parts_as_guest;
 use super::value_snapshot::Value;
 use crate::base::number::parse_i64;
 use crate::base::{Replica, Stamp, Tag};
 use crate::crdt::{
     self, Compact, End, Field, GuestWrite, Key, Kind, List, MemberDeadline, Members, PlainPart,
-    Score, StreamPart, Write, Writer,
+    Score, Write, Writer,
 };
 use crate::store::forms::{AccessError, State, Stored, TextForm, named_writer};
 use crate::store::key::KeyRef;
@@ -252,10 +253,10 @@ impl Keys<'_> {
         // An entry with nothing but expired data would disappear instead of being changed.
         self.purge_expired(key);
         let exists = self.without_touching(|keys| keys.exists(key)) == Ok(true);
-        if !exists && (is_late || !change.creates()) {
-            return false;
-        }
-        if matches!(change, GuestChange::Delete { .. }) && !self.has_guest(key, guest.node) {
+        if !exists && (is_late || !change.creates())
+            || matches!(change, GuestChange::Delete { .. }) && !self.has_guest(key, guest.node)
+        {
+            self.remove_expired_fields(key, guest.node, change);
             return false;
         }
         let as_guest = |write: &Write| {
@@ -281,6 +282,26 @@ impl Keys<'_> {
             is_meant
         });
         changed.unwrap_or(false)
+    }
+
+    /// Applies a removal that finds nothing visible to the guest's fields that have expired here.
+    /// Otherwise its next write would count as a late one, and bring back their values.
+    fn remove_expired_fields(&mut self, key: KeyRef<'_>, node: u32, change: &GuestChange<'_>) {
+        let names = match change {
+            GuestChange::Delete { .. } => None,
+            GuestChange::Remove { kind: Kind::Hash, names } => Some(&names[..]),
+            _ => return,
+        };
+        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
+        let look = |whole: &Key| whole.has_expired_fields_of(node, names, now_ms);
+        if self.whole_or_text(key, look, |_| false) == Some(true) {
+            self.change(key, |entry, write| {
+                let write = Write { tag: Tag::new(write.stamp(), me.of_guest(node)), ..*write };
+                let mut whole = entry.take_key(me);
+                whole.remove_expired_fields(&write, me, names);
+                entry.set_key(whole, me, now_ms);
+            });
+        }
     }
 
     /// Creates a key of which nothing is known. Returns false if the change leaves nothing visible.
@@ -381,18 +402,18 @@ impl GuestChange<'_> {
                     let edit = |field: &mut Field| {
                         field.write(guest.tag_after(crdt::Value::max_stamp(field)), text)
                     };
-                    hash.put_as_guest(write, me, name, MemberDeadline::Set(None), edit);
+                    hash.write_as_guest(guest, me, name, MemberDeadline::Set(None), edit);
                 }
             }),
             GuestChange::CountField { name, by } => key.edit_members_as_guest(write, |hash| {
                 let edit = |field: &mut Field| field.add(write.tag, i128::from(*by));
-                hash.put_as_guest(write, me, name, MemberDeadline::Keep, edit);
+                hash.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
             }),
             GuestChange::WriteScores { scores } => key.edit_members_as_guest(write, |set| {
                 for (score, name) in scores {
                     let edit =
                         |known: &mut Score| known.write(guest.tag_after(known.max_stamp()), *score);
-                    set.put_as_guest(write, me, name, MemberDeadline::Keep, edit);
+                    set.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
                 }
             }),
             GuestChange::WriteParts { at_ms, parts } => {
@@ -400,7 +421,7 @@ impl GuestChange<'_> {
             }
             GuestChange::CountScore { name, from, to } => key.edit_members_as_guest(write, |set| {
                 let edit = |score: &mut Score| count_score(score, write, *from, *to);
-                set.put_as_guest(write, me, name, MemberDeadline::Keep, edit);
+                set.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
             }),
             GuestChange::Remove { kind, names } => {
                 edit_names(key, *kind, write, me, names, NameEdit::Remove);
@@ -441,49 +462,4 @@ fn count_score(part: &mut Score, write: &Write, from: f64, to: f64) {
     };
     // The difference of two infinite scores is no number.
     part.count_to(write.tag, if to.is_nan() { 0.0 } else { to });
-}
-
-#[derive(Clone, Copy)]
-enum NameEdit {
-    Remove,
-    Expire(Option<u64>),
-}
-
-fn edit_names(
-    key: &mut Key,
-    kind: Kind,
-    write: &Write,
-    me: Replica,
-    names: &[&[u8]],
-    edit: NameEdit,
-) {
-    fn each<V: crdt::Value>(
-        key: &mut Key,
-        write: &Write,
-        me: Replica,
-        names: &[&[u8]],
-        edit: NameEdit,
-    ) {
-        let node = write.replica().node;
-        key.edit_members_as_guest::<V>(write, |members| {
-            for name in names {
-                match edit {
-                    NameEdit::Remove => members.remove_as_guest(write, me, name),
-                    // A deadline does not bring back what others have removed.
-                    NameEdit::Expire(at_ms) if members.is_of_guest(name, node) => {
-                        let deadline = MemberDeadline::Set(at_ms);
-                        members.put_as_guest(write, me, name, deadline, |_| {});
-                    }
-                    NameEdit::Expire(_) => {}
-                }
-            }
-        });
-    }
-    match kind {
-        Kind::Set => each::<()>(key, write, me, names, edit),
-        Kind::Hash => each::<Field>(key, write, me, names, edit),
-        Kind::SortedSet => each::<Score>(key, write, me, names, edit),
-        Kind::Stream => each::<StreamPart>(key, write, me, names, edit),
-        _ => {}
-    }
 }

@@ -11,6 +11,7 @@ mod direct;
 mod eviction;
 mod guest;
 mod guest_lists;
+mod guest_names;
 mod hash;
 mod limit;
 mod list;

@@ -1,0 +1,49 @@
+//! What a guest does to members that it only names: it removes them, or changes their deadlines.
+
+use crate::base::Replica;
+use crate::crdt::{self, Field, Key, Kind, MemberDeadline, Score, StreamPart, Write};
+
+#[derive(Clone, Copy)]
+pub(super) enum NameEdit {
+    Remove,
+    Expire(Option<u64>),
+}
+
+pub(super) fn edit_names(
+    key: &mut Key,
+    kind: Kind,
+    write: &Write,
+    me: Replica,
+    names: &[&[u8]],
+    edit: NameEdit,
+) {
+    fn each<V: crdt::Value>(
+        key: &mut Key,
+        write: &Write,
+        me: Replica,
+        names: &[&[u8]],
+        edit: NameEdit,
+    ) {
+        let node = write.replica().node;
+        key.edit_members_as_guest::<V>(write, |members| {
+            for name in names {
+                match edit {
+                    NameEdit::Remove => members.remove_as_guest(write, me, name),
+                    // A deadline does not bring back what others have removed.
+                    NameEdit::Expire(at_ms) if members.is_of_guest(name, node) => {
+                        let deadline = MemberDeadline::Set(at_ms);
+                        members.put_as_guest(write, me, name, deadline, |_| {});
+                    }
+                    NameEdit::Expire(_) => {}
+                }
+            }
+        });
+    }
+    match kind {
+        Kind::Set => each::<()>(key, write, me, names, edit),
+        Kind::Hash => each::<Field>(key, write, me, names, edit),
+        Kind::SortedSet => each::<Score>(key, write, me, names, edit),
+        Kind::Stream => each::<StreamPart>(key, write, me, names, edit),
+        _ => {}
+    }
+}
