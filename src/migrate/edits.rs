@@ -186,7 +186,7 @@ impl<'m> Edits<'m> {
 
     fn hash(&mut self, key: SourceKey<'_>, before: &[Field], after: &[Field]) {
         let known = before.iter().filter(|(_, _, at_ms)| !self.may_be_over(*at_ms));
-        let known: HashMap<&[u8], (&[u8], Option<u64>)> =
+        let mut known: HashMap<&[u8], (&[u8], Option<u64>)> =
             known.map(|(name, text, at_ms)| (&name[..], (&text[..], *at_ms))).collect();
         let mut written: Vec<&[u8]> = Vec::new();
         for (name, text, _) in after {
@@ -195,7 +195,11 @@ impl<'m> Edits<'m> {
             match counted.and_then(|(before, after)| after.checked_sub(before)) {
                 _ if before == Some(text) => {}
                 Some(by) => self.change(key, "hincrby", &[name, by.to_string().as_bytes()]),
-                None => written.extend([&name[..], text]),
+                None => {
+                    written.extend([&name[..], text]);
+                    // HSET removes the deadline, so it has to be sent again.
+                    known.remove(&name[..]);
+                }
             }
         }
         self.chunks(key, "hset", &written);

@@ -4,6 +4,7 @@ mod back;
 mod both_sides;
 mod compare;
 mod every_write;
+mod expiring_fields;
 mod export;
 mod groups;
 mod known_source;
