@@ -2,6 +2,7 @@
 
 use super::content::{contents, pipeline};
 use super::error::MigrateError;
+use super::field_expiry::{self, HashPair};
 use super::position::KEY_PREFIX;
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::client::{Client, Reply};
@@ -129,7 +130,8 @@ impl Comparison<'_> {
             (here, there.join().unwrap_or_else(|panic| resume_unwind(panic)))
         });
         let (here, there) = (here?, there?);
-        for ((name, here), there) in names.iter().zip(here).zip(there) {
+        let mut hashes = Vec::new();
+        for (((name, mapped), here), there) in names.iter().zip(&mapped).zip(here).zip(there) {
             let kind = here.as_ref().or(there.as_ref()).map(|content| content.kind.clone());
             let Some(kind) = kind else { continue };
             if self.is_first_look && here.is_some() {
@@ -137,6 +139,14 @@ impl Comparison<'_> {
             }
             let difference = match (&here, &there) {
                 (Some(here), Some(there)) if !here.is_like(there) => Difference::Value,
+                (Some(here), Some(_)) if here.fields > 0 => {
+                    hashes.push(HashPair {
+                        in_source: name,
+                        in_target: mapped,
+                        fields: here.fields,
+                    });
+                    continue;
+                }
                 (Some(_), None) => Difference::Missing,
                 (None, Some(_)) if kind == "limit" => {
                     self.limits += 1;
@@ -146,6 +156,9 @@ impl Comparison<'_> {
                 _ => continue,
             };
             suspects.insert((db, name.clone()), (difference, kind));
+        }
+        for name in field_expiry::differing(&mut self.source, &mut self.target, &hashes)? {
+            suspects.insert((db, name.to_vec()), (Difference::Value, "hash".to_owned()));
         }
         Ok(())
     }

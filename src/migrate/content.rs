@@ -18,6 +18,8 @@ pub struct Content {
     digest: u64,
     /// The value of a counter.
     pub integer: Option<i64>,
+    /// Number of fields of a hash.
+    pub fields: usize,
     /// Remaining time, or -1 for ever.
     pub left_ms: i64,
 }
@@ -29,15 +31,23 @@ impl Content {
             Reply::Bulk(text) if kind == "string" => parse_i64(text),
             _ => None,
         };
-        Content { digest: digest(kind, value), kind: kind.to_owned(), integer, left_ms }
+        let fields = match value {
+            Reply::Array(items) if kind == "hash" => items.len() / 2,
+            _ => 0,
+        };
+        Content { digest: digest(kind, value), kind: kind.to_owned(), integer, fields, left_ms }
     }
 
     /// Whether the values are equal, and the deadlines nearly so.
     pub fn is_like(&self, other: &Content) -> bool {
         (&self.kind, self.digest) == (&other.kind, other.digest)
-            && (self.left_ms < 0) == (other.left_ms < 0)
-            && self.left_ms.abs_diff(other.left_ms) <= TOLERANCE_MS.unsigned_abs()
+            && expire_together(self.left_ms, other.left_ms)
     }
+}
+
+/// Whether two remaining times are nearly equal. A negative one means for ever.
+pub fn expire_together(left_ms: i64, other_ms: i64) -> bool {
+    (left_ms < 0) == (other_ms < 0) && left_ms.abs_diff(other_ms) <= TOLERANCE_MS.unsigned_abs()
 }
 
 /// Sends commands in one write, which may be none. The caller then has to receive a reply for each.

@@ -14,6 +14,7 @@ mod edits;
 mod effects;
 mod error;
 mod export;
+mod field_expiry;
 mod folder;
 mod follow;
 mod full_copy;

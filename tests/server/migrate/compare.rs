@@ -67,3 +67,26 @@ fn a_user_need_not_be_allowed_to_run_info() {
     let report = String::from_utf8_lossy(&output.expect("the program").stdout).into_owned();
     assert!(report.ends_with("db 3: 'a' is missing\n"), "{report}");
 }
+
+/// Few systems have a Redis in which fields expire, so another Headcount stands for it.
+#[test]
+fn expiry_times_of_fields_are_compared() {
+    let (redis, headcount) = (Server::headcount(&[]), Server::headcount(&[]));
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    let many: String = (0..12_000).map(|field| format!(" {field} 1")).collect();
+    for client in [&mut old, &mut new] {
+        for key in ["lost", "added", "later", "near", "never"] {
+            ask(client, &format!("HSET {key} 7 1 8 1"));
+        }
+        ask(client, &format!("HSET large{many}"));
+    }
+    for key in ["lost", "later", "near", "large"] {
+        ask(&mut old, &format!("HPEXPIREAT {key} 4000000000000 FIELDS 1 7"));
+    }
+    for (key, later_ms) in [("added", 0), ("later", 3_600_000), ("near", 1u64)] {
+        ask(&mut new, &format!("HPEXPIREAT {key} {} FIELDS 1 7", 4_000_000_000_000 + later_ms));
+    }
+    let (same, report) = compare(&redis, &headcount);
+    let listed = ["added", "large", "later", "lost"].map(|key| format!("db 0: '{key}' differs\n"));
+    assert!(!same && report.ends_with(&format!("4 different\n{}", listed.concat())), "{report}");
+}
