@@ -56,7 +56,7 @@ fn read(arguments: &[&[u8]]) -> Result<RestoreOptions, String> {
         Ok(is_group)
     };
     let Walked { login, file, switches } = walk(arguments, &[b"--new", b"--lost"], own)?;
-    let [new, lost] = [&b"--new"[..], b"--lost"].map(|name| switches.iter().any(|it| *it == name));
+    let [new, lost] = [&b"--new"[..], b"--lost"].map(|name| switches.contains(&name));
     if new && lost {
         return Err("--lost applies to a merge, so it does not go with --new".to_owned());
     }
