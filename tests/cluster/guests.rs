@@ -57,6 +57,27 @@ const CASES: &[Case] = &[
     ),
     case("setbit 1 1", "SETBIT key 2 1", "setbit 3 1", "GET key", "\"p\""),
     case("pfadd ann", "PFADD key bob", "pfadd eve", "PFCOUNT key", "(integer) 3"),
+    case("setbit 1 1", "SETBIT key 2 1", "del", "GET key", "\" \""),
+    case("setbit 20 1", "SETBIT key 2 1", "amend x A", "GET key", "\"a\""),
+    case("setbit 1 1", "DEL key", "setbit 2 1", "GET key", "\" \""),
+    case("pfadd ann joe", "PFADD key bob", "del", "PFCOUNT key", "(integer) 1"),
+];
+
+/// Changes of a guest and, in capitals, commands of a client of another node, each of which has
+/// reached all nodes before the next. The last word is what GET replies in the end.
+const IN_PLACE: &[&str] = &[
+    "set 1; setbit 6 1; incrby 1; \"4\"",
+    "incrby 1; setbit 6 1; incrby 1; \"4\"",
+    "set 1; setbit 6 1; incrby 1; setbit 10 1; del; (nil)",
+    "setbit 20 1; amend x a; \"a\"",
+    "setbit 20 1; set a; setbit 6 1; \"c\"",
+    "set a; SETBIT key 6 1; DEL key; setbit 20 1; amend x a; \"a\"",
+    "set a; setbit 6 1; SETBIT key 5 1; del; \"g\"",
+    "set a; SETBIT key 5 1; setbit 6 1; amend c b; \"f\"",
+    "set a; setbit 6 1; SETBIT key 5 1; set x; \"x\"",
+    "set 1; SETBIT key 6 1; incrby 1; \"4\"",
+    "set 1; SETBIT key 6 1; incrby 1; del; \"3\"",
+    "incrby 0; INCRBY key 1; setbit 6 1; del; \"3\"",
 ];
 
 fn ask(client: &mut Client, key: &str, command: &str) -> String {
@@ -102,6 +123,32 @@ fn what_a_guest_writes_merges_as_if_a_node_had_written_it() {
         eventually("nothing is left", || {
             cluster.server(node).info("tombstones_waiting").as_deref() == Some("0")
         });
+    }
+}
+
+#[test]
+fn bits_belong_to_a_guest_until_a_client_writes_some() {
+    let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);
+    let mut clients = [0, 1, 2].map(|node| cluster.server(node).connect());
+    let split = |case: &'static str| case.rsplit_once("; ").expect("a reply");
+    let cases =
+        || (0..).map(|number| format!("k{number}")).zip(IN_PLACE.iter().copied().map(split));
+    for step in 0..cases().map(|(_, (steps, _))| steps.split("; ").count()).max().unwrap_or(0) {
+        for (key, (steps, _)) in cases() {
+            match steps.split("; ").nth(step) {
+                Some(command) if command.contains("key") => {
+                    ask(&mut clients[0], &key, command);
+                }
+                Some(by_guest) => change(&mut clients[1], &key, by_guest),
+                None => {}
+            }
+        }
+        cluster.converge();
+    }
+    for (node, client) in clients.iter_mut().enumerate() {
+        for (key, (steps, reply)) in cases() {
+            assert_eq!(ask(client, &key, "GET key"), reply, "node {node}: {steps}");
+        }
     }
 }
 

@@ -7,6 +7,7 @@ mod every_write;
 mod expiring_fields;
 mod export;
 mod groups;
+mod in_place;
 mod known_source;
 mod random;
 mod replicated;

@@ -98,6 +98,7 @@ fn run_in_place(
         }
     }
     let is_own = call.keys.written(key, guest.node)? == Written::ByGuest;
+    call.keys.write_cells_as(is_own.then_some(guest));
     let mut reply = Vec::new();
     let mut nested = Call {
         node: call.node,
@@ -108,7 +109,9 @@ fn run_in_place(
         keys: &mut *call.keys,
         reply: ReplyWriter::new(&mut reply, call.reply.protocol()),
     };
-    if let Err(error) = (command.run)(&mut nested) {
+    let result = (command.run)(&mut nested);
+    call.keys.write_cells_as(None);
+    if let Err(error) = result {
         if is_new {
             let delete = GuestChange::Delete { unless_renewed: false };
             call.keys.merge_guest(key, guest, &delete);

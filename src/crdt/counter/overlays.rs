@@ -26,6 +26,22 @@ impl Counter {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_value())
     }
 
+    /// Whether a replica of this node has written live bits or registers.
+    #[must_use]
+    pub fn has_cells_of(&self, node: u32) -> bool {
+        self.cell_writers().any(|writer| writer.node == node)
+    }
+
+    /// Whether another node than this one has written live bits or registers.
+    #[must_use]
+    pub fn has_cells_of_others(&self, node: u32) -> bool {
+        self.cell_writers().any(|writer| writer.node != node)
+    }
+
+    fn cell_writers(&self) -> impl Iterator<Item = Replica> {
+        self.overlays.iter().flat_map(|all| all.bits.writers().chain(all.registers.writers()))
+    }
+
     /// Whether any count is live.
     #[must_use]
     pub fn is_counted(&self) -> bool {
@@ -108,6 +124,11 @@ impl Counter {
     /// Forgets everything that this node has seen, including overlays (DEL).
     pub fn forget_with_cells(&mut self, tombstones: Tombstones) {
         self.forget();
+        self.forget_cells(tombstones);
+    }
+
+    /// Forgets the bits and registers that this node has seen, but not the text below them.
+    pub(in crate::crdt) fn forget_cells(&mut self, tombstones: Tombstones) {
         self.overlays.iter_mut().for_each(|overlays| overlays.forget(tombstones));
         self.drop_blank_overlays();
     }

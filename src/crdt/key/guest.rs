@@ -9,9 +9,10 @@
 //! writes get the stamp of a moment before which they were not made ([`GuestWrite::as_of`]).
 //! Otherwise an old text would replace one that was written here meanwhile.
 //!
-//! All replica ids of a guest have the same node id. Bits and HyperLogLog registers lose the id of
-//! their writer, so a guest's SET and DEL cover all of them. But where they are not replicated
-//! individually, a text that clients here have changed in place is theirs as a whole.
+//! All replica ids of a guest have the same node id. A single bit or HyperLogLog register loses
+//! the id of its writer, and only the writers of all of them together stay known. So a string that
+//! clients here have changed in place is theirs as a whole: a guest's SET replaces all of it, and
+//! its DEL leaves all of it.
 
 use super::Key;
 use crate::base::{Replica, Stamp, Tag};
@@ -50,11 +51,32 @@ impl Key {
     /// Writes a text over what the guest has written or counted.
     pub fn set_text_as_guest(&mut self, guest: &GuestWrite, text: &[u8]) {
         let write = &guest.write;
-        if self.present(write.now_ms).any(|incarnation| incarnation.counter.is_overlaid()) {
+        let node = write.replica().node;
+        if self.present(write.now_ms).any(|it| it.counter.has_cells_of_others(node)) {
             return self.set_text(write, text, super::Deadline::Keep);
         }
         self.edit_text_as_guest(write, |part| {
             part.write(guest.tag_after(part.base().tag().stamp), text);
+        });
+        let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
+        for incarnation in present.filter(|it| it.is_overlaid()) {
+            incarnation.counter.forget_cells(write.tombstones);
+        }
+    }
+
+    /// Adds to the guest's count. As in INCR, a string with bits over it is first written as one
+    /// text. That text is the guest's only if nobody else has a part in it.
+    pub fn add_as_guest(&mut self, write: &Write, me: Replica, by: i128) {
+        let node = write.replica().node;
+        if self.present(write.now_ms).any(Incarnation::is_overlaid) {
+            let is_shared = self.present(write.now_ms).any(|it| it.has_other_writers(node));
+            let tag = if is_shared { Tag::new(write.stamp(), me) } else { write.tag };
+            self.flatten_if(&Write { tag, ..*write }, Incarnation::is_overlaid);
+        }
+        // A slot without counts is not visible.
+        self.edit_text_as_guest(write, |part| match by == 0 && !part.has_value() {
+            true => part.write(write.tag, b"0"),
+            false => part.add(write.tag, by),
         });
     }
 
@@ -142,6 +164,7 @@ impl Key {
 impl Incarnation {
     fn has_other_writers(&self, node: u32) -> bool {
         self.counter.has_other_writers(node)
+            || self.counter.has_cells_of_others(node)
             || self.members::<()>().is_some_and(|set| set.has_other_writers(node))
             || self.members::<Field>().is_some_and(|hash| hash.has_other_writers(node))
             || self.members::<Score>().is_some_and(|set| set.has_other_writers(node))
@@ -155,6 +178,7 @@ impl Incarnation {
             incarnation.members::<V>().is_some_and(|members| members.has_guest(node))
         }
         self.counter.written_by(node).has_value()
+            || self.counter.has_cells_of(node)
             || has::<()>(self, node)
             || has::<Field>(self, node)
             || has::<Score>(self, node)
@@ -168,9 +192,13 @@ impl Incarnation {
                 members.forget_guest(write, me);
             }
         }
-        let mut part = self.counter.written_by(write.replica().node);
-        part.forget();
-        merge_part(&mut self.counter, &part, write);
+        let node = write.replica().node;
+        if !self.counter.has_cells_of_others(node) {
+            let mut part = self.counter.written_by(node);
+            part.forget();
+            merge_part(&mut self.counter, &part, write);
+            self.counter.forget_cells(write.tombstones);
+        }
         forget::<()>(self, write, me);
         forget::<Field>(self, write, me);
         forget::<Score>(self, write, me);

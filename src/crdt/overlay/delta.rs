@@ -59,20 +59,26 @@ impl<K: Ord> Pending<K> {
 
 impl<C: Cells> Overlay<C> {
     /// Takes the delta for the replication stream of `me`: the cells that it has written since the
-    /// last call, and what it has forgotten. Other nodes send what they have written.
+    /// last call, also for guests, and what it has forgotten. Other nodes send what they have
+    /// written.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Overlay<C> {
         let pending = std::mem::take(&mut self.pending);
         let mut part = Overlay::default();
-        if let Some(seen) = self.seen.get(me) {
-            raise(&mut part.seen, me, *seen);
+        for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
+            // Without its tombstone, a forgotten stamp would look live to a peer that has already
+            // collected both.
+            if pending.forgot || !is_within(&self.forgotten, Tag::new(*seen, replica)) {
+                raise(&mut part.seen, replica, *seen);
+            }
         }
         if pending.forgot {
             part.forgotten = self.forgotten.clone();
             part.wiped = self.wiped.clone();
         }
-        let is_unsent =
-            |fresh: &Fresh| fresh.tag.replica == me || (pending.forgot && fresh.value.is_none());
+        let is_unsent = |fresh: &Fresh| {
+            me.reports(fresh.tag.replica) || (pending.forgot && fresh.value.is_none())
+        };
         match pending.cells {
             PendingCells::All => return self.clone(),
             PendingCells::Some(mut keys) if !pending.forgot => {

@@ -138,6 +138,13 @@ impl<C: Cells> Overlay<C> {
         !self.fresh.is_empty()
     }
 
+    /// The replicas that have written the visible cells, some of them twice. A plain cell has no
+    /// writer of its own, so a replica is included even if others have overwritten all its cells.
+    pub fn writers(&self) -> impl Iterator<Item = Replica> {
+        let all = self.live_stamps().chain(self.plain.iter()).map(|(replica, _)| replica);
+        all.filter(|_| self.has_value())
+    }
+
     /// Writes a cell. The tag must be later than all tags in the overlay.
     pub fn put(&mut self, write: &Write, place: u32, value: u8) {
         let key = C::key(place, write.replica());
@@ -247,10 +254,7 @@ impl<C: Cells> Overlay<C> {
     pub fn digest(&self) -> u64 {
         let mut hasher = Xxh3Default::new();
         hasher.update(&self.shown.digest().to_le_bytes());
-        let is_live = |(replica, stamp): &(Replica, &Stamp)| {
-            self.forgotten.get(*replica).is_none_or(|forgotten| forgotten < *stamp)
-        };
-        hash_stamps(&mut hasher, self.seen.iter().filter(is_live));
+        hash_stamps(&mut hasher, self.live_stamps());
         hasher.digest()
     }
 
@@ -277,6 +281,12 @@ impl<C: Cells> Overlay<C> {
             + self.fresh.len() * size_of::<(C::Key, Fresh)>()
             + self.pending.heap_bytes()
             + maps.into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
+    }
+
+    /// The latest stamp of each writer's cells, unless a deletion has forgotten it.
+    fn live_stamps(&self) -> impl Iterator<Item = (Replica, &Stamp)> {
+        let is_live = |replica, stamp| !is_within(&self.forgotten, Tag::new(stamp, replica));
+        self.seen.iter().filter(move |(replica, stamp)| is_live(*replica, **stamp))
     }
 
     fn living(&self, key: C::Key) -> Option<u8> {

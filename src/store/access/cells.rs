@@ -3,6 +3,7 @@
 //! If no other node has the data, bits are changed in place. Otherwise they are cells layered over
 //! the text, which merge one by one. So are the [registers](super::registers) of HyperLogLogs.
 
+use crate::base::Tag;
 use crate::crdt::{Deadline, Key, Kind, LayeredBase, Reading, Write};
 use crate::store::forms::{AccessError, Change, Entry, State, Text, TextForm, extend};
 use crate::store::key::KeyRef;
@@ -161,6 +162,10 @@ impl Keys<'_> {
         put: impl FnOnce(&mut Key, &Write),
     ) {
         let me = self.keyspace.me();
+        let writer = self.cell_writer.unwrap_or(me);
+        let put = |whole: &mut Key, write: &Write| {
+            put(whole, &Write { tag: Tag::new(write.stamp(), writer), ..*write });
+        };
         let (mut put, mut is_seen) = (Some(put), Some(is_seen));
         let changed = self.change(key, |entry, write| {
             let (put, is_seen) = (put.take()?, is_seen.take()?);

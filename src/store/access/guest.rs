@@ -200,7 +200,8 @@ impl Keys<'_> {
         let look = |key: &Key| {
             let counters = key.incarnations().iter().map(|incarnation| incarnation.counter());
             counters.fold((false, false), |(has_others, has_cells), counter| {
-                (has_others || counter.has_other_writers(node), has_cells || counter.is_overlaid())
+                let has_cells = has_cells || counter.has_cells_of_others(node);
+                (has_others || counter.has_other_writers(node), has_cells)
             })
         };
         let found = self.whole_or_text(key, look, |writer| (writer.node != node, false));
@@ -230,6 +231,12 @@ impl Keys<'_> {
                 None => of_key(&entry.to_key(me)),
             })
         })
+    }
+
+    /// Attributes the bits and registers that this scope writes from now on to a guest, or with
+    /// `None` to this node again.
+    pub fn write_cells_as(&mut self, guest: Option<Guest>) {
+        self.cell_writer = guest.map(|guest| self.keyspace.me().of_guest(guest.node));
     }
 
     /// Attributes to the guest a text that this node has just written for it, in place.
@@ -385,13 +392,7 @@ impl GuestChange<'_> {
             }
             GuestChange::Expire { at_ms } => key.expire_as_guest(guest, *at_ms),
             GuestChange::Write { text } => key.set_text_as_guest(guest, text),
-            GuestChange::Count { by } => key.edit_text_as_guest(write, |part| {
-                match *by == 0 && !part.has_value() {
-                    // A slot without counts is not visible.
-                    true => part.write(write.tag, b"0"),
-                    false => part.add(write.tag, i128::from(*by)),
-                }
-            }),
+            GuestChange::Count { by } => key.add_as_guest(write, me, i128::from(*by)),
             GuestChange::Add { names } => key.edit_members_as_guest(write, |set| {
                 for name in names {
                     set.put_as_guest(write, me, name, MemberDeadline::Keep, |()| {});

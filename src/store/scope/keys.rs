@@ -7,7 +7,7 @@
 
 use super::guards::{Guard, Guards};
 use super::outcome::Outcome;
-use crate::base::Name;
+use crate::base::{Name, Replica};
 use crate::crdt::{Deadline, Kind, Write};
 use crate::store::forms::{AccessError, Entry, State, VISIBLE};
 use crate::store::key::KeyRef;
@@ -48,6 +48,8 @@ pub struct Keys<'k> {
     pub(in crate::store) replaces: bool,
     /// Whether to hide changes from clients that watch or cache the keys.
     pub(in crate::store) is_quiet: bool,
+    /// The replica of a guest for which bits and registers are written now.
+    pub(in crate::store) cell_writer: Option<Replica>,
     pub(in crate::store) guards: Guards<'k>,
     /// Held by a command on several keys. So one drain takes all of its writes, and it sees all or
     /// nothing of what a peer wrote together.
@@ -80,6 +82,7 @@ impl<'k> Keys<'k> {
             missed: RefCell::default(),
             replaces: false,
             is_quiet: false,
+            cell_writer: None,
             guards,
             multi_key: None,
             script_guard,

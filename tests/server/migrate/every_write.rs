@@ -11,7 +11,7 @@ use super::random::contents::{Contents, contents, differences, written_out};
 use super::unapplied::import;
 use super::{ask, follow, messages};
 use crate::differential::{Command, from_env};
-use crate::support::{Server, eventually, print};
+use crate::support::{Server, eventually, free_port, print};
 use crate::topology::Topology::{OneNode, TwoGroups};
 use crate::topology::moves::Mover;
 use crate::topology::{Cluster, NEAR};
@@ -47,7 +47,12 @@ fn every_way_to_move_reproduces_the_data() {
 }
 
 fn move_in_every_way(source: &mut Source) {
-    let followed = Server::headcount(&["--appendonly", source.one_of(["yes", "no"])]);
+    let port = free_port().to_string();
+    let mut flags = vec!["--appendonly", source.one_of(["yes", "no"])];
+    if source.is_followed_into_cluster {
+        flags.extend(["--cluster-port", &port]);
+    }
+    let followed = Server::headcount(&flags);
     source.round();
     source.reload();
     let mut following = follow(&source.redis, &followed);
@@ -95,6 +100,8 @@ struct Source {
     has_lacking_types: bool,
     /// Whether its file is imported into a cluster that divides the keys.
     has_two_groups: bool,
+    /// Whether it is followed into a node with a cluster-port, which stores data in other forms.
+    is_followed_into_cluster: bool,
     /// The commands that have succeeded, and the names of such commands.
     history: Vec<Command>,
     accepted: BTreeSet<String>,
@@ -123,6 +130,8 @@ impl Source {
             grammar,
             has_lacking_types,
             has_two_groups,
+            // Every four seeds the halves swap, so that this meets each of the other choices.
+            is_followed_into_cluster: (seed + seed / 4).is_multiple_of(2),
             history,
             accepted,
         })
