@@ -24,7 +24,7 @@ const IMPORTER_ID: &str = "1229803602";
 /// sent.
 ///
 /// These commands can neither make a deleted entry pending nor record its token. See
-/// [`reference_command`].
+/// `reference_command`.
 pub fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<StreamCommand<'_>> {
     let command = |name, args| vec![StreamCommand { name, args }];
     match element {
