@@ -76,7 +76,7 @@ fn refuse_tail(tail: &str) -> Result<(), String> {
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
-/// Parses `HOST[:PORT]`, where an IPv6 address stands in brackets.
+/// Parses `HOST[:PORT]`, where an IPv6 address is in brackets.
 fn parse_target(address: &str) -> Result<Target, String> {
     let (host, port) = match address.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => (host, Some(port)),

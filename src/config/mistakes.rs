@@ -87,7 +87,7 @@ fn check_comment(directive: &Directive, words: &[Word<'_>]) -> Result<(), Config
 fn check_prefixes(words: &[Word<'_>], line: &Line<'_>, form: Form) -> Result<(), ConfigError> {
     let is_meant = |word: &Word<'_>| match word.text {
         text if needs_escape(text) => String::from_utf8_lossy(line.text).contains(&written(text)),
-        // A shell passes on a leading `#` only if it is in quotes.
+        // A shell takes a leading `#` for a comment, so the user has put this one in quotes.
         [b'#', rest @ ..] if form == Form::Flag => !needs_quotes(rest),
         text => word.is_quoted || !needs_quotes(text),
     };

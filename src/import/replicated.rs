@@ -1,7 +1,7 @@
 //! Runs a command of a replication stream or an append-only file on a copy of the source's data.
 //!
 //! Such a command is not always one that a client may send, so some are translated. And the copy
-//! lacks the keys of types that Headcount does not have. Redis passes on only what has succeeded,
+//! lacks the keys of types that Headcount does not have. Redis forwards only what has succeeded,
 //! so a command that fails here has done something there, which the caller has to report.
 
 use super::absolute::with_absolute_deadline;

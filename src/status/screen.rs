@@ -12,9 +12,9 @@ use crate::remote::{bar, keys};
 
 /// Maximum length of a line of prose.
 const WIDTH: usize = 100;
-/// What stands before the lines below a problem's title. It is as long as the longest severity.
+/// The indentation of the lines below a problem's title, as long as the longest severity.
 const INDENT: &str = "          ";
-/// Stands for a statistic that is not known.
+/// The placeholder for a statistic that is not known.
 const UNKNOWN: &str = "?";
 
 const COLUMNS: [(&str, Align); 10] = [

@@ -2,7 +2,7 @@
 
 use super::style::{Style, Tone};
 
-/// The side of its column at which a text stands.
+/// The alignment of a cell within its column.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Align {
     Left,

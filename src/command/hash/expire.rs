@@ -116,7 +116,7 @@ fn set_deadlines(
     member_deadline::set_if(call, names, at_ms, condition)
 }
 
-/// Parses the fields and the condition, which may stand before or after them.
+/// Parses the fields and the condition, which may precede or follow them.
 fn parse_options(mut args: Args<'_>) -> Result<(Args<'_>, Condition), CommandError> {
     let (mut names, mut condition, mut is_ambiguous) = (None, None, false);
     while let Some(word) = args.get(0) {

@@ -183,7 +183,7 @@ fn set_all(hash: &mut HashEdit<'_>, options: &SetOptions<'_>, now_ms: u64) -> bo
 /// `Some(Some(at_ms))` sets them.
 type Change = Option<Option<u64>>;
 
-/// Parses the fields of HGETEX and its option, which may stand before or after them.
+/// Parses the fields of HGETEX and its option, which may precede or follow them.
 fn parse_change(args: Args<'_>, now_ms: u64) -> Result<(Args<'_>, Change), CommandError> {
     let (mut names, mut change, mut at) = (None, None, 2);
     while let Some(word) = args.get(at) {

@@ -37,7 +37,7 @@ pub struct Details {
     pub last_backup_s: u64,
     /// For each peer that lags, the age of the oldest write that it has not confirmed.
     pub lags_ms: BTreeMap<u32, u64>,
-    /// What to do about [`Vitals::problem`].
+    /// The advice for this node's worst problem.
     pub remedy: Option<Remedy>,
 }
 

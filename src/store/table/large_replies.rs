@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 pub const RECORD_HEAD_BYTES: usize = 10;
 /// Replies up to this size are kept as long as their tokens.
 const SMALL_REPLY_BYTES: usize = 1024;
-/// Stands in place of the expiry time of a record that has to give up its reply in any case.
+/// The expiry time that is noted for a record whose reply has to be dropped in any case.
 const AT_ONCE_MS: u64 = 0;
 
 /// The keys in the database of tokens that have large replies.
