@@ -4,7 +4,7 @@ use super::error::BackupError;
 use crate::base::FIRST_GROUP;
 use crate::client::Reply;
 use crate::remote::{self, Link};
-use crate::resp::info_text::{field, fields, numbered};
+use crate::resp::info_text::{field, numbered, part};
 use crate::store::SlotSet;
 
 /// What the cluster knows of some groups.
@@ -29,8 +29,7 @@ pub fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<Named, BackupEr
 }
 
 fn slots_in(info: &str, groups: &[String]) -> Result<SlotSet, BackupError> {
-    let part = |line, name| fields(line).find(|(known, _)| *known == name).map(|(_, value)| value);
-    let known = numbered(info, "group").filter_map(|it| part(it, "name").zip(part(it, "ranges")));
+    let known = numbered(info, "group").map(|line| (part(line, "name"), part(line, "ranges")));
     let mut known: Vec<(&str, &str)> = known.collect();
     if known.is_empty() {
         // A server without `cluster-port` has all slots.

@@ -5,7 +5,7 @@ use super::{call_for_text, replication_info};
 use crate::cli::{Login, Target};
 use crate::client::Client;
 use crate::remote::{self, grouped};
-use crate::resp::info_text::{field, fields, numbered};
+use crate::resp::info_text::{field, fields, numbered, part};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::thread;
@@ -30,7 +30,7 @@ struct Report {
 pub fn warning(client: &mut Client, login: &Login) -> String {
     let info = replication_info(client).map_err(|error| error.to_string());
     let peers: Vec<String> = numbered(info.as_deref().unwrap_or_default(), "peer")
-        .filter_map(|line| super::part(line, "node").map(str::to_owned))
+        .map(|line| part(line, "node").to_owned())
         .collect();
     let mut reports = vec![Report { node: login.target.to_string(), info }];
     let members = call_for_text(client, &[b"CLUSTER", b"NODES"]).map_err(|error| error.to_string());

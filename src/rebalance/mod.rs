@@ -7,7 +7,7 @@ mod progress;
 use crate::cli::{Login, RebalanceOptions};
 use crate::client::{Client, Reply};
 use crate::remote::{self, RemoteError, call, grouped, unexpected};
-use crate::resp::info_text::{field, fields, numbered};
+use crate::resp::info_text::{field, numbered, part};
 use plan::{Group, Transfer, ranges, shares, transfers};
 use progress::Progress;
 use std::fmt::Write as _;
@@ -163,29 +163,18 @@ fn call_for_text(client: &mut Client, command: &[&[u8]]) -> Result<String, Remot
 fn parse(info: &str) -> Option<State> {
     let value = |name| Some(field(info, name)).filter(|value| !value.is_empty());
     let nodes: Vec<(&str, &str)> = std::iter::once((value("group")?, value("node_id")?))
-        .chain(
-            numbered(info, "peer").filter_map(|line| part(line, "group").zip(part(line, "node"))),
-        )
+        .chain(numbered(info, "peer").map(|line| (part(line, "group"), part(line, "node"))))
         .collect();
     let group = |line| {
-        let name = part(line, "name")?;
+        let name = part(line, "name");
         let node = nodes.iter().find(|(group, _)| *group == name).map_or("", |(_, node)| node);
-        Some(Group {
-            name: name.to_owned(),
-            node: node.to_owned(),
-            slots: slots(part(line, "ranges")?),
-        })
+        Group { name: name.to_owned(), node: node.to_owned(), slots: slots(part(line, "ranges")) }
     };
     Some(State {
-        groups: numbered(info, "group").filter_map(group).collect(),
+        groups: numbered(info, "group").map(group).collect(),
         moving: value("slots_moving")?.parse().ok()?,
         lost: value("data_lost_in").and_then(|names| names.split(',').next()).map(str::to_owned),
     })
-}
-
-/// The value of one part of a line such as `name=main,nodes=3`.
-fn part<'l>(line: &'l str, name: &str) -> Option<&'l str> {
-    fields(line).find(|(known, _)| *known == name).map(|(_, value)| value)
 }
 
 fn slots(ranges: &str) -> Vec<u16> {
