@@ -34,6 +34,10 @@ const MEMBER_AWAY: &str = "the server has not heard from all members. Start thos
 /// Beginning of the error of a server that has dropped tombstones since the backup. It refuses keys
 /// that it does not have, because they may have been deleted.
 const STALE: &[u8] = b"STALE the payload may";
+/// Beginning of the error of a server that has removed a node since the backup.
+const NODE_REMOVED: &[u8] = b"STALE the payload cannot";
+const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
+    --new` overwrites the keys. If their group has lost its data since, see docs/recovery.md#a-group-is-lost";
 /// Beginning of the error of a server without log and peers. It keeps no tombstones, so it cannot
 /// merge.
 const FORGETFUL: &[u8] = b"ERR MERGE needs";
@@ -225,6 +229,9 @@ impl Restore {
                 }
                 (Reply::Error(text), _) if text.starts_with(STALE) => {
                     self.summary.leave_deleted(name)
+                }
+                (Reply::Error(text), _) if text.starts_with(NODE_REMOVED) => {
+                    self.summary.refuse(name, MAY_COUNT_TWICE);
                 }
                 (Reply::Error(text), _) if text.starts_with(FORGETFUL) => {
                     self.summary.refuse(name, CANNOT_MERGE);

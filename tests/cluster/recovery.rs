@@ -224,6 +224,24 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
 }
 
 #[test]
+fn a_loss_that_a_restart_has_hidden_is_stated() {
+    let Some(mut site) = backed_up() else { return };
+    let lost = site.lose(&OF_B);
+    site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
+    site.start_node(7008, "b");
+    site.start_node(7009, "b");
+    count(&site, 7001, 1_000);
+    site.restart(7009);
+    for port in [7008, 7001] {
+        expect_well(&site, port, KEYS);
+    }
+    let said = site.fail("headcount restore counts.hcb --group b --port 7001");
+    assert!(said.contains("docs/recovery.md#a-group-is-lost"), "{said}");
+    site.run("headcount restore counts.hcb --group b --lost --port 7001");
+    expect(&site, 7001, |_| 1_007);
+}
+
+#[test]
 fn a_group_that_has_its_data_keeps_its_deletions() {
     let Some(mut site) = backed_up() else { return };
     let deleted = held_by(&site, 7004)[0];

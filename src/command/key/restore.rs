@@ -255,6 +255,7 @@ fn merge_payload(
         )),
         NotMerged::NotAdmitted(NotAdmitted::Stale) => STALE_PAYLOAD,
         NotMerged::NotAdmitted(NotAdmitted::Unknown) => UNKNOWN_DELETIONS,
+        // `headcount restore` recognises the first words of this error.
         NotMerged::NotAdmitted(why @ NotAdmitted::Forgotten(_)) => {
             CommandError::text(format!("STALE the payload cannot be merged: {why}"))
         }
