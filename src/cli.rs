@@ -181,13 +181,11 @@ fn absolute(path: &Path) -> Result<PathBuf, CliError> {
 }
 
 /// Returns the text of `--version`.
-#[must_use]
 pub fn version() -> String {
     format!("Headcount server v={}", env!("CARGO_PKG_VERSION"))
 }
 
 /// Returns the text of `--help`.
-#[must_use]
 pub fn help() -> String {
     format!("{}{ABOUT_FLAGS}{}", help::overview(), config::flags_help())
 }

@@ -63,42 +63,35 @@ impl Catalog {
     }
 
     /// Returns the number of a command (`get`) or subcommand (`config|get`), in any letter case.
-    #[must_use]
     pub fn find(&self, name: &[u8]) -> Option<usize> {
         let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
         self.numbers.get(&name).copied()
     }
 
     /// Returns the category with this name, in any letter case.
-    #[must_use]
     pub fn category(&self, name: &[u8]) -> Option<&Category> {
         self.categories.iter().find(|category| category.name.as_bytes().eq_ignore_ascii_case(name))
     }
 
-    #[must_use]
     pub fn categories(&self) -> &[Category] {
         &self.categories
     }
 
     /// Returns the full name of a command.
-    #[must_use]
     pub fn name(&self, command: usize) -> &str {
         self.commands.get(command).map_or("", |listed| &listed.name)
     }
 
     /// Returns the numbers of a command's subcommands.
-    #[must_use]
     pub fn subcommands(&self, command: usize) -> Range<usize> {
         self.commands.get(command).map_or(0..0, |listed| listed.subcommands.clone())
     }
 
-    #[must_use]
     pub fn is_subcommand(&self, command: usize) -> bool {
         self.commands.get(command).is_some_and(|listed| listed.is_subcommand)
     }
 
     /// Returns the numbers of all commands and subcommands.
-    #[must_use]
     pub fn commands(&self) -> Range<usize> {
         0..self.commands.len()
     }

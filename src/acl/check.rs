@@ -59,21 +59,18 @@ impl User {
     }
 
     /// Whether one selector allows the request and also this access to every key.
-    #[must_use]
     pub fn check_with_any_key(&self, request: &Request<'_>, needed: Access) -> bool {
         let allows = |one: &Selector| one.check(request).is_ok() && one.keys.allow_any(needed);
         self.all_selectors().any(allows)
     }
 
     /// Whether some selector allows this channel, or this pattern of channels.
-    #[must_use]
     pub fn allows_channel(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.all_selectors().any(|one| one.channels.allow(channel, is_pattern))
     }
 
     /// Whether `old` could use channels that this user cannot. Existing subscriptions must then be
     /// checked again.
-    #[must_use]
     pub fn has_lost_channels_of(&self, old: &User) -> bool {
         if self.all_selectors().any(|one| one.channels.is_all()) {
             return false;

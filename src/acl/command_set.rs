@@ -14,7 +14,6 @@ impl CommandSet {
     pub const NONE: CommandSet = CommandSet { words: Vec::new(), contains_rest: false };
     pub const ALL: CommandSet = CommandSet { words: Vec::new(), contains_rest: true };
 
-    #[must_use]
     pub fn contains(&self, command: usize) -> bool {
         self.words
             .get(command / 64)
@@ -33,13 +32,11 @@ impl CommandSet {
     }
 
     /// Whether the set contains commands that only later versions have.
-    #[must_use]
     pub fn has_future(&self) -> bool {
         self.contains_rest
     }
 
     /// Whether the set contains every command.
-    #[must_use]
     pub fn is_all(&self) -> bool {
         self.contains_rest && self.words.iter().all(|word| *word == u64::MAX)
     }

@@ -8,7 +8,6 @@ use super::user::User;
 
 impl User {
     /// Returns all rules as ACL LIST shows them and ACL SETUSER accepts them.
-    #[must_use]
     pub fn describe(&self, catalog: &Catalog) -> Vec<u8> {
         let mut words: Vec<Vec<u8>> = self.flags().into_iter().map(Vec::from).collect();
         words.extend(self.password_hashes().map(|hash| format!("#{hash}").into_bytes()));
@@ -20,7 +19,6 @@ impl User {
     }
 
     /// Returns the rules that give a new user the same permissions, without flags and passwords.
-    #[must_use]
     pub fn permissions(&self, catalog: &Catalog) -> Vec<Vec<u8>> {
         let root = self.root.describe(catalog);
         let selector = |one: &Selector| [b"(", &one.describe(catalog)[..], b")"].concat();
@@ -29,7 +27,6 @@ impl User {
     }
 
     /// Returns the names of the user's flags, such as `on` and `nopass`.
-    #[must_use]
     pub fn flags(&self) -> Vec<&'static str> {
         let mut flags = vec![if self.enabled { "on" } else { "off" }];
         flags.extend(self.nopass.then_some("nopass"));
@@ -46,7 +43,6 @@ impl User {
     }
 
     /// Returns the root selector and the additional selectors.
-    #[must_use]
     pub fn selectors(&self) -> (&Selector, &[Selector]) {
         (&self.root, &self.selectors)
     }
@@ -67,7 +63,6 @@ impl Selector {
     }
 
     /// Returns the key patterns as rules, such as `~cache:* %R~shared:*`.
-    #[must_use]
     pub fn describe_keys(&self) -> Vec<u8> {
         let write = |key: &KeyPattern| {
             let sign: &[u8] = match key.access {
@@ -84,7 +79,6 @@ impl Selector {
     }
 
     /// Returns the channel patterns as rules, such as `&news:*`.
-    #[must_use]
     pub fn describe_channels(&self) -> Vec<u8> {
         let write = |channel: &Vec<u8>| [b"&", &channel[..]].concat();
         match &self.channels {
@@ -95,7 +89,6 @@ impl Selector {
 
     /// Returns the command rules, such as `-@all +@read +config|get`: first everything or nothing,
     /// then the categories that come closest to the allowed commands, then single commands.
-    #[must_use]
     pub fn describe_commands(&self, catalog: &Catalog) -> Vec<u8> {
         let adds = !self.commands.has_future();
         let (first, sign) = if adds { ("-@all", "+@") } else { ("+@all", "-@") };

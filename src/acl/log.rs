@@ -19,7 +19,6 @@ pub enum Reason {
 impl Reason {
     pub const ALL: [Reason; 4] = [Reason::Auth, Reason::Command, Reason::Key, Reason::Channel];
 
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Reason::Command => "command",
@@ -39,7 +38,6 @@ pub enum Context {
 }
 
 impl Context {
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Context::TopLevel => "toplevel",
@@ -105,7 +103,6 @@ impl Log {
     }
 
     /// Returns at most `count` entries, latest first.
-    #[must_use]
     pub fn latest(&self, count: usize) -> Vec<LogEntry> {
         self.entries.iter().take(count).cloned().collect()
     }

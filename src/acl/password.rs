@@ -14,13 +14,11 @@ impl std::fmt::Debug for Password {
 }
 
 impl Password {
-    #[must_use]
     pub fn of(password: &[u8]) -> Password {
         Password(Sha256::digest(password).into())
     }
 
     /// Parses a hash of 64 hexadecimal digits in lower case.
-    #[must_use]
     pub fn from_hex(text: &[u8]) -> Option<Password> {
         let digit = |byte: u8| match byte {
             b'0'..=b'9' => Some(byte - b'0'),
@@ -38,14 +36,12 @@ impl Password {
         Some(Password(hash))
     }
 
-    #[must_use]
     pub fn hex(&self) -> String {
         self.0.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Compares two hashes in constant time, so that timing does not reveal how much of them is
     /// equal.
-    #[must_use]
     pub fn is(&self, other: &Password) -> bool {
         let different = |all: u8, (left, right): (&u8, &u8)| all | (left ^ right);
         std::hint::black_box(self.0.iter().zip(&other.0).fold(0, different)) == 0

@@ -12,13 +12,11 @@ pub enum Patterns<P> {
 impl<P> Patterns<P> {
     pub const NONE: Patterns<P> = Patterns::Listed(Vec::new());
 
-    #[must_use]
     pub fn is_all(&self) -> bool {
         matches!(self, Patterns::All)
     }
 
     /// Returns the listed patterns, or none if everything is allowed.
-    #[must_use]
     pub fn listed(&self) -> &[P] {
         match self {
             Patterns::All => &[],
@@ -39,7 +37,6 @@ impl Access {
     pub const READ: Access = Access { read: true, write: false };
 
     /// Whether this access includes all of `needed`.
-    #[must_use]
     pub fn covers(self, needed: Access) -> bool {
         (self.read || !needed.read) && (self.write || !needed.write)
     }
@@ -54,7 +51,6 @@ pub struct KeyPattern {
 
 impl Patterns<KeyPattern> {
     /// Whether the patterns allow this access to `key`.
-    #[must_use]
     pub fn allow(&self, key: &[u8], needed: Access) -> bool {
         let fits = |listed: &KeyPattern| {
             listed.access.covers(needed) && glob::matches(&listed.pattern, key, false)
@@ -63,7 +59,6 @@ impl Patterns<KeyPattern> {
     }
 
     /// Whether the patterns allow this access to every key.
-    #[must_use]
     pub fn allow_any(&self, needed: Access) -> bool {
         let fits = |listed: &KeyPattern| listed.access.covers(needed) && listed.pattern == b"*";
         self.is_all() || self.listed().iter().any(fits)
@@ -73,7 +68,6 @@ impl Patterns<KeyPattern> {
 impl Patterns<Vec<u8>> {
     /// Whether the patterns allow a channel. A pattern of channels is allowed only if a rule
     /// contains the identical pattern, as in Redis.
-    #[must_use]
     pub fn allow(&self, channel: &[u8], is_pattern: bool) -> bool {
         let fits = |listed: &Vec<u8>| match is_pattern {
             true => listed == channel,

@@ -49,7 +49,6 @@ pub(super) fn is_plain(text: &[u8]) -> bool {
 }
 
 /// Whether a user can have this name.
-#[must_use]
 pub fn is_valid_name(name: &[u8]) -> bool {
     is_plain(name)
 }

@@ -22,7 +22,6 @@ pub struct Selector {
 
 impl Selector {
     /// Creates a selector that allows nothing, except for all channels if `all_channels` is set.
-    #[must_use]
     pub fn new(all_channels: bool) -> Selector {
         Selector {
             commands: CommandSet::NONE,
@@ -34,12 +33,10 @@ impl Selector {
     }
 
     /// Creates a selector that allows everything.
-    #[must_use]
     pub fn everything() -> Selector {
         Selector { commands: CommandSet::ALL, keys: Patterns::All, ..Selector::new(true) }
     }
 
-    #[must_use]
     pub fn is_everything(&self) -> bool {
         self.commands.is_all() && self.keys.is_all() && self.channels.is_all()
     }

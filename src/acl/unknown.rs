@@ -53,7 +53,6 @@ impl Selector {
 
 impl User {
     /// Returns the rules on unknown commands and categories, for a warning.
-    #[must_use]
     pub fn unknown_rules(&self) -> Vec<String> {
         let rules = self.all_selectors().flat_map(|selector| &selector.unknown);
         let shown = |rule: &Vec<u8>| {

@@ -25,7 +25,6 @@ pub struct User {
 impl User {
     /// Creates a disabled user without any permissions. If `all_channels` is set, the user may
     /// nevertheless use every channel (`acl-pubsub-default`).
-    #[must_use]
     pub fn new(all_channels: bool) -> User {
         User {
             enabled: false,
@@ -39,7 +38,6 @@ impl User {
 
     /// Creates the default user of a configuration without rules for it: it may do everything, and
     /// its password is `requirepass`.
-    #[must_use]
     pub fn default_user(password: Option<&[u8]>) -> User {
         let mut user = User { enabled: true, root: Selector::everything(), ..User::new(true) };
         user.set_only_password(password);
@@ -53,18 +51,15 @@ impl User {
         self.passwords = password.map(Password::of).into_iter().collect();
     }
 
-    #[must_use]
     pub fn is_enabled(&self) -> bool {
         self.enabled
     }
 
-    #[must_use]
     pub fn needs_no_password(&self) -> bool {
         self.nopass
     }
 
     /// Whether the user can log in with this password.
-    #[must_use]
     pub fn admits(&self, password: &[u8]) -> bool {
         let given = || Password::of(password);
         self.enabled
@@ -76,13 +71,11 @@ impl User {
     }
 
     /// Whether the user may do everything, so that requests need no checks.
-    #[must_use]
     pub fn is_unrestricted(&self) -> bool {
         self.all_selectors().any(Selector::is_everything)
     }
 
     /// Whether there is no key that the user may not write.
-    #[must_use]
     pub fn writes_all_keys(&self) -> bool {
         let write = Access { read: false, write: true };
         self.all_selectors().any(|selector| selector.keys.allow_any(write))

@@ -43,7 +43,6 @@ pub enum Step<A> {
 /// The current value may be out of bounds itself. An increment may then bring it back, and
 /// saturation may move it against the sign of `by`. Returns `None` if the applied increment would
 /// overflow.
-#[must_use]
 pub fn add_within<A: Amount>(
     current: A,
     by: A,

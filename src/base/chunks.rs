@@ -19,12 +19,10 @@ impl<T> Default for Chunks<T> {
 }
 
 impl<T> Chunks<T> {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK + last.len())
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -37,7 +35,6 @@ impl<T> Chunks<T> {
         self.0.iter_mut().flatten()
     }
 
-    #[must_use]
     pub fn get(&self, position: usize) -> Option<&T> {
         self.0.get(position / CHUNK)?.get(position % CHUNK)
     }
@@ -73,7 +70,6 @@ impl<T> Chunks<T> {
     }
 
     /// Heap bytes of the list, without what its entries hold.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         let (full, last) = (self.0.len().saturating_sub(1), self.0.last().map_or(0, Vec::capacity));
         (full * CHUNK + last) * size_of::<T>() + self.0.capacity() * size_of::<Vec<T>>()

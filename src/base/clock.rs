@@ -35,13 +35,11 @@ impl Clock {
     }
 
     /// The wall clock, capped at the limit.
-    #[must_use]
     pub fn followed(&self, now_ms: u64) -> u64 {
         now_ms.min(self.limit_ms.load(Ordering::Relaxed))
     }
 
     /// The last stamp that was issued or observed. All later ones exceed it.
-    #[must_use]
     pub fn last(&self) -> Stamp {
         Stamp(self.last.load(Ordering::Relaxed))
     }
@@ -62,7 +60,6 @@ pub struct MedianClock {
 
 impl MedianClock {
     /// Returns `None` for fewer than three clocks: of two that differ, either may be wrong.
-    #[must_use]
     pub fn of(mut clocks_ms: Vec<u64>) -> Option<MedianClock> {
         let count = clocks_ms.len();
         if count < 3 {
@@ -128,7 +125,6 @@ impl CheckedClock {
     }
 
     /// Returns `wall_ms`, the time of the wall clock, or the median if the two differ too much.
-    #[must_use]
     pub fn check(&self, wall_ms: u64, elapsed_ms: u64) -> u64 {
         #[cfg(debug_assertions)]
         if super::planted::is(super::planted::Bug::ClockNotChecked) {

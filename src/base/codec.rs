@@ -44,18 +44,15 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    #[must_use]
     pub fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { rest: bytes }
     }
 
     /// The remaining input.
-    #[must_use]
     pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rest.is_empty()
     }

@@ -6,7 +6,6 @@ use xxhash_rust::xxh3::xxh3_64;
 pub const DIGEST_DIGITS: usize = 16;
 
 /// Returns the digest of a value as DIGEST replies with it: its XXH3 hash, as in Redis 8.4.
-#[must_use]
 pub fn digest(value: &[u8]) -> String {
     format!("{:016x}", xxh3_64(value))
 }
@@ -26,7 +25,6 @@ pub enum Relation {
 
 impl Relation {
     /// Returns the relation that an option of SET or DELEX names, in any letter case.
-    #[must_use]
     pub fn named(option: &[u8]) -> Option<Relation> {
         const NAMES: [(&[u8], Relation); 4] = [
             (b"IFEQ", Relation::Equal),
@@ -50,7 +48,6 @@ pub struct Comparison<T> {
 impl<T: AsRef<[u8]>> Comparison<T> {
     /// Whether the condition can be evaluated: a digest must have [`DIGEST_DIGITS`] characters. As
     /// in Redis, these need not be hexadecimal digits; such a digest equals no other.
-    #[must_use]
     pub fn is_valid(&self) -> bool {
         match self.relation {
             Relation::Equal | Relation::Unequal => true,
@@ -62,7 +59,6 @@ impl<T: AsRef<[u8]>> Comparison<T> {
 
     /// Whether the value meets the condition. `None` is a missing key, which differs from every
     /// value.
-    #[must_use]
     pub fn holds(&self, value: Option<&[u8]>) -> bool {
         let expected = self.expected.as_ref();
         let has_digest = |value: &[u8]| digest(value).as_bytes().eq_ignore_ascii_case(expected);

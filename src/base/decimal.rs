@@ -78,13 +78,11 @@ impl From<Decimal> for Vec<u8> {
 
 impl Decimal {
     /// A number of 10⁻¹⁷ths.
-    #[must_use]
     pub(super) fn from_units(units: i128) -> Decimal {
         Decimal(Units::Small(units))
     }
 
     /// Parses `[-]digits[.digits]` with at most 17 fractional digits, as Redis prints numbers.
-    #[must_use]
     pub fn parse(text: &[u8]) -> Option<Decimal> {
         if text.len() > MAX_TEXT_LEN {
             return None;
@@ -114,7 +112,6 @@ impl Decimal {
     }
 
     /// The number of units in two's complement, the lowest byte first, in as few bytes as possible.
-    #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         match &self.0 {
             Units::Small(units) => {
@@ -127,7 +124,6 @@ impl Decimal {
     }
 
     /// Reads what [`Decimal::to_bytes`] wrote.
-    #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Decimal {
         const BYTES: usize = size_of::<i128>();
         if bytes.len() > BYTES {
@@ -139,7 +135,6 @@ impl Decimal {
         Decimal::from_units(i128::from_le_bytes(units))
     }
 
-    #[must_use]
     pub fn is_zero(&self) -> bool {
         self.0 == Units::Small(0)
     }

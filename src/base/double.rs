@@ -17,7 +17,6 @@ const MAX_WRITTEN_AS_INTEGER: f64 = (i64::MAX / 2) as f64;
 /// Parses a double as Redis parses scores and timeouts: whatever C's `strtod` reads to the end of
 /// the text, infinity included, but no NaN, no leading blanks, no overflow, and no underflow to
 /// zero.
-#[must_use]
 pub fn parse_f64(text: &[u8]) -> Option<f64> {
     let literal = strtod::read(text)?;
     let value = match &literal {
@@ -32,7 +31,6 @@ pub fn parse_f64(text: &[u8]) -> Option<f64> {
 
 /// Parses a bound of a range of scores, as C's `strtod` reads a C string: blanks may come first, a
 /// number out of range is an infinity, and an empty text is 0.
-#[must_use]
 pub fn parse_bound(text: &[u8]) -> Option<f64> {
     let text = text.split(|byte| *byte == 0).next()?;
     if text.is_empty() {
@@ -50,7 +48,6 @@ pub fn parse_bound(text: &[u8]) -> Option<f64> {
 
 /// Formats a double with up to 17 digits, as C's `%.17g` does. Redis replies so in ZSCAN of large
 /// sorted sets.
-#[must_use]
 pub fn format_f64_long(value: f64) -> DoubleText {
     if !value.is_finite() || value == 0.0 {
         return format_f64(value);
@@ -92,7 +89,6 @@ fn round_hexadecimal(text: &str) -> Option<f64> {
 ///
 /// The digits are always the shortest. Redis's Grisu2 misses those for about one double in a
 /// thousand (`1e23`, some sums of decimals) and writes more digits of the same double.
-#[must_use]
 pub fn format_f64(value: f64) -> DoubleText {
     if value.is_nan() {
         DoubleText::from_slice(b"nan")

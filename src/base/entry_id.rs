@@ -19,7 +19,6 @@ impl EntryId {
     pub const BYTES: usize = 16;
 
     /// Parses `5-3`, or `5`, which gets the number `seq`.
-    #[must_use]
     pub fn parse(text: &[u8], seq: u64) -> Option<EntryId> {
         let number = |text: &[u8]| std::str::from_utf8(text).ok()?.parse().ok();
         let (ms, seq) = match text.iter().position(|byte| *byte == b'-') {
@@ -30,7 +29,6 @@ impl EntryId {
     }
 
     /// The next higher id, or `None` if this is the highest.
-    #[must_use]
     pub fn next(self) -> Option<EntryId> {
         match self.seq.checked_add(1) {
             Some(seq) => Some(EntryId { seq, ..self }),
@@ -39,7 +37,6 @@ impl EntryId {
     }
 
     /// The next lower id, or `None` if this is the lowest.
-    #[must_use]
     pub fn previous(self) -> Option<EntryId> {
         match self.seq.checked_sub(1) {
             Some(seq) => Some(EntryId { seq, ..self }),
@@ -48,20 +45,17 @@ impl EntryId {
     }
 
     /// The lowest number from `next` on that has a node's id in its lower half.
-    #[must_use]
     pub fn number_of_node(node: u32, next: u64) -> Option<u64> {
         let same = next >> 32 << 32 | u64::from(node);
         if same >= next { Some(same) } else { same.checked_add(1 << 32) }
     }
 
     /// The id as bytes that sort like the ids.
-    #[must_use]
     pub fn to_bytes(self) -> [u8; EntryId::BYTES] {
         (u128::from(self.ms) << 64 | u128::from(self.seq)).to_be_bytes()
     }
 
     /// Reads what [`EntryId::to_bytes`] has written, of which missing bytes count as 0.
-    #[must_use]
     pub fn of_bytes(bytes: &[u8]) -> EntryId {
         let number = u128::from_be_bytes(bytes.first_chunk().copied().unwrap_or_default());
         EntryId { ms: (number >> 64) as u64, seq: number as u64 }

@@ -25,7 +25,6 @@ impl ExpiryQueue {
     }
 
     /// The time of the first entry. Its owner may have a later deadline by then.
-    #[must_use]
     pub fn next_ms(&self) -> Option<u64> {
         self.due.peek().map(|Reverse((at_ms, _))| *at_ms)
     }
@@ -47,7 +46,6 @@ impl ExpiryQueue {
 
     /// Whether the queue has so many stale entries, with this number of `living` owners, that
     /// [`ExpiryQueue::rebuild`] should run.
-    #[must_use]
     pub fn is_overgrown(&self, living: usize) -> bool {
         self.due.len() > 2 * living + SLACK
     }
@@ -70,7 +68,6 @@ impl ExpiryQueue {
         }
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.due.capacity() * size_of::<(u64, u64)>()
     }

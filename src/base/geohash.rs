@@ -51,13 +51,11 @@ pub struct Point {
 
 impl Point {
     /// Whether the grids cover the place.
-    #[must_use]
     pub fn is_covered(self) -> bool {
         LONGITUDES.contains(self.longitude) && LATITUDES.contains(self.latitude)
     }
 
     /// The place that a score stands for: the middle of a cell of the finest grid.
-    #[must_use]
     pub fn of_score(score: f64) -> Point {
         let Area { longitudes, latitudes } = Cell { bits: score as u64, steps: FINEST }.area();
         let middle =
@@ -66,13 +64,11 @@ impl Point {
     }
 
     /// The score that stands for the place.
-    #[must_use]
     pub fn score(self) -> f64 {
         Cell::at(self, FINEST).bits as f64
     }
 
     /// The distance in meters along the surface, by the haversine formula.
-    #[must_use]
     pub fn distance_m(self, other: Point) -> f64 {
         let (from, to) = (radians(self.latitude), radians(other.latitude));
         let across = ((radians(other.longitude) - radians(self.longitude)) / 2.0).sin();
@@ -86,7 +82,6 @@ impl Point {
 
     /// The place as a geohash of 11 characters. These have a grid of their own, which covers the
     /// poles, too.
-    #[must_use]
     pub fn text(self) -> [u8; 11] {
         let latitudes = Degrees { min: -90.0, max: 90.0 };
         let bits = interleave(
@@ -102,19 +97,16 @@ impl Point {
 }
 
 /// The distance in meters between two latitudes.
-#[must_use]
 pub fn latitude_distance_m(one: f64, other: f64) -> f64 {
     EARTH_RADIUS_M * (radians(other) - radians(one)).abs()
 }
 
 /// The angle in degrees under which the centre of the Earth sees a distance on its surface.
-#[must_use]
 pub fn degrees_of_m(distance_m: f64) -> f64 {
     degrees(distance_m / EARTH_RADIUS_M)
 }
 
 /// As [`degrees_of_m`], for a distance along a circle of latitude.
-#[must_use]
 pub fn longitude_degrees_of_m(distance_m: f64, latitude: f64) -> f64 {
     degrees(distance_m / EARTH_RADIUS_M / radians(latitude).cos())
 }
@@ -143,14 +135,12 @@ pub struct Cell {
 
 impl Cell {
     /// The cell that covers a place.
-    #[must_use]
     pub fn at(point: Point, steps: u32) -> Cell {
         let latitude = LATITUDES.part(point.latitude, steps);
         let bits = interleave(latitude, LONGITUDES.part(point.longitude, steps));
         Cell { bits, steps }
     }
 
-    #[must_use]
     pub fn area(self) -> Area {
         let (latitude, longitude) = separate(self.bits);
         Area {
@@ -160,7 +150,6 @@ impl Cell {
     }
 
     /// The cell so many columns further east and rows further north. Both wrap around.
-    #[must_use]
     pub fn neighbour(self, east: i32, north: i32) -> Cell {
         let (latitude, longitude) = separate(self.bits);
         // The edge at 180° has a number of its own, beyond that of the last column. As in Redis,
@@ -174,7 +163,6 @@ impl Cell {
 
     /// The scores of all places in the cell: from the first number up to, but not including, the
     /// second.
-    #[must_use]
     pub fn scores(self) -> (f64, f64) {
         let of_finest = |bits: u64| (bits << (2 * (FINEST - self.steps))) as f64;
         (of_finest(self.bits), of_finest(self.bits + 1))

@@ -13,7 +13,6 @@ const MAX_STARS: usize = 1000;
 ///
 /// The work is bounded by the product of the two lengths: only the latest star is ever retried,
 /// because whatever an earlier star could still reach, the latest one reaches too.
-#[must_use]
 pub fn matches(pattern: &[u8], text: &[u8], ignore_case: bool) -> bool {
     if text.is_empty() {
         // As in Redis, not even `*` matches an empty text. Stars match nothing only after something

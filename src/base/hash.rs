@@ -37,7 +37,6 @@ impl BuildHasher for NameHasher {
 
 /// The hash of a name, equal to the hash that a map with [`NameHasher`] computes for it.
 #[inline]
-#[must_use]
 pub fn hash_name(name: &[u8]) -> u64 {
     NameHasher::default().hash_one(name)
 }

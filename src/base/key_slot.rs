@@ -8,13 +8,11 @@ pub const FIRST_GROUP: &str = "main";
 
 /// The slot of a key: the CRC16 of its name or, if the name has a hash tag `{tag}` that is not
 /// empty, of that tag, so that related keys can share a slot.
-#[must_use]
 pub fn key_slot(name: &[u8]) -> u16 {
     crc16(hash_tag(name).unwrap_or(name)) % KEY_SLOTS as u16
 }
 
 /// The text between the first `{` and the first `}` after it, unless that is empty.
-#[must_use]
 pub fn hash_tag(name: &[u8]) -> Option<&[u8]> {
     let open = memchr::memchr(b'{', name)?;
     let inside = &name[open + 1..];

@@ -18,14 +18,12 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    #[must_use]
     pub fn bucket_of(duration_ns: u64) -> usize {
         ((u64::BITS - duration_ns.leading_zeros()) as usize).min(LATENCY_BUCKETS - 1)
     }
 
     /// The upper bound of a bucket in microseconds, as Redis reports it. Redis's histograms have
     /// two significant digits, so its bounds are 1/128 above the power of two.
-    #[must_use]
     pub fn bound_us(bucket: usize) -> u64 {
         let bound_ns = 1_u64 << bucket.max(FIRST_BUCKET);
         (bound_ns + bound_ns / 128 - 1) / 1000
@@ -37,14 +35,12 @@ impl Latencies {
         }
     }
 
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.0.iter().sum()
     }
 
     /// An upper bound of the given percentile, in microseconds. Durations in the last bucket count
     /// as 2^41 nanoseconds (37 minutes), however long they were.
-    #[must_use]
     pub fn percentile_us(&self, percent: f64) -> f64 {
         let rank = ((self.count() as f64 * percent / 100.0).ceil() as u64).max(1);
         let mut sum = 0;

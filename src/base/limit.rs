@@ -15,7 +15,6 @@ pub struct Portion {
 
 impl Portion {
     /// Whether the portion counts at `now_ms`.
-    #[must_use]
     pub fn is_live(&self, now_ms: u64) -> bool {
         self.ends_ms > now_ms && self.amount > 0
     }
@@ -59,7 +58,6 @@ pub struct Answer {
 
 impl Answer {
     /// The reply of LIMIT.
-    #[must_use]
     pub fn numbers(&self) -> [i64; 4] {
         let integer = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
         let retry_ms = self.retry_ms.map_or(-1, integer);
@@ -69,14 +67,12 @@ impl Answer {
 
 impl LimitRequest {
     /// When an amount that is taken now ends. It never counts for a shorter time than the period.
-    #[must_use]
     pub fn ends_ms(&self, now_ms: u64) -> u64 {
         let step_ms = if self.max <= PARTS { 1 } else { (self.period_ms / PARTS).max(1) };
         now_ms.saturating_add(self.period_ms).div_ceil(step_ms).saturating_mul(step_ms)
     }
 
     /// Whether the request may pass. A name can always renew or lower what it holds.
-    #[must_use]
     pub fn passes(&self, usage: &Usage) -> bool {
         self.is_forced
             || self.amount <= usage.own.amount
@@ -86,7 +82,6 @@ impl LimitRequest {
 
 impl Usage {
     /// Adds up portions at `now_ms`. `own`, which is among them, is left out.
-    #[must_use]
     pub fn of(portions: impl Iterator<Item = Portion>, own: Portion, now_ms: u64) -> Usage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
         let mut usage = Usage { own, ..Usage::default() };
@@ -99,7 +94,6 @@ impl Usage {
     }
 
     /// The reply to a request that has taken what it asked for.
-    #[must_use]
     pub fn granted(&self, request: &LimitRequest, now_ms: u64) -> Answer {
         let own = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
         let after = Usage { own, ..*self };
@@ -107,7 +101,6 @@ impl Usage {
     }
 
     /// The reply to a request that has changed nothing. `retry_ms` is as in [`Answer`].
-    #[must_use]
     pub fn refused(&self, request: &LimitRequest, now_ms: u64, retry_ms: Option<u64>) -> Answer {
         Answer { taken: 0, ..self.answer(request, now_ms, retry_ms) }
     }
@@ -126,7 +119,6 @@ impl Usage {
 
     /// Milliseconds until `amount` can be taken, if nobody else takes anything; `None` if that is
     /// more than the limit ever allows. `portions` are those of which the usage was made.
-    #[must_use]
     pub fn wait_ms(
         &self,
         portions: impl Iterator<Item = Portion>,

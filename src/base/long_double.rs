@@ -31,7 +31,6 @@ impl LongDouble {
     /// Parses a number as Redis's `string2ld` does: whatever C's `strtold` reads to the end of the
     /// text, infinity included, but no NaN, no leading blanks, no overflow, no underflow to zero,
     /// and no more than 5119 bytes.
-    #[must_use]
     pub fn parse(text: &[u8]) -> Option<LongDouble> {
         if let Some(number) = parse_short(text) {
             return Some(number);
@@ -55,37 +54,31 @@ impl LongDouble {
     }
 
     /// Converts an integer, which is always exact.
-    #[must_use]
     pub fn from_i64(value: i64) -> LongDouble {
         LongDouble(X87DoubleExtended::from_i128(value.into()).value)
     }
 
     /// The highest finite number, `LDBL_MAX`.
-    #[must_use]
     pub fn largest() -> LongDouble {
         LongDouble(X87DoubleExtended::largest())
     }
 
     /// The 80 bits of the x87 format.
-    #[must_use]
     pub fn to_bits(self) -> u128 {
         self.0.to_bits()
     }
 
-    #[must_use]
     pub fn from_bits(bits: u128) -> LongDouble {
         LongDouble(X87DoubleExtended::from_bits(bits))
     }
 
     /// Whether the number is neither infinite nor NaN.
-    #[must_use]
     pub fn is_finite(self) -> bool {
         self.0.is_finite()
     }
 
     /// The text that Redis stores and replies (`ld2string` in its human-readable form): `%.17Lf`
     /// without trailing zeros, with up to 4932 digits.
-    #[must_use]
     pub fn to_redis_string(self) -> String {
         match (self.0.is_nan(), self.0.is_infinite(), self.0.is_negative()) {
             (true, ..) => "nan".to_owned(),

@@ -14,12 +14,10 @@ use std::ops::Deref;
 pub struct Name(CompactBytes);
 
 impl Name {
-    #[must_use]
     pub fn from_slice(bytes: &[u8]) -> Name {
         Name(CompactBytes::new(bytes))
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         if self.0.spilled() { self.0.capacity() } else { 0 }
     }

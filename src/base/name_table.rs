@@ -30,18 +30,15 @@ impl<T> Default for NameTable<T> {
 }
 
 impl<T: Named> NameTable<T> {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// The entry with this name, whose hash is `hash`.
-    #[must_use]
     pub fn find(&self, hash: u64, name: &[u8]) -> Option<&T> {
         self.at(self.position(hash, |entry| entry.name() == name)?)
     }
@@ -53,14 +50,12 @@ impl<T: Named> NameTable<T> {
 
     /// The position of the first entry that `is_it` accepts, of those whose hash may be `hash`.
     /// Positions change with every removal.
-    #[must_use]
     pub fn position(&self, hash: u64, is_it: impl Fn(&T) -> bool) -> Option<usize> {
         let is_it = |position| self.at(position).is_some_and(&is_it);
         self.places.find(hash, is_it)
     }
 
     /// The entry at a position below `len`.
-    #[must_use]
     pub fn at(&self, position: usize) -> Option<&T> {
         self.entries.get(position)
     }
@@ -83,7 +78,6 @@ impl<T: Named> NameTable<T> {
     }
 
     /// All entries, in the order of their positions.
-    #[must_use]
     pub fn iter(&self) -> Entries<'_, T> {
         Entries { entries: self.entries.iter(), left: self.len() }
     }
@@ -144,7 +138,6 @@ impl<T: Named> NameTable<T> {
     }
 
     /// Heap bytes of the table, without what its entries hold.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.entries.heap_bytes() + self.places.heap_bytes()
     }

@@ -7,7 +7,6 @@
 const MAX_DIGITS: usize = 20;
 
 /// Parses a canonical signed integer. Returns `None` for anything else, and on overflow.
-#[must_use]
 pub fn parse_i64(text: &[u8]) -> Option<i64> {
     match text.strip_prefix(b"-") {
         None => i64::try_from(parse_u64(text)?).ok(),
@@ -17,7 +16,6 @@ pub fn parse_i64(text: &[u8]) -> Option<i64> {
 }
 
 /// Parses a canonical unsigned integer. Returns `None` for anything else, and on overflow.
-#[must_use]
 pub fn parse_u64(text: &[u8]) -> Option<u64> {
     match text {
         [] => None,

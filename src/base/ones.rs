@@ -10,7 +10,6 @@ type Words = [u64; 4];
 const BLOCK_BYTES: usize = 16 * size_of::<Words>();
 
 /// The number of bits that are 1.
-#[must_use]
 pub fn count_ones(bytes: &[u8]) -> u64 {
     let (blocks, rest) = bytes.as_chunks::<BLOCK_BYTES>();
     let (mut ones, mut twos, mut fours, mut eights) = ([0; 4], [0; 4], [0; 4], [0; 4]);

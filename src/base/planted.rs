@@ -96,7 +96,6 @@ pub fn plant(bug: Option<Bug>) {
 }
 
 /// Whether the defect is planted in this thread.
-#[must_use]
 pub fn is(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
 }

@@ -26,7 +26,6 @@ impl Replica {
     /// The replica as which this one merges the writes of a guest (see `crdt/key/guest.rs`). Nobody
     /// else writes as it. So a node that has all that this replica wrote also has all of the
     /// guest's part.
-    #[must_use]
     pub fn of_guest(self, node: u32) -> Replica {
         let seed = (u64::from(self.node) << 32 | u64::from(self.epoch)).to_le_bytes();
         Replica { node, epoch: xxh3_64(&seed) as u32 }
@@ -34,26 +33,22 @@ impl Replica {
 
     /// The replica as which this one changes the deadlines of set members (see
     /// `crdt/collection/dots.rs`).
-    #[must_use]
     pub fn for_deadlines(self) -> Replica {
         self.of_guest(DEADLINES)
     }
 
     /// Whether this is a replica that only changes deadlines.
-    #[must_use]
     pub fn is_for_deadlines(self) -> bool {
         self.node == DEADLINES
     }
 
     /// Whether this replica has written as `writer`: as itself, or to change a deadline.
-    #[must_use]
     pub fn has_written_as(self, writer: Replica) -> bool {
         writer == self || writer.is_for_deadlines() && writer == self.for_deadlines()
     }
 
     /// Whether peers learn from this replica what `writer` has written: it is this one, or a guest
     /// of it.
-    #[must_use]
     pub fn reports(self, writer: Replica) -> bool {
         writer == self || writer == self.of_guest(writer.node)
     }

@@ -18,7 +18,6 @@ const TRIES: usize = 64;
 
 impl ReplicaIndex {
     /// The index of a replica; `None` if there are too many replicas.
-    #[must_use]
     pub fn of(replica: Replica) -> Option<ReplicaIndex> {
         let bits = u64::from(replica.node) << 32 | u64::from(replica.epoch);
         if replica == Replica::NOBODY {
@@ -39,19 +38,16 @@ impl ReplicaIndex {
         NonZeroU16::new(index as u16).map(ReplicaIndex)
     }
 
-    #[must_use]
     pub fn to_bytes(self) -> [u8; 2] {
         self.0.get().to_le_bytes()
     }
 
     /// The index that [`ReplicaIndex::to_bytes`] has returned.
-    #[must_use]
     pub fn from_bytes(bytes: [u8; 2]) -> Option<ReplicaIndex> {
         NonZeroU16::new(u16::from_le_bytes(bytes)).map(ReplicaIndex)
     }
 
     /// The replica with this index.
-    #[must_use]
     pub fn replica(self) -> Replica {
         let bits = REPLICAS[usize::from(self.0.get())].load(Ordering::Relaxed);
         Replica { node: (bits >> 32) as u32, epoch: bits as u32 }

@@ -45,13 +45,11 @@ unsafe impl Send for SlimBytes {}
 unsafe impl Sync for SlimBytes {}
 
 impl<T> SlimBox<T> {
-    #[must_use]
     pub fn new(value: T) -> SlimBox<T> {
         Box::new(value).into()
     }
 
     /// The same allocation as a `Box`.
-    #[must_use]
     pub fn into_box(self) -> Box<T> {
         let slim = ManuallyDrop::new(self);
         // SAFETY: `at` came from `Box::into_raw`, and `slim` does not free it.
@@ -109,7 +107,6 @@ impl SlimBytes {
     ///
     /// # Panics
     /// If there are more than [`SlimBytes::MAX_LEN`] bytes.
-    #[must_use]
     pub fn new(bytes: Box<[u8]>) -> SlimBytes {
         assert!(bytes.len() <= SlimBytes::MAX_LEN, "{} bytes are too many", bytes.len());
         let [low, middle, high, ..] = bytes.len().to_le_bytes();
@@ -118,7 +115,6 @@ impl SlimBytes {
     }
 
     /// The same allocation as a `Box`.
-    #[must_use]
     pub fn into_box(self) -> Box<[u8]> {
         let slim = ManuallyDrop::new(self);
         // SAFETY: the slice came from `Box::leak`, and `slim` does not free it.

@@ -20,19 +20,16 @@ impl Stamp {
     pub const NEVER: Stamp = Stamp(0);
 
     /// The first stamp of a millisecond (Unix time).
-    #[must_use]
     pub const fn at_ms(now_ms: u64) -> Stamp {
         Stamp(now_ms << COUNT_BITS)
     }
 
     /// The physical part, in milliseconds since the Unix epoch.
-    #[must_use]
     pub const fn ms(self) -> u64 {
         self.0 >> COUNT_BITS
     }
 
     /// The stamp with this time and count, or `None` if either is out of range.
-    #[must_use]
     pub const fn new(ms: u64, count: u64) -> Option<Stamp> {
         if ms > u64::MAX >> COUNT_BITS || count >= 1 << COUNT_BITS {
             return None;
@@ -41,7 +38,6 @@ impl Stamp {
     }
 
     /// The count within the millisecond.
-    #[must_use]
     pub const fn count(self) -> u64 {
         self.0 & ((1 << COUNT_BITS) - 1)
     }
@@ -50,7 +46,6 @@ impl Stamp {
     ///
     /// When the count overflows, it carries into the milliseconds: the stamp then runs a little
     /// ahead of the wall clock, so that it does not repeat.
-    #[must_use]
     pub fn next(self, now_ms: u64) -> Stamp {
         Stamp(self.0.saturating_add(1)).max(Stamp::at_ms(now_ms))
     }
@@ -66,7 +61,6 @@ const SHORT_COUNT_BITS: u32 = 14;
 
 impl ShortStamp {
     /// Shortens a stamp, if it has a short form.
-    #[must_use]
     pub fn new(stamp: Stamp) -> Option<ShortStamp> {
         let is_short = stamp.ms() < 1 << (56 - SHORT_COUNT_BITS);
         if !is_short || stamp.count() >= 1 << SHORT_COUNT_BITS {
@@ -77,7 +71,6 @@ impl ShortStamp {
     }
 
     /// The stamp in full.
-    #[must_use]
     pub const fn stamp(self) -> Stamp {
         let [a, b, c, d, e, f, g] = self.0;
         let bits = u64::from_le_bytes([a, b, c, d, e, f, g, 0]);
@@ -100,7 +93,6 @@ impl Tag {
     /// Is before every tag that a replica issues.
     pub const NEVER: Tag = Tag { stamp: Stamp::NEVER, replica: Replica::NOBODY };
 
-    #[must_use]
     pub const fn new(stamp: Stamp, replica: Replica) -> Tag {
         Tag { stamp, replica }
     }

@@ -40,7 +40,6 @@ pub struct Bucket {
 impl ThrottleRequest {
     /// A request to a bucket that gets `count` units in `period_s` seconds. Returns `None` if a
     /// unit takes more nanoseconds than 63 bits hold.
-    #[must_use]
     pub fn new(burst: i64, count: i64, period_s: i64, quantity: i64) -> Option<ThrottleRequest> {
         let interval_ns = (i128::from(period_s) * NS).checked_div(count.into())?;
         Some(ThrottleRequest { burst, interval_ns: interval_ns.try_into().ok()?, quantity })
@@ -48,7 +47,6 @@ impl ThrottleRequest {
 
     /// `full_at_ns` is the stored time. Returns `None` if a time that has to be stored is out of
     /// range.
-    #[must_use]
     pub fn judge(&self, full_at_ns: Option<i64>, now_ms: u64) -> Option<Verdict> {
         let now_ns = i128::from(now_ms) * NS_PER_MS;
         let interval_ns = i128::from(self.interval_ns.max(1));

@@ -305,7 +305,6 @@ fn table(heading: &str, options: Options) -> String {
 }
 
 /// Breaks a text at spaces into lines of at most `width` characters. A longer word stays whole.
-#[must_use]
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {

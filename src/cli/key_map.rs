@@ -39,13 +39,11 @@ impl KeyMap {
     }
 
     /// Returns the target's database for one of the source.
-    #[must_use]
     pub fn database(&self, source: u64) -> u64 {
         self.databases.get(&source).copied().unwrap_or(source)
     }
 
     /// Returns the source's database for one of the target, if there is one.
-    #[must_use]
     pub fn source_database(&self, target: u64) -> Option<u64> {
         let mapped = self.databases.iter().find(|(_, mapped)| **mapped == target);
         let is_free = !self.databases.contains_key(&target);
@@ -53,19 +51,16 @@ impl KeyMap {
     }
 
     /// Whether all keys are copied under their own names.
-    #[must_use]
     pub fn keeps_names(&self) -> bool {
         self.pattern.is_none() && self.prefix.is_empty()
     }
 
     /// Whether a key of the source is copied.
-    #[must_use]
     pub fn takes(&self, name: &[u8]) -> bool {
         self.pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, name, false))
     }
 
     /// Returns the name that a key has in the target.
-    #[must_use]
     pub fn name<'n>(&self, source: &'n [u8]) -> Cow<'n, [u8]> {
         match self.prefix.as_slice() {
             [] => source.into(),
@@ -74,7 +69,6 @@ impl KeyMap {
     }
 
     /// Returns the name that a key of the target has in the source, if it is copied from there.
-    #[must_use]
     pub fn source_name<'n>(&self, target: &'n [u8]) -> Option<&'n [u8]> {
         target.strip_prefix(self.prefix.as_slice()).filter(|name| self.takes(name))
     }

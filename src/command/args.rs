@@ -15,47 +15,39 @@ pub struct Args<'a> {
 
 impl<'a> Args<'a> {
     /// Creates the arguments that `spans` delimit in `buffer`.
-    #[must_use]
     pub fn new(buffer: &'a [u8], spans: &'a [Span]) -> Args<'a> {
         Args { buffer, spans }
     }
 
     /// Borrows the arguments of a stored request.
-    #[must_use]
     pub fn of(words: &'a Words) -> Args<'a> {
         let (buffer, spans) = words.parts();
         Args { buffer, spans }
     }
 
     /// Copies the arguments, to store the request.
-    #[must_use]
     pub fn to_words(&self) -> Words {
         Words::new(self.iter())
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.spans.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.spans.is_empty()
     }
 
-    #[must_use]
     pub fn get(&self, index: usize) -> Option<&'a [u8]> {
         self.spans.get(index).map(|span| span.slice(self.buffer))
     }
 
     /// Returns the arguments from index `first` on.
-    #[must_use]
     pub fn from(&self, first: usize) -> Args<'a> {
         Args { buffer: self.buffer, spans: self.spans.get(first..).unwrap_or(&[]) }
     }
 
     /// Returns the first `count` arguments, or all if there are fewer.
-    #[must_use]
     pub fn first(&self, count: usize) -> Args<'a> {
         Args { buffer: self.buffer, spans: self.spans.get(..count).unwrap_or(self.spans) }
     }

@@ -188,7 +188,6 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
 }
 
 /// Whether the node no longer answers for all keys of a client that waits.
-#[must_use]
 pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> bool {
     let table = node.cluster.as_ref().map(|cluster| &cluster.slot_table);
     let Some(table) = table.filter(|table| table.is_partial()) else { return false };
@@ -201,7 +200,6 @@ pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> b
 
 /// Returns the request with which a client goes on waiting on another node. Its timeout is what is
 /// left, and `$` is replaced by the id that it stood for when the client began to wait.
-#[must_use]
 pub fn resumed_request(waiter: &Waiter, timeout_ms: u64) -> Words {
     let args = Args::of(&waiter.requester.request);
     let mut words: Vec<Vec<u8>> = args.iter().map(<[u8]>::to_vec).collect();

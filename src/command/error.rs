@@ -45,7 +45,6 @@ impl CommandError {
     pub const NO_SUCH_KEY: CommandError = CommandError::fixed("ERR no such key");
 
     /// Creates an error with a constant text.
-    #[must_use]
     pub const fn fixed(text: &'static str) -> CommandError {
         CommandError::Reply(Cow::Borrowed(text))
     }
@@ -56,7 +55,6 @@ impl CommandError {
     }
 
     /// Returns `ERR wrong number of arguments for 'NAME' command`.
-    #[must_use]
     pub fn arity(name: &str) -> CommandError {
         CommandError::text(format!("ERR wrong number of arguments for '{name}' command"))
     }

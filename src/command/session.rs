@@ -78,7 +78,6 @@ pub struct Session {
 
 impl Session {
     /// Creates the state of a new connection, which belongs to the default user.
-    #[must_use]
     pub fn new(client: Arc<ClientHandle>, access: &Access) -> Session {
         let is_forwarded = client.has(flag::FORWARDED);
         let account = is_forwarded.then(|| client.account()).flatten();
@@ -115,7 +114,6 @@ impl Session {
     }
 
     /// Creates a session for a script of this connection that runs on another thread.
-    #[must_use]
     pub fn apart(&self, access: &Access) -> Session {
         let mut session = Session::new(self.client.clone(), access);
         session.authenticated = true;
@@ -150,20 +148,17 @@ impl Session {
     }
 
     /// Whether the running command can be given up, to be executed again ([`After::Repeat`]).
-    #[must_use]
     pub(super) fn can_repeat(&self) -> bool {
         self.hands_over && !self.in_exec && !self.in_script
     }
 
     /// Who has sent the requests, as far as the slots for which the node answers depend on that.
-    #[must_use]
     pub fn sender(&self) -> Sender {
         if self.is_forwarded { Sender::Peer } else { Sender::Client }
     }
 
     /// Whether this node may execute a request for a slot now: it answers for the slot, and the
     /// request overtakes none for that slot in the session's round.
-    #[must_use]
     pub(super) fn runs_here(&self, slot: u16, table: &SlotTable) -> bool {
         let (round, sender) = (self.forwarding.round.as_ref(), self.sender());
         table.answers(slot, sender) && round.is_none_or(|round| round.may_overtake(slot, sender))
@@ -171,7 +166,6 @@ impl Session {
 
     /// Whether the connection is in no mode that changes how commands run or are answered, and its
     /// user may do everything.
-    #[must_use]
     pub(super) fn is_usual(&self) -> bool {
         matches!((self.reply_mode, self.after), (ReplyMode::On, After::Nothing))
             && self.queue.is_none()
@@ -182,19 +176,16 @@ impl Session {
     }
 
     /// Whether CLIENT REPLY suppresses the reply to the current command.
-    #[must_use]
     pub fn is_silent(&self) -> bool {
         self.reply_mode != ReplyMode::On
     }
 
     /// Returns the client and its user.
-    #[must_use]
     pub fn caller(&self) -> Caller<'_> {
         Caller { client: &self.client, account: &self.account }
     }
 
     /// Whether keys that are read now are remembered for CLIENT TRACKING.
-    #[must_use]
     pub fn remembers(&self) -> bool {
         match self.remember {
             None => false,
@@ -257,7 +248,6 @@ impl Session {
     }
 
     /// Returns the registration of a blocked command.
-    #[must_use]
     pub fn waiter(&self) -> Option<Arc<Waiter>> {
         self.waiter.clone()
     }
@@ -279,7 +269,6 @@ impl Session {
     }
 
     /// Whether a transaction has been started.
-    #[must_use]
     pub fn is_in_transaction(&self) -> bool {
         self.queue.is_some()
     }
@@ -292,7 +281,6 @@ impl Session {
     }
 
     /// Returns the size in bytes of the queued commands and the watched keys.
-    #[must_use]
     pub fn queued_bytes(&self) -> usize {
         self.queue.as_ref().map_or(0, |queue| queue.memory_bytes()) + self.watched_bytes
     }
@@ -362,7 +350,6 @@ pub enum After {
 
 impl After {
     /// Combines the effects of two commands of one transaction.
-    #[must_use]
     pub fn and(self, next: After) -> After {
         match (self, next) {
             (After::SleepMs(first), After::SleepMs(second)) => {

@@ -55,7 +55,6 @@ impl Config {
     }
 
     /// Returns log messages about directives that have no effect.
-    #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let is_set = |name: &str| {
             table::find(name.as_bytes()).is_some_and(|directive| !directive.is_default(self))

@@ -13,13 +13,11 @@ macro_rules! choice {
             pub const NAMES: &[&str] = &[$($text),+];
 
             /// Returns the name as written in redis.conf and returned by CONFIG GET.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $($name::$variant => $text),+ }
             }
 
             /// Parses a name, ignoring case.
-            #[must_use]
             pub fn from_name(name: &[u8]) -> Option<$name> {
                 [$($name::$variant),+]
                     .into_iter()
@@ -114,7 +112,6 @@ choice! {
 
 impl SyslogFacility {
     /// Returns the number of the facility in RFC 3164.
-    #[must_use]
     pub fn number(self) -> u8 {
         match self {
             SyslogFacility::User => 1,
@@ -152,7 +149,6 @@ choice! {
 
 impl Permission {
     /// Returns whether a client may use the feature.
-    #[must_use]
     pub fn allows(self, client_is_local: bool) -> bool {
         match self {
             Permission::No => false,
@@ -165,7 +161,6 @@ impl Permission {
 impl MaxmemoryPolicy {
     /// Returns the policy by which keys are evicted. Keys do not record when they were last
     /// modified, so their last use stands for that.
-    #[must_use]
     pub fn effective(self) -> MaxmemoryPolicy {
         match self {
             MaxmemoryPolicy::VolatileLrm => MaxmemoryPolicy::VolatileLru,
@@ -175,7 +170,6 @@ impl MaxmemoryPolicy {
     }
 
     /// Returns whether the policy evicts keys by access frequency.
-    #[must_use]
     pub fn is_lfu(self) -> bool {
         matches!(self, MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
     }

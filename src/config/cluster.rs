@@ -37,7 +37,6 @@ pub struct Member {
 
 impl Member {
     /// The server mode, as INFO and HELLO report it.
-    #[must_use]
     pub fn mode(&self) -> &'static str {
         if self.redirects { "cluster" } else { "standalone" }
     }
@@ -155,7 +154,6 @@ pub fn parse_address(text: &[u8]) -> Option<String> {
 
 /// Formats the address of a node's `cluster-port` as `host:port`, with an IPv6 address in brackets.
 /// Returns `None` if the host or the port is invalid.
-#[must_use]
 pub fn peer_address(host: &str, port: u16) -> Option<String> {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
     let is_name = !host.is_empty() && host.len() <= MAX_HOST_BYTES && host.bytes().all(fits);

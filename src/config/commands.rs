@@ -17,7 +17,6 @@ pub enum SetError {
 impl SetError {
     /// Creates the error for a valid value that could not be put into effect, such as a port that
     /// is in use.
-    #[must_use]
     pub fn failed(name: &[u8], reason: impl Into<String>) -> SetError {
         SetError::Failed { name: lossy(name), reason: reason.into() }
     }

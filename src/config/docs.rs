@@ -19,7 +19,6 @@ const EXAMPLE_HEAD: &str = "\
 ";
 
 /// Returns the text of redis.conf.example, which lists every directive with its default.
-#[must_use]
 pub fn example() -> String {
     let default = Config::default();
     let mut text = EXAMPLE_HEAD.to_owned();
@@ -92,7 +91,6 @@ values, but they have no effect. With their defaults:
 ";
 
 /// Returns the text of docs/configuration.md, which describes every directive.
-#[must_use]
 pub fn reference() -> String {
     let default = Config::default();
     let mut text = REFERENCE_HEAD.to_owned();
@@ -145,7 +143,6 @@ fn reference_entry(directive: &Directive, default: &Config) -> String {
 }
 
 /// Returns the part of `--help` that lists the flags.
-#[must_use]
 pub fn flags_help() -> String {
     let mut text = String::new();
     for section in SECTIONS {

@@ -38,13 +38,11 @@ impl EventClasses {
     /// The classes that the letter `A` stands for.
     const ALL: EventClasses = EventClasses(0b11_1111_1111 << 2);
 
-    #[must_use]
     pub const fn has(self, other: EventClasses) -> bool {
         self.0 & other.0 == other.0
     }
 
     /// Parses the directive's letters. Returns `None` if one of them is unknown.
-    #[must_use]
     pub fn parse(letters: &[u8]) -> Option<EventClasses> {
         letters.iter().try_fold(EventClasses::NONE, |all, letter| {
             let class = match letter {
@@ -63,7 +61,6 @@ impl EventClasses {
     }
 
     /// Returns the letters in Redis's format, in which `A` also hides `a`, `n`, `o` and `c`.
-    #[must_use]
     pub fn letters(self) -> String {
         let is_all = self.has(EventClasses::ALL);
         let is_hidden = |letter: char, class: EventClasses| {

@@ -132,7 +132,6 @@ impl Directive {
     }
 
     /// Returns whether the directive takes any number of arguments.
-    #[must_use]
     pub fn takes_words(&self) -> bool {
         matches!(self.kind, Kind::Words(_))
     }
@@ -187,13 +186,11 @@ impl Directive {
     }
 
     /// Returns the reason why the server cannot honour the current value, if there is one.
-    #[must_use]
     pub fn refusal(&self, config: &Config) -> Option<&'static str> {
         self.only_default.filter(|_| !self.is_default(config))
     }
 
     /// Returns whether the directive has its default value.
-    #[must_use]
     pub fn is_default(&self, config: &Config) -> bool {
         self.lines(config) == self.lines(&Config::default())
     }
@@ -215,7 +212,6 @@ impl Directive {
     }
 
     /// Returns the value for CONFIG GET.
-    #[must_use]
     pub fn show(&self, config: &Config) -> Vec<u8> {
         match &self.kind {
             Kind::YesNo { get, .. } => yes_no(get(config)).into(),
@@ -230,7 +226,6 @@ impl Directive {
     }
 
     /// Returns the lines of redis.conf that set the current value.
-    #[must_use]
     pub fn lines(&self, config: &Config) -> Vec<String> {
         let arguments = match &self.kind {
             Kind::YesNo { get, .. } => vec![yes_no(get(config)).to_owned()],
@@ -244,7 +239,6 @@ impl Directive {
     }
 
     /// Returns a description of the valid values, for the documentation.
-    #[must_use]
     pub fn syntax(&self) -> String {
         match &self.kind {
             Kind::Inert { default, .. } if self.only_default.is_some() => {

@@ -46,7 +46,6 @@ pub(super) const PERCENTILES: Words = Words {
 };
 
 /// Formats a percentile as INFO does, with up to six decimal places and without trailing zeros.
-#[must_use]
 pub fn percentile_text(percent: f64) -> String {
     let text = format!("{percent:.6}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()

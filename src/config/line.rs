@@ -155,7 +155,6 @@ fn unescape(escaped: u8) -> u8 {
 
 /// Formats a word in double quotes in the same way as Redis's `sdscatrepr`. The result is printable
 /// ASCII, so any bytes can be stored in a text file. [`split_words`] parses it.
-#[must_use]
 pub fn quote(word: &[u8]) -> String {
     let mut quoted = String::with_capacity(word.len() + 2);
     quoted.push('"');

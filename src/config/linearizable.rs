@@ -40,7 +40,6 @@ impl Default for Linearizable {
 
 impl Linearizable {
     /// Returns whether the key with this name is linearizable.
-    #[must_use]
     pub fn covers(&self, name: &[u8]) -> bool {
         self.prefixes.iter().any(|prefix| name.starts_with(prefix))
     }

@@ -26,7 +26,6 @@ impl Unit {
     }
 
     /// Formats a number for CONFIG GET, with sizes in bytes.
-    #[must_use]
     pub fn show(self, value: i128) -> String {
         match self {
             Unit::Plain | Unit::Memory => value.to_string(),
@@ -35,7 +34,6 @@ impl Unit {
     }
 
     /// Formats a number for CONFIG REWRITE, with the largest unit that divides the size.
-    #[must_use]
     pub fn write(self, value: i128) -> String {
         match self {
             Unit::Memory => write_memory(value),

@@ -3,7 +3,6 @@
 /// Converts a file to UTF-8 with line feeds. The file may have a byte-order mark, be encoded in
 /// UTF-16, or end its lines with carriage returns only. Without the conversion, the parser would
 /// see such a file as a single long comment.
-#[must_use]
 pub fn plain_text(file: Vec<u8>) -> Vec<u8> {
     let mut text = match file.as_slice() {
         [0xef, 0xbb, 0xbf, text @ ..] => text.to_vec(),

@@ -17,7 +17,6 @@ const UNREADABLE: &[u8] = b"# ??? ";
 /// the file are rewritten in place, and others are appended if they do not have their default
 /// value. Surplus lines are removed, and consecutive empty lines are merged. `include` lines are
 /// preserved, but included files are not read. Settings of modules are preserved, too.
-#[must_use]
 pub fn rewrite(old: &[u8], config: &Config, extent: Extent) -> Vec<u8> {
     let mut file = File::read(old);
     let default = Config::default();

@@ -232,7 +232,6 @@ const DEFAULT_SAVE_POINTS: [SavePoint; 3] = [
 impl Config {
     /// Returns the save points that apply. If the configuration has none, these are Redis's
     /// defaults without a log, and none with a log, which already contains all writes.
-    #[must_use]
     pub fn save_points(&self) -> &[SavePoint] {
         match &self.save {
             Some(points) => points,
@@ -242,7 +241,6 @@ impl Config {
     }
 
     /// Returns whether data is persisted, in a log or in snapshots.
-    #[must_use]
     pub fn keeps_data(&self) -> bool {
         self.appendonly || !self.save_points().is_empty()
     }
@@ -268,7 +266,6 @@ pub struct BindAddress {
 
 impl BindAddress {
     /// Returns the address for the resolver, in which wildcards are replaced by `0.0.0.0` and `::`.
-    #[must_use]
     pub fn host(&self) -> &str {
         match self.address.as_str() {
             "*" => "0.0.0.0",

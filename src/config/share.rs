@@ -13,7 +13,6 @@ pub enum Share {
 impl Share {
     /// Returns the size in bytes, where 0 means no limit. `whole_bytes` is the size to which a
     /// percentage refers.
-    #[must_use]
     pub fn of(self, whole_bytes: u64) -> u64 {
         match self {
             Share::Bytes(bytes) => bytes,

@@ -48,7 +48,6 @@ impl Default for Tls {
 
 impl Tls {
     /// Returns whether TLS 1.2 and TLS 1.3 are accepted.
-    #[must_use]
     pub fn versions(&self) -> (bool, bool) {
         let has = |version: &str| {
             self.protocols.is_empty()

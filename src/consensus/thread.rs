@@ -180,7 +180,6 @@ impl ConsensusThread {
     }
 
     /// Stops the thread. Returns false if its log could not be closed.
-    #[must_use]
     pub fn stop(self) -> bool {
         self.consensus.end();
         self.thread.join().unwrap_or(false)

@@ -158,7 +158,6 @@ fn is_behind<V: Value>(mine: Option<&Collections>, me: Replica, other: &Collecti
 
 impl Collections {
     /// The only collection, or `None` if there are none or several.
-    #[must_use]
     pub fn only(&self) -> Option<&dyn Members> {
         let mut each = self.each();
         each.next().filter(|_| each.next().is_none()).map(|(_, members)| members)
@@ -171,7 +170,6 @@ impl Collections {
     }
 
     /// The collection whose values are of type `V`.
-    #[must_use]
     pub fn get<V: Value>(&self) -> Option<&Collection<V>> {
         V::among(self).as_deref()
     }

@@ -28,7 +28,6 @@ pub struct Counter {
 
 impl Counter {
     /// A counter without a base, on which one replica has counted.
-    #[must_use]
     pub fn counted(replica: Replica, slot: Slot) -> Counter {
         let mut counter = Counter { created: slot.opened(), ..Counter::default() };
         counter.slots.get_or_insert_with(replica, || slot);
@@ -36,7 +35,6 @@ impl Counter {
     }
 
     /// A counter without a base, on which several replicas have counted.
-    #[must_use]
     pub fn merged(created: Stamp, slots: impl Iterator<Item = (Replica, Slot)>) -> Counter {
         let mut counter = Counter { created, ..Counter::default() };
         slots.for_each(|(replica, slot)| counter.put_slot(replica, slot));
@@ -44,31 +42,26 @@ impl Counter {
     }
 
     /// A counter with a base, if any, and no slots yet.
-    #[must_use]
     pub(super) fn summed(created: Stamp, base: Option<(Tag, &[u8])>) -> Counter {
         let base = base.map(|(tag, text)| Register::written(tag, Some(text.into())));
         Counter { created, base: base.unwrap_or_default(), ..Counter::default() }
     }
 
     /// A counter that holds only a forgotten base, which was written when the counter was created.
-    #[must_use]
     pub(super) fn forgotten(tag: Tag) -> Counter {
         let base = Register::written(tag, None);
         Counter { created: tag.stamp, base, ..Counter::default() }
     }
 
     /// Stamp at which the key last became a string.
-    #[must_use]
     pub fn created(&self) -> Stamp {
         self.created
     }
 
-    #[must_use]
     pub fn base(&self) -> &Register {
         &self.base
     }
 
-    #[must_use]
     pub fn slot(&self, replica: Replica) -> Option<&Slot> {
         self.slots.get(replica)
     }
@@ -78,7 +71,6 @@ impl Counter {
         self.slots.iter()
     }
 
-    #[must_use]
     pub fn float(&self, replica: Replica) -> Option<&FloatSlot> {
         self.floats.get(replica)
     }
@@ -89,13 +81,11 @@ impl Counter {
     }
 
     /// Whether there are float slots, including forgotten ones that are not collected yet.
-    #[must_use]
     pub fn has_floats(&self) -> bool {
         !self.floats.is_empty()
     }
 
     /// Whether the counter has a visible value.
-    #[must_use]
     pub fn has_value(&self) -> bool {
         self.base.is_live()
             || self.slots.iter().any(|(_, slot)| !slot.is_forgotten())
@@ -181,7 +171,6 @@ impl Counter {
 
     /// Whether [`Counter::collect_with_cells`] could drop anything, including the tags of fresh
     /// cells.
-    #[must_use]
     pub fn has_tombstones(&self) -> bool {
         self.has_forgotten() || self.has_fresh_cells()
     }
@@ -195,7 +184,6 @@ impl Counter {
 
     /// A hash that changes whenever more of what [`Counter::collect`] could drop is forgotten; 0 if
     /// nothing is.
-    #[must_use]
     pub(super) fn tombstones_hash(&self) -> u64 {
         if !self.has_forgotten() {
             return 0;
@@ -220,7 +208,6 @@ impl Counter {
     }
 
     /// The forgotten parts only.
-    #[must_use]
     pub fn only_tombstones(&self) -> Counter {
         let overlays = self.overlays.as_ref().map(|overlays| overlays.only_tombstones());
         let overlays = overlays.filter(|part| !part.is_blank()).map(Box::new);
@@ -243,7 +230,6 @@ impl Counter {
     }
 
     /// What the replica `me` alone has counted.
-    #[must_use]
     pub fn own(&self, me: Replica) -> LocalContribution {
         let float = self.floats.get(me).map(|slot| {
             let [(seq, sum), _] = slot.sums();
@@ -262,7 +248,6 @@ impl Counter {
     }
 
     /// What the replicas of a node have written and counted, without overlays.
-    #[must_use]
     pub fn written_by(&self, node: u32) -> Counter {
         let mut part = Counter::default();
         if self.base.tag().replica.node == node {
@@ -279,7 +264,6 @@ impl Counter {
     }
 
     /// Whether the visible value has a part that another node than this one has written.
-    #[must_use]
     pub fn has_other_writers(&self, node: u32) -> bool {
         let is_other = |replica: Replica| replica.node != node;
         self.base.get().is_some_and(|(tag, _)| is_other(tag.replica))
@@ -288,7 +272,6 @@ impl Counter {
     }
 
     /// Whether the counter has counts of the replica `me` that `known` lacks.
-    #[must_use]
     pub fn exceeds(&self, me: Replica, known: Option<&Counter>) -> bool {
         let slot = self.slots.get(me);
         let float = self.floats.get(me);
@@ -296,7 +279,6 @@ impl Counter {
             || float.is_some_and(|slot| slot.exceeds(known.and_then(|known| known.floats.get(me))))
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let slots = self.slots.iter().map(|(_, slot)| slot.opened());
         let floats = self.floats.iter().map(|(_, slot)| slot.opened());
@@ -305,7 +287,6 @@ impl Counter {
         slots.chain(floats).chain(overlays).chain(own).max().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         let wide: usize = self.slots.iter().map(|(_, slot)| slot.heap_bytes()).sum();
         let base = self.base.get().map_or(0, |(_, value)| value.len());

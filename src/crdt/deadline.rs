@@ -15,25 +15,21 @@ pub struct DeadlineRegister {
 
 impl DeadlineRegister {
     /// A register that was written once.
-    #[must_use]
     pub fn written(tag: Tag, at_ms: Option<u64>) -> DeadlineRegister {
         DeadlineRegister { tag, at_ms }
     }
 
     /// The deadline in Unix milliseconds, if there is one.
-    #[must_use]
     pub fn at_ms(&self) -> Option<u64> {
         self.at_ms
     }
 
     /// The tag of the latest write.
-    #[must_use]
     pub fn tag(&self) -> Tag {
         self.tag
     }
 
     /// Whether the deadline is at or before `now_ms`.
-    #[must_use]
     pub fn is_past(&self, now_ms: u64) -> bool {
         self.at_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }

@@ -74,7 +74,6 @@ impl Field {
     }
 
     /// The visible value, or `None` if nothing is live.
-    #[must_use]
     pub fn visible(&self) -> Option<Visible<'_>> {
         match &self.0 {
             Form::Nothing | Form::Forgotten { .. } => None,
@@ -115,7 +114,6 @@ impl Field {
     }
 
     /// The field as a [`Counter`].
-    #[must_use]
     pub fn to_counter(&self) -> Counter {
         match &self.0 {
             Form::Nothing => Counter::default(),

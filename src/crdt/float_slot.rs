@@ -19,7 +19,6 @@ pub struct FloatSlot {
 }
 
 impl FloatSlot {
-    #[must_use]
     pub fn new(opened: Stamp) -> FloatSlot {
         FloatSlot {
             opened,
@@ -44,7 +43,6 @@ impl FloatSlot {
     }
 
     /// The sum of the additions that are not forgotten.
-    #[must_use]
     pub fn value(&self) -> Decimal {
         &self.sum - &self.sum_forgotten
     }
@@ -56,37 +54,31 @@ impl FloatSlot {
     }
 
     /// Whether everything in the slot is forgotten.
-    #[must_use]
     pub fn is_forgotten(&self) -> bool {
         self.seq == self.seq_forgotten
     }
 
-    #[must_use]
     pub fn opened(&self) -> Stamp {
         self.opened
     }
 
     /// Returns the number and sum of all additions, and the number and sum of the forgotten ones.
-    #[must_use]
     pub fn sums(&self) -> [(u64, &Decimal); 2] {
         [(self.seq, &self.sum), (self.seq_forgotten, &self.sum_forgotten)]
     }
 
     /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
-    #[must_use]
     pub fn tombstone(&self) -> FloatSlot {
         FloatSlot { seq: self.seq_forgotten, sum: self.sum_forgotten.clone(), ..self.clone() }
     }
 
     /// Whether anything in the slot is forgotten.
-    #[must_use]
     pub fn has_forgotten(&self) -> bool {
         self.seq_forgotten > 0
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
     /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
-    #[must_use]
     pub fn exceeds(&self, known: Option<&FloatSlot>) -> bool {
         match known {
             None => !self.is_forgotten(),

@@ -18,51 +18,42 @@ pub struct Incarnation {
 }
 
 impl Incarnation {
-    #[must_use]
     pub fn new(id: Tag) -> Incarnation {
         let (deadline, counter) = (DeadlineRegister::default(), Counter::default());
         Incarnation { id, deadline, counter, collections: Collections::default() }
     }
 
     /// The tag of the deadline that ended the previous incarnation; `Tag::NEVER` for the first.
-    #[must_use]
     pub fn id(&self) -> Tag {
         self.id
     }
 
-    #[must_use]
     pub fn deadline(&self) -> &DeadlineRegister {
         &self.deadline
     }
 
-    #[must_use]
     pub fn counter(&self) -> &Counter {
         &self.counter
     }
 
-    #[must_use]
     pub fn collections(&self) -> &Collections {
         &self.collections
     }
 
-    #[must_use]
     pub fn set(&self) -> Option<&Set> {
         self.members()
     }
 
     /// The collection whose values are of type `V`, if there is one.
-    #[must_use]
     pub fn members<V: Value>(&self) -> Option<&Collection<V>> {
         self.collections.get()
     }
 
-    #[must_use]
     pub fn is_past(&self, now_ms: u64) -> bool {
         self.deadline.is_past(now_ms)
     }
 
     /// Whether a delta has no news of this incarnation.
-    #[must_use]
     pub fn reports_nothing(&self) -> bool {
         self.deadline == DeadlineRegister::default()
             && self.counter == Counter::default()

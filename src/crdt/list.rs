@@ -38,7 +38,6 @@ pub enum Side {
 pub struct Item(Box<[u8]>);
 
 impl Item {
-    #[must_use]
     pub fn text(&self) -> &[u8] {
         &self.0
     }
@@ -61,12 +60,10 @@ pub struct Writer {
 }
 
 impl Writer {
-    #[must_use]
     pub fn new(write: Write) -> Writer {
         Writer { write, elements: 0 }
     }
 
-    #[must_use]
     pub fn write(&self) -> &Write {
         &self.write
     }
@@ -117,25 +114,21 @@ impl Ordered for List {
 
 impl List {
     /// The position of the element at `index`.
-    #[must_use]
     pub fn place(&self, index: usize) -> Option<&Name> {
         self.index().0.get(index)
     }
 
     /// The text of the element at `index`.
-    #[must_use]
     pub fn text(&self, index: usize) -> Option<&[u8]> {
         self.text_in(self.place(index)?)
     }
 
     /// The text of the element at a position.
-    #[must_use]
     pub fn text_in(&self, place: &[u8]) -> Option<&[u8]> {
         Some(self.value(place)?.either(|packed| packed.bytes, Item::text))
     }
 
     /// The texts of the elements at `indexes`. Indexes past the end are ignored.
-    #[must_use]
     pub fn texts(&self, indexes: Range<usize>) -> Texts<'_> {
         Texts { list: self, places: self.index().0.range(indexes) }
     }
@@ -147,7 +140,6 @@ impl List {
 
     /// A list of these texts, as if one write had pushed them to a list that became one at
     /// `created`.
-    #[must_use]
     pub fn of_texts<'t>(
         created: Stamp,
         write: &Write,
@@ -164,7 +156,6 @@ impl List {
 
     /// The elements of all incarnations of a key that have not expired, under the names that they
     /// have there.
-    #[must_use]
     pub fn of_all_incarnations(key: &Key, now_ms: u64) -> List {
         let mut all = List::default();
         key.members(now_ms).for_each(|list: &List| {

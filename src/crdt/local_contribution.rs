@@ -53,7 +53,6 @@ pub struct LocalFloat {
 
 impl LocalContribution {
     /// Returns the recorded contribution to a member.
-    #[must_use]
     pub fn member(&self, kind: Kind, name: &[u8]) -> Option<&LocalContribution> {
         self.members.as_ref()?.get(&(kind, name.to_vec()))
     }
@@ -72,13 +71,11 @@ impl LocalContribution {
     }
 
     /// Number of members with a recorded contribution.
-    #[must_use]
     pub fn members_noted(&self) -> usize {
         self.members.as_ref().map_or(0, |members| members.len())
     }
 
     /// Approximate heap bytes of the recorded contributions to members.
-    #[must_use]
     pub fn members_bytes(&self) -> usize {
         let members = self.members.iter().flat_map(|members| members.keys());
         members
@@ -87,7 +84,6 @@ impl LocalContribution {
     }
 
     /// Returns only the slots that were opened at or before `since`.
-    #[must_use]
     pub fn opened_by(&self, since: Stamp) -> LocalContribution {
         let float = self.float.clone().filter(|float| float.opened <= since);
         match self.opened <= since {
@@ -97,7 +93,6 @@ impl LocalContribution {
     }
 
     /// Returns the sum of all counts, integers and floats, that are newer than the copy `before`.
-    #[must_use]
     pub fn since(&self, before: &LocalContribution) -> Decimal {
         let (mut added, mut subtracted) = (self.added, self.subtracted);
         if self.opened == before.opened {

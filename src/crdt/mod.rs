@@ -101,7 +101,6 @@ impl Tombstones {
     pub const KEEP: Tombstones = Tombstones::Keep(GcEpoch(0));
 
     /// The GC epoch in which new tombstones are recorded.
-    #[must_use]
     pub fn gc_epoch(self) -> GcEpoch {
         match self {
             Tombstones::Keep(gc_epoch) => gc_epoch,
@@ -121,12 +120,10 @@ pub struct Write {
 }
 
 impl Write {
-    #[must_use]
     pub fn replica(&self) -> Replica {
         self.tag.replica
     }
 
-    #[must_use]
     pub fn stamp(&self) -> Stamp {
         self.tag.stamp
     }

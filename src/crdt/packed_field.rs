@@ -161,12 +161,10 @@ fn sum(slot: PlainSlot) -> i128 {
 
 impl<'a> Visible<'a> {
     /// The visible value of a field in the form in which it is held.
-    #[must_use]
     pub fn of(field: Either<PackedValue<'a>, &'a Field>) -> Option<Visible<'a>> {
         field.either(|packed| Some(Visible::of_packed(packed)), Field::visible)
     }
 
-    #[must_use]
     pub fn of_packed(field: PackedValue<'a>) -> Visible<'a> {
         match field.kind {
             TEXT => Visible::Text(field.bytes),

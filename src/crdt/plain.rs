@@ -27,13 +27,11 @@ pub struct PlainSlot {
 }
 
 impl Plain<'_> {
-    #[must_use]
     pub fn to_key(&self) -> Key {
         Key::first_incarnation(self.deadline, self.to_counter(), Collections::default())
     }
 
     /// The string in the key, without the deadline.
-    #[must_use]
     pub fn to_counter(&self) -> Counter {
         let slot = self.counted.map(|counted| counted.to_slot());
         match (self.base, slot) {
@@ -48,7 +46,6 @@ impl Plain<'_> {
         }
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let counted = self.counted.map_or(Stamp::NEVER, |counted| counted.opened);
         self.created.max(counted).max(self.deadline.tag().stamp)
@@ -56,7 +53,6 @@ impl Plain<'_> {
 }
 
 impl PlainSlot {
-    #[must_use]
     pub fn to_slot(self) -> Slot {
         Slot::of(self.opened, [u128::from(self.added), u128::from(self.subtracted), 0, 0])
     }

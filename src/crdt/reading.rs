@@ -25,7 +25,6 @@ pub enum Visible<'a> {
 }
 
 impl Visible<'_> {
-    #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
         match self {
             Visible::Integer(value) => value.to_string().into_bytes(),
@@ -62,7 +61,6 @@ pub struct LayeredBase<'a> {
 }
 
 impl LayeredBase<'_> {
-    #[must_use]
     pub fn len_bytes(&self) -> usize {
         let bits = self.bits.iter().map(|bits| bits.shown().len_bytes()).max().unwrap_or(0);
         bits.max(self.base.len())
@@ -140,7 +138,6 @@ impl<'a> Reading<'a> {
 
     /// Returns the base and the bits over it, from which sections can be read without building the
     /// whole text. Returns `None` if there are no bits, or if counts are visible too.
-    #[must_use]
     pub fn layered(self) -> Option<LayeredBase<'a>> {
         if self.counted || self.bits.is_empty() {
             return None;
@@ -150,7 +147,6 @@ impl<'a> Reading<'a> {
 
     /// The rank of a register, if registers are visible, alone or over a dense HyperLogLog.
     /// (Whether a sparse one is valid takes reading all of it.)
-    #[must_use]
     pub fn rank(&self, register: u16) -> Option<u8> {
         let below = match self.base {
             None => 0,
@@ -169,7 +165,6 @@ impl<'a> Reading<'a> {
     }
 
     /// The ranks of all registers, if registers are visible, alone or over a HyperLogLog.
-    #[must_use]
     pub fn ranks(&self) -> Option<Box<hll::Ranks>> {
         if self.registers.is_empty() || self.hides_registers() {
             return None;
@@ -215,7 +210,6 @@ impl<'a> Reading<'a> {
     }
 
     /// Parses the text of a base as a number, to which counts can be added.
-    #[must_use]
     pub fn number_of(text: &[u8]) -> Option<Decimal> {
         match Base::parse(text) {
             Base::Integer(value) => Some(Decimal::from(i128::from(value))),
@@ -230,7 +224,6 @@ impl<'a> Reading<'a> {
     /// The flag matters if that number is 0: it is true if the value can stay as it is. It is false
     /// if a missing value must still be created, or if a text such as `3.0` must still become `3`
     /// (`to_text`).
-    #[must_use]
     pub fn difference_to(
         visible: Option<&Visible<'_>>,
         to: &Decimal,

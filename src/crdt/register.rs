@@ -16,24 +16,20 @@ pub struct Register {
 
 impl Register {
     /// A register that was written once; `None` if the value is forgotten.
-    #[must_use]
     pub fn written(tag: Tag, value: Option<Box<[u8]>>) -> Register {
         Register { tag, value }
     }
 
     /// The value and its tag, unless the value is forgotten or was never written.
-    #[must_use]
     pub fn get(&self) -> Option<(Tag, &[u8])> {
         self.value.as_ref().map(|value| (self.tag, &**value))
     }
 
-    #[must_use]
     pub fn is_live(&self) -> bool {
         self.value.is_some()
     }
 
     /// The latest tag seen, even if its value is forgotten.
-    #[must_use]
     pub fn tag(&self) -> Tag {
         self.tag
     }
@@ -68,7 +64,6 @@ impl Register {
     }
 
     /// The tag of a forgotten value alone; a blank register if the value is live.
-    #[must_use]
     pub fn tombstone(&self) -> Register {
         let tag = if self.is_live() { Tag::NEVER } else { self.tag };
         Register { tag, value: None }

@@ -31,7 +31,6 @@ pub struct RepeatedSlot {
 impl RepeatedSlot {
     /// The replica of the slot that cancels the counts. It has the writer's node id, so that the
     /// node's contribution is reported without them.
-    #[must_use]
     pub fn canceller(&self) -> Replica {
         let seed = (u128::from(self.period) << 32 | u128::from(self.writer.epoch)).to_le_bytes();
         Replica { epoch: xxh3_64(&seed) as u32, ..self.writer }
@@ -48,7 +47,6 @@ pub trait Cancel: Value {
 
 impl Counter {
     /// The state that cancels these counts when it is merged; `None` if they are cancelled already.
-    #[must_use]
     pub fn cancellation(&self, repeats: &Repeats<i64>) -> Option<Counter> {
         let RepeatedSlot { writer, opened, .. } = repeats.slot;
         let slot_of = |replica| self.slot(replica).filter(|slot| slot.opened() == opened);

@@ -17,7 +17,6 @@ impl<T> Default for ReplicaMap<T> {
 }
 
 impl<T> ReplicaMap<T> {
-    #[must_use]
     pub fn get(&self, replica: Replica) -> Option<&T> {
         self.find(replica).ok().map(|at| &self.entries[at].1)
     }
@@ -62,18 +61,15 @@ impl<T> ReplicaMap<T> {
         self.entries.retain(|(replica, value)| keep(*replica, value));
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
     /// Heap memory of the map in bytes, without that of its values.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.entries.capacity() * size_of::<(Replica, T)>()
     }

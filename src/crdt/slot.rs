@@ -34,7 +34,6 @@ enum Sums {
 }
 
 impl Slot {
-    #[must_use]
     pub fn new(opened: Stamp) -> Slot {
         Slot { opened, sums: Sums::Narrow([0; 4]) }
     }
@@ -48,19 +47,16 @@ impl Slot {
         slot
     }
 
-    #[must_use]
     pub fn opened(&self) -> Stamp {
         self.opened
     }
 
     /// The sum of all additions (P of the PN-Counter).
-    #[must_use]
     pub fn added(&self) -> u128 {
         self.get(Sum::Added)
     }
 
     /// The sum of all subtractions (N of the PN-Counter).
-    #[must_use]
     pub fn subtracted(&self) -> u128 {
         self.get(Sum::Subtracted)
     }
@@ -76,7 +72,6 @@ impl Slot {
 
     /// The slot in its compact form. Returns `None` if nothing was counted, something is forgotten,
     /// or a sum takes more than 64 bits.
-    #[must_use]
     pub fn plain(&self) -> Option<PlainSlot> {
         let Sums::Narrow([added, subtracted, 0, 0]) = self.sums else { return None };
         let (opened, is_counted) = (self.opened, (added, subtracted) != (0, 0));
@@ -84,7 +79,6 @@ impl Slot {
     }
 
     /// The sum of what is not forgotten: (p − p_forgotten) − (n − n_forgotten).
-    #[must_use]
     pub fn value(&self) -> i128 {
         let added = self.added().saturating_sub(self.get(Sum::AddedForgotten));
         let subtracted = self.subtracted().saturating_sub(self.get(Sum::SubtractedForgotten));
@@ -99,34 +93,29 @@ impl Slot {
     }
 
     /// Whether everything in the slot is forgotten. This includes a slot that never counted.
-    #[must_use]
     pub fn is_forgotten(&self) -> bool {
         self.added() == self.get(Sum::AddedForgotten)
             && self.subtracted() == self.get(Sum::SubtractedForgotten)
     }
 
     /// The sums of additions and subtractions, then how much of each is forgotten.
-    #[must_use]
     pub fn sums(&self) -> [u128; 4] {
         SUMS.map(|sum| self.get(sum))
     }
 
     /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
-    #[must_use]
     pub fn tombstone(&self) -> Slot {
         let [_, _, added, subtracted] = self.sums();
         Slot::of(self.opened, [added, subtracted, added, subtracted])
     }
 
     /// Whether anything in the slot is forgotten.
-    #[must_use]
     pub fn has_forgotten(&self) -> bool {
         self.get(Sum::AddedForgotten) > 0 || self.get(Sum::SubtractedForgotten) > 0
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
     /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
-    #[must_use]
     pub fn exceeds(&self, known: Option<&Slot>) -> bool {
         match known {
             None => !self.is_forgotten(),
@@ -168,7 +157,6 @@ impl Slot {
     }
 
     /// Bytes of heap beyond the slot itself.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         match self.sums {
             Sums::Narrow(_) => 0,

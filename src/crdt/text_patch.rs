@@ -25,7 +25,6 @@ pub struct TextPatch<'a> {
 impl TextPatch<'_> {
     /// Whether the patch applies to a text with the tag `written`. Texts that were written later
     /// already contain the change.
-    #[must_use]
     pub fn applies_to(&self, written: Tag) -> bool {
         written.replica == self.replica && self.from <= written.stamp && written.stamp < self.stamp
     }
@@ -43,7 +42,6 @@ impl TextPatch<'_> {
 
     /// The text of `key` after the change, as a state that can be merged into `key`. Returns `None`
     /// if the patch does not apply.
-    #[must_use]
     pub fn patched(&self, key: &Key) -> Option<Key> {
         let first = key.incarnations().iter().find(|incarnation| incarnation.id() == Tag::NEVER)?;
         let (_, text) = first.counter().base().get().filter(|(tag, _)| self.applies_to(*tag))?;

@@ -42,7 +42,6 @@ macro_rules! kind {
             pub const ALL: &[Kind] = &[Kind::String, $($(#[$only])* Kind::$kind,)*];
 
             /// The name that TYPE replies.
-            #[must_use]
             pub fn name(self) -> &'static str {
                 match self {
                     Kind::String => "string",
@@ -56,7 +55,6 @@ for_collection_types!(kind);
 
 impl Kind {
     /// The type with this name, in any case.
-    #[must_use]
     pub fn named(name: &[u8]) -> Option<Kind> {
         Kind::ALL.iter().copied().find(|kind| kind.name().as_bytes().eq_ignore_ascii_case(name))
     }

@@ -31,13 +31,11 @@ pub struct Checkpoint {
 
 impl Encoder {
     /// Begins a batch. `base` should be close to the stamps of most writes in it.
-    #[must_use]
     pub fn new(base: Stamp) -> Encoder {
         Encoder::reusing(base, Vec::new())
     }
 
     /// As [`Encoder::new`], in the memory of a buffer whose contents are dropped.
-    #[must_use]
     pub fn reusing(base: Stamp, mut out: Vec<u8>) -> Encoder {
         out.clear();
         put_varint(&mut out, base.ms());
@@ -45,23 +43,19 @@ impl Encoder {
     }
 
     /// Number of bytes written so far.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.out.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
     }
 
-    #[must_use]
     pub fn finish(self) -> Vec<u8> {
         self.out
     }
 
     /// The present position, to which [`Encoder::roll_back`] can return.
-    #[must_use]
     pub fn checkpoint(&self) -> Checkpoint {
         Checkpoint { bytes: self.out.len(), replicas: self.replicas.len() as u64 }
     }
@@ -164,13 +158,11 @@ impl<'a> Decoder<'a> {
     }
 
     /// The batch's time (Unix ms), close to when most of it was written.
-    #[must_use]
     pub fn base_ms(&self) -> u64 {
         self.base_ms
     }
 
     /// Whether everything was read.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.reader.is_empty()
     }

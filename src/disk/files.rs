@@ -58,13 +58,11 @@ impl Files {
     }
 
     /// Whether there are files that an earlier process has written.
-    #[must_use]
     pub fn exist(&self) -> bool {
         self.identity().is_some()
     }
 
     /// Whether the files contain any records or a snapshot.
-    #[must_use]
     pub fn has_data(&self) -> bool {
         let Found { snapshot, segments, .. } = &self.found;
         snapshot.is_some() || segments.iter().any(|segment| segment.bytes > HEADER_BYTES as u64)

@@ -103,7 +103,6 @@ impl DiskThread {
 
     /// Writes all remaining changes and ends the thread; returns whether everything is on disk.
     /// Failures have been logged. The caller has stopped serving clients.
-    #[must_use]
     pub fn stop(self) -> bool {
         self.disk.end();
         self.thread.join().unwrap_or(false)

@@ -38,7 +38,6 @@ pub struct Load {
 }
 
 impl Totals {
-    #[must_use]
     pub fn of(node: &Node) -> Totals {
         let (totals, cpu) = (node.stats.totals(), system::cpu_times());
         let mut latencies = Latencies::default();
@@ -60,7 +59,6 @@ impl Totals {
 
 impl Load {
     /// Computes the load from the totals at two moments, of which the second is now.
-    #[must_use]
     pub fn between(before: &Totals, now: &Totals) -> Load {
         let elapsed = now.at.zip(before.at).map(|(now, before)| now.duration_since(before));
         let seconds = elapsed.map_or(1.0, |elapsed| elapsed.as_secs_f64().max(0.001));
@@ -83,7 +81,6 @@ impl Load {
         }
     }
 
-    #[must_use]
     pub fn to_json(&self) -> Value {
         let rounded = |value: f64| (value * 1000.0).round() / 1000.0;
         json!({

@@ -67,7 +67,6 @@ pub fn run_replicated(
 
 /// Whether a command may change a key that is copied. Any argument of an unknown command may be a
 /// key.
-#[must_use]
 pub fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
     match registry::named(args).map(|entry| find_keys(entry, args)) {
         Some(keys) if keys.is_empty() => true,
@@ -77,7 +76,6 @@ pub fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
 }
 
 /// The database to which COPY writes, if it names one.
-#[must_use]
 pub fn copy_database(args: Args<'_>) -> Option<u16> {
     // If the option is repeated, the last one counts.
     let option = (3..args.len()).rfind(|at| is(args, *at, "db"))?;

@@ -29,7 +29,6 @@ impl Directory {
         Ok(Directory { path })
     }
 
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -25,7 +25,6 @@ pub(super) const PAIR_FRAME_BYTES: usize = HEAD_BYTES + PAIR_BYTES;
 pub struct RecordKind(u8);
 
 impl RecordKind {
-    #[must_use]
     pub const fn new(number: u8) -> Option<RecordKind> {
         match number {
             MARK | GAP => None,
@@ -33,7 +32,6 @@ impl RecordKind {
         }
     }
 
-    #[must_use]
     pub const fn number(self) -> u8 {
         self.0
     }

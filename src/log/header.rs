@@ -50,7 +50,6 @@ impl FileKind {
 }
 
 impl Header {
-    #[must_use]
     pub fn encode(&self, kind: FileKind) -> Vec<u8> {
         self.encode_as(kind.magic())
     }

@@ -15,14 +15,12 @@ fn affixes(kind: FileKind) -> (&'static str, &'static str) {
 
 /// Returns the name of a file. `number` is the first record of a segment, or the first record that
 /// a snapshot does not cover.
-#[must_use]
 pub fn file_name(kind: FileKind, number: u64) -> String {
     let (before, behind) = affixes(kind);
     format!("{before}{number:020}{behind}")
 }
 
 /// Parses the name of a segment or snapshot. Returns `None` for any other file.
-#[must_use]
 pub fn parse_name(name: &str) -> Option<(FileKind, u64)> {
     [FileKind::Segment, FileKind::Snapshot].into_iter().find_map(|kind| {
         let (before, behind) = affixes(kind);

@@ -71,13 +71,11 @@ impl<R: ReadAt> SegmentReader<R> {
         })
     }
 
-    #[must_use]
     pub fn header(&self) -> Header {
         self.header
     }
 
     /// Returns the reader's position in the file.
-    #[must_use]
     pub fn offset(&self) -> u64 {
         self.window.position()
     }
@@ -88,25 +86,21 @@ impl<R: ReadAt> SegmentReader<R> {
     }
 
     /// Returns the number of bytes after the reader's position.
-    #[must_use]
     pub fn rest(&self) -> u64 {
         self.window.rest()
     }
 
     /// Returns the number that the next record has, if there is one.
-    #[must_use]
     pub fn next_number(&self) -> u64 {
         self.next
     }
 
     /// Returns the last record that is known to be durable from what was read so far.
-    #[must_use]
     pub fn durable(&self) -> u64 {
         self.durable
     }
 
     /// Returns how many records a repair had left out of the part that was read so far.
-    #[must_use]
     pub fn left_out(&self) -> u64 {
         self.left_out
     }

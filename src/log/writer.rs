@@ -137,38 +137,32 @@ impl<S: Storage> Writer<S> {
     }
 
     /// Returns the number of the last record that was appended.
-    #[must_use]
     pub fn appended(&self) -> u64 {
         self.frames.appended()
     }
 
     /// Returns the last record that was written to the file. It survives a crash of the process,
     /// but not of the machine. Falls back to [`Writer::durable`] when a segment is abandoned.
-    #[must_use]
     pub fn written(&self) -> u64 {
         self.frames.written()
     }
 
     /// Returns the last durable record, or 0 before the first commit. The number never decreases.
-    #[must_use]
     pub fn durable(&self) -> u64 {
         if self.has_begun { self.frames.durable() } else { 0 }
     }
 
     /// Returns the size of the records that are not durable yet.
-    #[must_use]
     pub fn buffered_bytes(&self) -> usize {
         self.frames.bytes()
     }
 
     /// Returns the memory that is allocated for records that are not durable yet.
-    #[must_use]
     pub fn capacity_bytes(&self) -> usize {
         self.frames.capacity_bytes()
     }
 
     /// Returns whether the last write or sync failed. The caller decides when to try again.
-    #[must_use]
     pub fn is_failing(&self) -> bool {
         self.is_failing
     }
@@ -343,7 +337,6 @@ impl Fault {
     }
 
     /// Returns whether the operation failed because the disk or quota is full.
-    #[must_use]
     pub fn is_disk_full(&self) -> bool {
         matches!(self.error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
     }

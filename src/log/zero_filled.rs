@@ -55,14 +55,12 @@ pub fn is_zero_fill<S: Storage>(storage: &S, tail: &TornTail) -> io::Result<bool
 }
 
 impl<S> ZeroFilled<S> {
-    #[must_use]
     pub fn new(storage: S) -> ZeroFilled<S> {
         ZeroFilled::with_step(storage, STEP_BYTES)
     }
 
     /// Creates storage that writes `step_bytes` of zeros ahead at once. Tests use this because
     /// their segments are short.
-    #[must_use]
     pub fn with_step(storage: S, step_bytes: u64) -> ZeroFilled<S> {
         ZeroFilled { storage, step_bytes }
     }

@@ -22,20 +22,17 @@ thread_local! {
 }
 
 /// Bytes that are allocated now.
-#[must_use]
 pub fn used_bytes() -> u64 {
     UNTOLD.with(|untold| tell(untold.take()));
     u64::try_from(USED.load(Ordering::Relaxed)).unwrap_or(0)
 }
 
 /// The highest value that [`used_bytes`] has had.
-#[must_use]
 pub fn peak_bytes() -> u64 {
     u64::try_from(PEAK.load(Ordering::Relaxed)).unwrap_or(0).max(used_bytes())
 }
 
 /// Resident set size of the process in bytes; 0 if the system does not report it.
-#[must_use]
 pub fn resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

@@ -5,7 +5,6 @@ use std::io;
 
 /// The text of an error on a connection. Rustls's own text about the dates of a certificate has the
 /// present time, so that each attempt would seem to fail for a new reason.
-#[must_use]
 pub fn failure_text(error: &io::Error) -> String {
     let text = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(Error::InvalidCertificate(Invalid::Expired | Invalid::ExpiredContext { .. })) => {

@@ -69,7 +69,6 @@ impl Stream {
     }
 
     /// Whether both sides have chosen this protocol in the TLS handshake (ALPN).
-    #[must_use]
     pub fn has_agreed_on(&self, protocol: &[u8]) -> bool {
         matches!(self, Stream::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(protocol))
     }
@@ -104,7 +103,6 @@ impl Stream {
 
     /// Whether TLS holds encrypted bytes that the socket has not accepted yet. They are sent by
     /// [`AsyncWrite::poll_flush`].
-    #[must_use]
     pub fn is_unflushed(&self) -> bool {
         matches!(self, Stream::Tls(stream) if stream.get_ref().1.wants_write())
     }

@@ -95,7 +95,6 @@ fn is_absent(error: &io::Error) -> bool {
 
 /// Whether accepting failed because file descriptors or memory are exhausted. The caller has to
 /// pause before it accepts again, or it would spin.
-#[must_use]
 pub fn is_exhausted(error: &io::Error) -> bool {
     // ENFILE, EMFILE, ENOBUFS, ENOMEM: the standard library has an `ErrorKind` for few of them.
     matches!(error.raw_os_error(), Some(23 | 24 | 105 | 12))

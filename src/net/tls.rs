@@ -69,7 +69,6 @@ pub struct PeerContexts {
 
 impl Tls {
     /// Returns the contexts for new connections.
-    #[must_use]
     pub fn contexts(&self) -> Option<Arc<Contexts>> {
         self.0.read().clone()
     }

@@ -19,7 +19,6 @@ pub struct Account {
 }
 
 impl Account {
-    #[must_use]
     pub fn new(name: &[u8], user: User) -> Account {
         let unrestricted = AtomicBool::new(user.is_unrestricted());
         let user = RwLock::new(Arc::new(user));
@@ -27,19 +26,16 @@ impl Account {
     }
 
     /// Whether the user may do everything. This costs one atomic load.
-    #[must_use]
     pub fn is_unrestricted(&self) -> bool {
         self.unrestricted.load(Acquire)
     }
 
     /// Whether there is no key that the user may not write.
-    #[must_use]
     pub fn writes_all_keys(&self) -> bool {
         self.is_unrestricted() || self.user().writes_all_keys()
     }
 
     /// The user's current permissions.
-    #[must_use]
     pub fn user(&self) -> Arc<User> {
         self.user.read().clone()
     }
@@ -75,7 +71,6 @@ pub struct Access {
 impl Access {
     /// Creates only the default user, who may do everything. `password` is the value of
     /// `requirepass`.
-    #[must_use]
     pub fn new(password: Option<&[u8]>) -> Access {
         let default = Arc::new(Account::new(DEFAULT_USER, User::default_user(password)));
         let access = Access {
@@ -90,25 +85,21 @@ impl Access {
     }
 
     /// The user that every new connection has.
-    #[must_use]
     pub fn default_account(&self) -> &Arc<Account> {
         &self.default
     }
 
     /// Whether new connections are authenticated at once, as the default user.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.open.load(Relaxed)
     }
 
     /// The user of this name.
-    #[must_use]
     pub fn get(&self, name: &[u8]) -> Option<Arc<Account>> {
         self.accounts.read().get(name).cloned()
     }
 
     /// All users, sorted by name.
-    #[must_use]
     pub fn all(&self) -> Vec<Arc<Account>> {
         self.accounts.read().values().cloned().collect()
     }
@@ -198,7 +189,6 @@ impl Access {
     }
 
     /// At most `count` entries of the log of denied requests, the latest first.
-    #[must_use]
     pub fn log(&self, count: usize) -> Vec<LogEntry> {
         self.log.lock().latest(count)
     }

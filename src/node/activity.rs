@@ -74,13 +74,11 @@ impl Activity {
     }
 
     /// Number of commands queued for EXEC; `None` outside of MULTI.
-    #[must_use]
     pub fn queued(&self) -> Option<u32> {
         self.queued.load(Relaxed).checked_sub(1)
     }
 
     /// The last command's index in the registry; `None` before the first command.
-    #[must_use]
     pub fn last_command(&self) -> Option<usize> {
         (self.last_command.load(Relaxed) as usize).checked_sub(1)
     }

@@ -47,7 +47,6 @@ impl Background {
     }
 
     /// The figures as of `now`.
-    #[must_use]
     pub fn figures(&self, now: Instant) -> BackgroundFigures {
         let state = self.state.lock();
         let since = state.over_limit_since;

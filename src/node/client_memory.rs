@@ -59,7 +59,6 @@ impl Clients {
     }
 
     /// Number of clients that were evicted.
-    #[must_use]
     pub fn evicted(&self) -> u64 {
         self.memory.evicted.load(Relaxed)
     }

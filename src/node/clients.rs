@@ -63,7 +63,6 @@ pub struct ClientNames {
 
 impl ClientNames {
     /// The name of the client's user.
-    #[must_use]
     pub fn user(&self) -> &[u8] {
         self.account.as_ref().map_or(DEFAULT_USER, |account| &account.name)
     }
@@ -95,7 +94,6 @@ pub struct ClientHandle {
 }
 
 impl ClientHandle {
-    #[must_use]
     pub fn new(id: u64, new: NewClient) -> ClientHandle {
         let activity = Activity::default();
         activity.last_interaction_ms.store(new.created_ms, Relaxed);
@@ -120,7 +118,6 @@ impl ClientHandle {
 
     /// Creates the stand-in for a client of the node `node`, which forwards its requests. It may do
     /// everything until that node names the client's user.
-    #[must_use]
     pub fn forwarded(id: u64, node: u32) -> ClientHandle {
         let (addr, laddr) = (format!("node-{node:08x}"), String::new());
         let new = NewClient { addr, laddr, unix_socket: false, created_ms: unix_ms() };
@@ -132,7 +129,6 @@ impl ClientHandle {
     }
 
     /// The memory of the connection's buffers and of this struct.
-    #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let activity = &self.activity;
         std::mem::size_of::<ClientHandle>()
@@ -148,13 +144,11 @@ impl ClientHandle {
     }
 
     /// The stored bits of [`flag`].
-    #[must_use]
     pub fn flags(&self) -> u32 {
         self.flags.load(Acquire)
     }
 
     /// All bits of [`flag`], including those that are computed: MULTI and DIRTY.
-    #[must_use]
     pub fn flags_shown(&self) -> u32 {
         let multi = if self.activity.queued().is_some() { flag::MULTI } else { 0 };
         let is_dirty = self.watch.lock().as_ref().is_some_and(|watch| watch.has_changed());
@@ -162,7 +156,6 @@ impl ClientHandle {
     }
 
     /// The client's record of watched keys, created if there is none.
-    #[must_use]
     pub fn watch(&self) -> Arc<Watch> {
         self.watch.lock().get_or_insert_default().clone()
     }
@@ -174,7 +167,6 @@ impl ClientHandle {
     }
 
     /// Whether any bit of `flag` is set.
-    #[must_use]
     pub fn has(&self, flag: u32) -> bool {
         self.flags() & flag != 0
     }
@@ -200,7 +192,6 @@ impl ClientHandle {
         self.wake.notify_one();
     }
 
-    #[must_use]
     pub fn killed(&self) -> bool {
         self.has(flag::KILLED)
     }
@@ -245,12 +236,10 @@ impl ClientHandle {
     }
 
     /// Whether CLIENT UNBLOCK has ended the waiting.
-    #[must_use]
     pub fn is_unblocked(&self) -> bool {
         how_unblocked(self.waiting.load(Acquire)).is_some()
     }
 
-    #[must_use]
     pub fn names(&self) -> ClientNames {
         self.names.lock().clone()
     }
@@ -260,13 +249,11 @@ impl ClientHandle {
     }
 
     /// The authenticated user; `None` is the default user.
-    #[must_use]
     pub fn account(&self) -> Option<Arc<Account>> {
         self.names.lock().account.clone()
     }
 
     /// Whether the client is authenticated as this user.
-    #[must_use]
     pub fn is_of(&self, account: &Arc<Account>) -> bool {
         let names = self.names.lock();
         let own = names.account.as_ref();
@@ -274,7 +261,6 @@ impl ClientHandle {
     }
 
     /// The options of CLIENT TRACKING; `None` if tracking is off.
-    #[must_use]
     pub fn tracking(&self) -> Option<TrackingOptions> {
         match self.has(flag::TRACKING) {
             true => self.tracking.lock().as_deref().cloned(),
@@ -296,19 +282,16 @@ impl ClientHandle {
     }
 
     /// The protocol version that the client has chosen by HELLO.
-    #[must_use]
     pub fn protocol(&self) -> Protocol {
         if self.activity.protocol.load(Relaxed) == 3 { Protocol::Resp3 } else { Protocol::Resp2 }
     }
 
     /// The client's subscriptions, created if there are none.
-    #[must_use]
     pub fn subscriptions(&self) -> &Subscriptions {
         self.subscriptions.get_or_init(Box::default)
     }
 
     /// The client's subscriptions; `None` if it has never subscribed.
-    #[must_use]
     pub fn known_subscriptions(&self) -> Option<&Subscriptions> {
         self.subscriptions.get().map(Box::as_ref)
     }
@@ -319,7 +302,6 @@ impl ClientHandle {
     }
 
     /// Whether other connections can send messages to the client.
-    #[must_use]
     pub fn has_inbox(&self) -> bool {
         self.inbox.get().is_some()
     }
@@ -348,13 +330,11 @@ impl ClientHandle {
     }
 
     /// Takes the next message out of the inbox, for the connection to send.
-    #[must_use]
     pub fn pop(&self) -> Option<Bytes> {
         self.inbox.get()?.pop()
     }
 
     /// Memory of the messages in the inbox, in bytes.
-    #[must_use]
     pub fn inbox_bytes(&self) -> usize {
         self.inbox.get().map_or(0, |inbox| inbox.bytes())
     }
@@ -404,24 +384,20 @@ impl Clients {
         }
     }
 
-    #[must_use]
     pub fn get(&self, id: u64) -> Option<Arc<ClientHandle>> {
         self.by_id.get(&id).map(|client| client.clone())
     }
 
     /// Number of clients, without those of other nodes.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.count.load(Relaxed)
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// All connected clients, the oldest first.
-    #[must_use]
     pub fn all(&self) -> Vec<Arc<ClientHandle>> {
         let mut clients: Vec<_> = self.by_id.iter().map(|entry| entry.value().clone()).collect();
         clients.sort_unstable_by_key(|client| client.id);

@@ -68,7 +68,6 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    #[must_use]
     pub fn new(engine: Engine) -> Cluster {
         let (progress, readiness) = (engine.progress(), engine.readiness());
         let (collected, known_types) = (engine.collected(), engine.known_types());
@@ -95,7 +94,6 @@ impl Cluster {
 
     /// The engine's view of this node and its peers. The caller must hold no key of `keyspace`, and
     /// must hold the script lock. While the engine is busy, this is the view that was last read.
-    #[must_use]
     pub fn status(&self, keyspace: &Keyspace) -> Status {
         self.read_status(|engine| {
             let now = self.now();
@@ -107,7 +105,6 @@ impl Cluster {
 
     /// Like [`Cluster::status`], but without the figures that need the locks of keys. So a caller
     /// that must not wait for a script can use it.
-    #[must_use]
     pub fn status_without_keys(&self) -> Status {
         self.read_status(|engine| {
             let status = engine.status_without_keys(self.now());
@@ -163,7 +160,6 @@ impl Cluster {
     }
 
     /// How the peers are that have lately said so; `None` while the engine is busy.
-    #[must_use]
     pub fn vitals(&self) -> Option<BTreeMap<u32, Vitals>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.vitals(self.now()))
     }
@@ -184,7 +180,6 @@ impl Cluster {
     }
 
     /// Why nodes could not be joined at the last attempt, by the address that was dialled.
-    #[must_use]
     pub fn refusals(&self) -> BTreeMap<String, String> {
         self.refusals.lock().clone()
     }
@@ -216,7 +211,6 @@ impl Cluster {
     }
 
     /// The current time on both clocks that the engine needs.
-    #[must_use]
     pub fn now(&self) -> Now {
         let mono_ms = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         Now { wall_ms: unix_ms(), mono_ms }

@@ -17,7 +17,6 @@ pub struct ConfigCell {
 
 impl ConfigCell {
     /// Creates a cell that holds `config`.
-    #[must_use]
     pub fn new(config: Config) -> ConfigCell {
         ConfigCell {
             current: RwLock::new(Arc::new(config)),
@@ -27,7 +26,6 @@ impl ConfigCell {
     }
 
     /// The current configuration.
-    #[must_use]
     pub fn get(&self) -> Arc<Config> {
         self.current.read().clone()
     }

@@ -19,7 +19,6 @@ pub enum Confirmation {
 
 impl Confirmation {
     /// Whether all writes up to `drain` are confirmed.
-    #[must_use]
     pub fn is_there(self, node: &Node, drain: u64) -> bool {
         match self {
             Confirmation::InMemory { peers } => node.confirmed_by(drain) >= peers,
@@ -32,19 +31,16 @@ impl Confirmation {
 
 impl Node {
     /// Number of peers that have all writes up to `drain`; 0 for a node alone.
-    #[must_use]
     pub fn confirmed_by(&self, drain: u64) -> usize {
         self.cluster.as_ref().map_or(0, |cluster| cluster.progress.confirmed_by(drain))
     }
 
     /// Number of peers that would still have all writes up to `drain` after a crash.
-    #[must_use]
     pub fn kept_by(&self, drain: u64) -> usize {
         self.cluster.as_ref().map_or(0, |cluster| cluster.progress.kept_by(drain))
     }
 
     /// Whether this node would still have all writes up to `drain` after a crash.
-    #[must_use]
     pub fn is_kept(&self, drain: u64) -> bool {
         let is_kept =
             |disk: &Arc<Disk>| disk.is_logging() && disk.cluster.progress.durable() >= drain;

@@ -108,20 +108,17 @@ pub struct Consensus {
 }
 
 impl Consensus {
-    #[must_use]
     pub fn new(prefixes: Vec<Vec<u8>>) -> Consensus {
         Consensus { prefixes, ..Consensus::default() }
     }
 
     /// Returns the prefix that makes a key linearizable, if any.
-    #[must_use]
     pub fn prefix_of(&self, name: &[u8]) -> Option<&[u8]> {
         self.prefixes.iter().map(Vec::as_slice).find(|prefix| name.starts_with(prefix))
     }
 
     /// Unix time by which linearizable keys expire: this node's clock, or the cluster's median if
     /// the two differ too much.
-    #[must_use]
     pub fn unix_ms(&self) -> u64 {
         self.clock.check(unix_ms(), since_boot().as_millis() as u64)
     }
@@ -168,7 +165,6 @@ impl Consensus {
     }
 
     /// Takes all waiting work. If there is none, blocks until some arrives or the time is `until`.
-    #[must_use]
     pub fn take(&self, until: Instant) -> Inbox {
         let mut inbox = self.inbox.lock();
         while !inbox.has_work() && !inbox.is_ending {
@@ -199,7 +195,6 @@ impl Consensus {
     }
 
     /// Takes all frames that wait for the peer thread.
-    #[must_use]
     pub fn take_outgoing(&self) -> Vec<Outgoing> {
         std::mem::take(&mut *self.outgoing.lock()).0
     }
@@ -208,7 +203,6 @@ impl Consensus {
         *self.figures.lock() = figures;
     }
 
-    #[must_use]
     pub fn figures(&self) -> ConsensusFigures {
         self.figures.lock().clone()
     }

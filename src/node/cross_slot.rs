@@ -14,7 +14,6 @@ impl CrossSlotCommands {
     }
 
     /// Formats the counts for INFO, as in `exec=1,sunion=3`.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let counts = self.0.lock();
         counts.iter().map(|(name, count)| format!("{name}={count}")).collect::<Vec<_>>().join(",")

@@ -51,7 +51,6 @@ pub enum Presence {
 }
 
 impl Listings {
-    #[must_use]
     pub fn presence_of(&self, node: u32) -> Option<Presence> {
         self.members.iter().find(|member| member.node == node).map(|member| member.presence)
     }
@@ -65,7 +64,6 @@ impl Listings {
     ///
     /// A request that has come from a node of that group, its `origin`, returns there. The slot has
     /// just moved then, and the client's next request, which the origin executes, must see it.
-    #[must_use]
     pub fn target(&self, group: &str, origin: Option<u32>) -> Option<&Listing> {
         let online = self.of_group(group).filter_map(|member| match member.presence {
             Presence::Online { since_ms } if member.knows_groups => Some((since_ms, member)),

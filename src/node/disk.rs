@@ -81,7 +81,6 @@ enum Phase {
 
 impl Disk {
     /// Creates the state for a node whose data is still to be loaded.
-    #[must_use]
     pub fn new(cluster: Arc<Cluster>) -> Disk {
         Disk {
             cluster,
@@ -105,7 +104,6 @@ impl Disk {
     }
 
     /// Creates the state for a node that has nothing to load.
-    #[must_use]
     pub fn without_files(cluster: Arc<Cluster>) -> Disk {
         Disk {
             phase: Mutex::new(Phase::Loaded),
@@ -115,7 +113,6 @@ impl Disk {
     }
 
     /// Whether the data on disk is still being loaded.
-    #[must_use]
     pub fn is_loading(&self) -> bool {
         // A relaxed load suffices: readers see the loaded data by the locks of its shards.
         !self.is_loaded.load(Ordering::Relaxed)
@@ -144,7 +141,6 @@ impl Disk {
     }
 
     /// Why the data on disk could not be loaded, if so.
-    #[must_use]
     pub fn loading_error(&self) -> Option<String> {
         match &*self.phase.lock() {
             Phase::Failed(why) => Some(why.clone()),
@@ -153,7 +149,6 @@ impl Disk {
     }
 
     /// Whether every write is logged.
-    #[must_use]
     pub fn is_logging(&self) -> bool {
         self.is_logging.load(Ordering::Relaxed)
     }
@@ -165,7 +160,6 @@ impl Disk {
     }
 
     /// Whether the node is saving its data in order to end.
-    #[must_use]
     pub fn is_closing(&self) -> bool {
         self.is_closing.load(Ordering::SeqCst)
     }
@@ -188,13 +182,11 @@ impl Disk {
     }
 
     /// Why writes are refused, if so. A node without a log accepts writes while the disk fails.
-    #[must_use]
     pub fn refusal(&self) -> Option<String> {
         self.failure().filter(|_| self.is_logging())
     }
 
     /// Why the last attempt to write has failed, if it has.
-    #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.is_failing.load(Ordering::Relaxed).then(|| self.failure.lock().clone())
     }
@@ -219,7 +211,6 @@ impl Disk {
     /// The drain that a reply has to wait for with `appendfsync always`, or `None` if it can be
     /// sent. That drain covers all that the client has written or can have seen; `wrote` is the one
     /// with its own last write.
-    #[must_use]
     pub fn holds_back(&self, keyspace: &Keyspace, wrote: u64) -> Option<u64> {
         if !self.is_logging() {
             return None;
@@ -270,7 +261,6 @@ impl Disk {
     /// Whether a client that has written must wait for its reply with `everysec`, because the
     /// disk is so far behind that a crash could lose more than about two seconds. Redis delays
     /// writers then, too.
-    #[must_use]
     pub fn is_behind(&self, wrote: u64, now: impl FnOnce() -> Instant) -> bool {
         let since_ms = self.pending_since.load(Ordering::Relaxed);
         let is_late = |now: Instant| {
@@ -334,7 +324,6 @@ impl Disk {
     }
 
     /// Whether the disk thread has to end.
-    #[must_use]
     pub fn is_ending(&self) -> bool {
         self.is_ending.load(Ordering::SeqCst)
     }

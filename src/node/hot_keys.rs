@@ -67,7 +67,6 @@ pub struct HotKeysReport {
 
 impl HotKeys {
     /// Whether commands have to be recorded. This costs one atomic load.
-    #[must_use]
     pub fn is_active(&self) -> bool {
         self.is_active.load(Relaxed)
     }

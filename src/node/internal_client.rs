@@ -37,14 +37,12 @@ pub struct InternalConnector {
 
 impl InternalConnector {
     /// Returns a connector, and the receiver from which the acceptor takes the connections.
-    #[must_use]
     pub fn new() -> (InternalConnector, mpsc::Receiver<InternalClient>) {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         (InternalConnector { sender, origin: Origin::Process }, receiver)
     }
 
     /// Returns a connector for clients whose commands stay out of the slow log.
-    #[must_use]
     pub fn for_monitoring(&self) -> InternalConnector {
         InternalConnector { sender: self.sender.clone(), origin: Origin::Monitoring }
     }

@@ -49,7 +49,6 @@ impl LatencyMonitor {
     }
 
     /// The name and history of one kind of event.
-    #[must_use]
     pub fn history(&self, event: &[u8]) -> Option<(&'static str, History)> {
         let events = self.events.lock();
         let found = events.iter().find(|(name, _)| name.as_bytes() == event)?;
@@ -57,7 +56,6 @@ impl LatencyMonitor {
     }
 
     /// The histories of all events.
-    #[must_use]
     pub fn all(&self) -> Vec<(&'static str, History)> {
         self.events.lock().iter().map(|(name, history)| (*name, history.clone())).collect()
     }

@@ -20,7 +20,6 @@ pub struct MemoryFigures {
 
 impl Node {
     /// Measures the current memory use.
-    #[must_use]
     pub fn memory(&self) -> MemoryFigures {
         let clients = self.clients.all();
         MemoryFigures {

@@ -159,7 +159,6 @@ pub struct Node {
 impl Node {
     /// Creates a node without connections. `commands` is the length of the command registry, which
     /// determines the size of the statistics.
-    #[must_use]
     pub fn new(config: Config, keyspace: Keyspace, commands: usize) -> Node {
         let scripts = Scripts::new(keyspace.locks.overrun());
         let access = Access::new(config.requirepass.as_deref());
@@ -216,7 +215,6 @@ impl Node {
 
     /// The state of the log and snapshots; `None` while the node keeps its data in memory only.
     /// CONFIG SET can turn persistence on later.
-    #[must_use]
     pub fn disk(&self) -> Option<&Arc<Disk>> {
         self.disk.get()
     }
@@ -247,14 +245,12 @@ impl Node {
     }
 
     /// The current configuration. Serving threads use a [`CachedConfig`] instead, which is cheaper.
-    #[must_use]
     pub fn config(&self) -> Arc<Config> {
         self.config.get()
     }
 
     /// Whether protected mode refuses a client: it is on another machine, and the default user
     /// needs no password.
-    #[must_use]
     pub fn is_protected_from(&self, client: SocketAddr) -> bool {
         self.config().protected_mode
             && !client.ip().to_canonical().is_loopback()
@@ -263,14 +259,12 @@ impl Node {
 
     /// Whether the data is still being loaded from the disk or from peers. Clients are answered
     /// `-LOADING` until then.
-    #[must_use]
     pub fn is_loading(&self) -> bool {
         self.is_reading()
             || self.cluster.as_ref().is_some_and(|cluster| !cluster.readiness.is_ready())
     }
 
     /// Whether the data is still being read from the disk, or imported.
-    #[must_use]
     pub fn is_reading(&self) -> bool {
         self.is_importing.load(Relaxed) || self.disk().is_some_and(|disk| disk.is_loading())
     }
@@ -281,7 +275,6 @@ impl Node {
     }
 
     /// Memory of the records that wait to be written to disk, in bytes.
-    #[must_use]
     pub fn log_buffer_bytes(&self) -> u64 {
         self.disk().map_or(0, |disk| {
             disk.figures.buffer_bytes.load(Relaxed)
@@ -292,28 +285,24 @@ impl Node {
 
     /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node
     /// has neither peers nor a disk.
-    #[must_use]
     pub fn progress(&self) -> Option<&Progress> {
         Some(&self.engine()?.progress)
     }
 
     /// Number of changes since the start, by clients, peers and garbage collection. Save points
     /// count them.
-    #[must_use]
     pub fn changes(&self) -> u64 {
         let merged = self.progress().map_or(0, Progress::merged);
         self.stats.changes() + merged + self.keyspace.gc_changes()
     }
 
     /// The replication engine; `None` if the node has neither peers nor a disk.
-    #[must_use]
     pub fn engine(&self) -> Option<&Cluster> {
         let of_disk = self.disk().map(|disk| &disk.cluster);
         of_disk.or(self.cluster.as_ref()).map(Arc::as_ref)
     }
 
     /// Seconds since the server started.
-    #[must_use]
     pub fn uptime_seconds(&self) -> u64 {
         self.started.elapsed().as_secs()
     }

@@ -15,18 +15,15 @@ pub struct Monitors {
 
 impl Monitors {
     /// Whether there are any monitors. This costs one relaxed load, for the hot path.
-    #[must_use]
     pub fn any(&self) -> bool {
         self.count.load(Ordering::Relaxed) != 0
     }
 
     /// Number of clients in MONITOR mode.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.count.load(Ordering::Relaxed)
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         !self.any()
     }

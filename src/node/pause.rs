@@ -43,13 +43,11 @@ impl Pause {
     }
 
     /// Whether there may be a pause. This costs one relaxed load, for the hot path.
-    #[must_use]
     pub fn is_set(&self) -> bool {
         self.state.load(Ordering::Relaxed) != 0
     }
 
     /// The mode and the end (Unix milliseconds) of the pause that is active at `now_ms`.
-    #[must_use]
     pub fn active(&self, now_ms: u64) -> Option<(PauseMode, u64)> {
         let (until_ms, all) = unpack(self.state.load(Ordering::Acquire));
         let mode = if all { PauseMode::All } else { PauseMode::Write };
@@ -57,7 +55,6 @@ impl Pause {
     }
 
     /// Whether the pause holds up a command; `writes` indicates whether that command writes.
-    #[must_use]
     pub fn holds(&self, writes: bool, now_ms: u64) -> bool {
         self.is_set()
             && self.active(now_ms).is_some_and(|(mode, _)| writes || mode == PauseMode::All)

@@ -47,7 +47,6 @@ impl Posts {
     }
 
     /// Takes all queued messages.
-    #[must_use]
     pub fn take(&self) -> Waiting {
         std::mem::take(&mut *self.waiting.lock())
     }

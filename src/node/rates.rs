@@ -38,7 +38,6 @@ impl Sampler {
     }
 
     /// The average rates between the oldest sample and the newest.
-    #[must_use]
     pub fn rates(&self) -> Rates {
         let (Some(old), Some(new)) = (self.samples.front(), self.samples.back()) else {
             return Rates::default();

@@ -48,7 +48,6 @@ impl Node {
     }
 
     /// The highest `maxclients` that the limit of open files allows.
-    #[must_use]
     pub fn max_possible_clients(&self, config: &Config) -> u32 {
         self.server.get().map_or(u32::MAX, |server| server.max_possible_clients(config))
     }

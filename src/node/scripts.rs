@@ -42,7 +42,6 @@ pub struct Known {
 
 impl Scripts {
     /// Creates an empty cache. `overrun` is notified when scripts begin and end.
-    #[must_use]
     pub fn new(overrun: Arc<Overrun>) -> Scripts {
         Scripts {
             known: RwLock::default(),
@@ -56,14 +55,12 @@ impl Scripts {
     }
 
     /// The cached script with this SHA-1 digest.
-    #[must_use]
     pub fn find(&self, digest: &Digest) -> Option<Arc<Script>> {
         self.known.read().get(digest).cloned()
     }
 
     /// A number that changes when scripts are deleted. Until then, a script that was found stays
     /// valid.
-    #[must_use]
     pub fn version(&self) -> u64 {
         self.version.load(Acquire)
     }
@@ -86,7 +83,6 @@ impl Scripts {
     }
 
     /// The function libraries as of the last load. The caller checks whether they are current.
-    #[must_use]
     pub fn libraries(&self) -> Known {
         self.libraries.read().clone()
     }
@@ -97,18 +93,15 @@ impl Scripts {
     }
 
     /// Number of cached scripts.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.known.read().len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Memory of the cached scripts, in bytes.
-    #[must_use]
     pub fn known_bytes(&self) -> usize {
         self.known_bytes.load(Relaxed)
     }

@@ -80,7 +80,6 @@ impl Shutdown {
     }
 
     /// The request by which the server stops; `None` while it runs.
-    #[must_use]
     pub fn requested(&self) -> Option<ShutdownRequest> {
         *self.request.borrow()
     }
@@ -97,7 +96,6 @@ impl Shutdown {
 impl Node {
     /// Whether the server has to write a snapshot before it stops. `save` and `nosave` are the
     /// modifiers of SHUTDOWN.
-    #[must_use]
     pub fn saves_at_end(&self, save: bool, nosave: bool) -> bool {
         let Some(disk) = self.disk() else { return false };
         let has_points = !self.config().save_points().is_empty();

@@ -63,18 +63,15 @@ impl SlowLog {
     }
 
     /// The newest `count` entries.
-    #[must_use]
     pub fn newest(&self, count: usize) -> Vec<SlowEntry> {
         self.state.lock().entries.iter().take(count).cloned().collect()
     }
 
     /// Number of entries.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.state.lock().entries.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -99,7 +96,6 @@ fn shortened<'a>(arguments: impl ExactSizeIterator<Item = &'a [u8]>) -> Vec<Vec<
 
 /// Shortens a client's text for a log. A long text is cut, and ends with the number of omitted
 /// bytes.
-#[must_use]
 pub fn shortened_text(text: &[u8]) -> Vec<u8> {
     if text.len() <= MAX_ARGUMENT_BYTES {
         return text.to_vec();

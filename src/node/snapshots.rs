@@ -45,7 +45,6 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// Whether the last snapshot failed.
-    #[must_use]
     pub fn has_last_failed(&self) -> bool {
         self.failures & 1 == 1
     }
@@ -76,13 +75,11 @@ impl Default for Snapshots {
 
 impl Snapshots {
     /// The current state.
-    #[must_use]
     pub fn get(&self) -> Snapshot {
         *self.state.lock()
     }
 
     /// Whether the last snapshot failed.
-    #[must_use]
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Relaxed)
     }

@@ -264,7 +264,6 @@ struct Errors {
 
 impl Stats {
     /// Creates statistics for as many commands as the registry has.
-    #[must_use]
     pub fn new(commands: usize) -> Stats {
         Stats {
             command_count: commands,
@@ -282,7 +281,6 @@ impl Stats {
     }
 
     /// Creates the counters for one more thread. They exist as long as the node.
-    #[must_use]
     pub fn recorder(&self) -> Recorder {
         let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
         let block = Arc::new(CachePadded::new(Block { commands, ..Block::default() }));
@@ -305,14 +303,12 @@ impl Stats {
     }
 
     /// The number of error replies, and the number for each code.
-    #[must_use]
     pub fn errors(&self) -> (u64, BTreeMap<String, u64>) {
         let errors = self.errors.lock();
         (errors.total, errors.by_code.clone())
     }
 
     /// The counts since the start or the last CONFIG RESETSTAT.
-    #[must_use]
     pub fn totals(&self) -> Totals {
         // The baseline is locked before the blocks are summed. Otherwise a reset in between could
         // make it exceed the sums.
@@ -324,7 +320,6 @@ impl Stats {
 
     /// The counts of each command since the start or the last CONFIG RESETSTAT, by its index in the
     /// registry.
-    #[must_use]
     pub fn commands(&self) -> Vec<CommandTotals> {
         let baseline = self.baseline.lock();
         let mut commands = self.command_sums();
@@ -336,7 +331,6 @@ impl Stats {
 
     /// Number of commands that have changed visible data since the start. CONFIG RESETSTAT does not
     /// reset it, because save points depend on it.
-    #[must_use]
     pub fn changes(&self) -> u64 {
         self.blocks.lock().iter().map(|block| block.changes.get()).sum()
     }
@@ -353,7 +347,6 @@ impl Stats {
     }
 
     /// Commands and bytes per second, computed from the last samples.
-    #[must_use]
     pub fn rates(&self) -> Rates {
         self.sampler.lock().rates()
     }

@@ -14,7 +14,6 @@ pub struct CpuTimes {
 }
 
 /// Processor time that this process has used.
-#[must_use]
 pub fn cpu_times() -> CpuTimes {
     fs::read_to_string("/proc/self/stat")
         .ok()
@@ -33,7 +32,6 @@ fn parse_stat(stat: &str) -> Option<CpuTimes> {
 }
 
 /// The machine's memory in bytes.
-#[must_use]
 pub fn total_memory_bytes() -> u64 {
     let total = fs::read_to_string("/proc/meminfo").ok().and_then(|text| parse_meminfo(&text));
     total.unwrap_or_default()
@@ -46,7 +44,6 @@ fn parse_meminfo(text: &str) -> Option<u64> {
 }
 
 /// The system's name, release and architecture, such as `Linux 6.1.0 x86_64`.
-#[must_use]
 pub fn description() -> String {
     let read = |name| fs::read_to_string(format!("/proc/sys/kernel/{name}")).ok();
     let name = read("ostype").unwrap_or_else(|| std::env::consts::OS.to_owned());
@@ -55,7 +52,6 @@ pub fn description() -> String {
 }
 
 /// The system's text for an error, without the number that Rust appends.
-#[must_use]
 pub fn error_text(error: &io::Error) -> String {
     let text = error.to_string();
     match error.raw_os_error() {
@@ -65,7 +61,6 @@ pub fn error_text(error: &io::Error) -> String {
 }
 
 /// The name of this machine.
-#[must_use]
 pub fn host_name() -> Option<String> {
     let name = rustix::system::uname().nodename().to_str().ok()?.to_owned();
     Some(name).filter(|name| !name.is_empty())

@@ -28,13 +28,11 @@ struct Group {
 impl Tokens {
     /// Whether a user may store another token if `max` are allowed. Once there are so many, only
     /// those users may who have stored less than half of that number: nobody can take all the room.
-    #[must_use]
     pub fn has_room(&self, max: u64, user: &[u8], now_ms: u64) -> bool {
         self.count() < max || self.of_user(user, now_ms).saturating_mul(2) < max
     }
 
     /// The estimated number of tokens.
-    #[must_use]
     pub fn count(&self) -> u64 {
         self.counted.load(Relaxed).saturating_add(self.added.load(Relaxed))
     }

@@ -77,19 +77,16 @@ impl VoterSet {
         VoterSet::majorities(voters)
     }
 
-    #[must_use]
     pub fn voters(&self) -> &BTreeSet<NodeId> {
         &self.voters
     }
 
     /// R, the number of voters that must promise a ballot or answer a read.
-    #[must_use]
     pub fn read(&self) -> usize {
         self.read
     }
 
     /// W, the number of voters that must accept a state before it is chosen.
-    #[must_use]
     pub fn write(&self) -> usize {
         self.write
     }
@@ -139,7 +136,6 @@ pub struct Configuration {
 
 impl Configuration {
     /// Returns the first configuration of a cluster.
-    #[must_use]
     pub fn first(voters: VoterSet) -> Configuration {
         let ids: Vec<u8> = voters.voters.iter().flat_map(|id| id.0.to_le_bytes()).collect();
         let member = |id: &NodeId| (*id, Member { address: Name::default(), since: 1 });
@@ -153,7 +149,6 @@ impl Configuration {
     }
 
     /// Whether no change of voters is in progress.
-    #[must_use]
     pub fn is_stable(&self) -> bool {
         self.next.is_none()
     }
@@ -168,12 +163,10 @@ impl Configuration {
     }
 
     /// The voters of both sets, in ascending order.
-    #[must_use]
     pub fn voters(&self) -> BTreeSet<NodeId> {
         self.members.keys().copied().collect()
     }
 
-    #[must_use]
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.members.contains_key(&node)
     }

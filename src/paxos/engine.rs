@@ -36,7 +36,6 @@ impl Engine {
     /// Creates the state machine of a process without restored records. `bootstrap` is in force
     /// until a later configuration is learned; if there are records to restore, it must be the
     /// first configuration among them. `seed` seeds the random backoff.
-    #[must_use]
     pub fn new(
         process: ProcessId,
         bootstrap: Configuration,
@@ -78,7 +77,6 @@ impl Engine {
     }
 
     /// Returns the records for a snapshot that do not belong to a range.
-    #[must_use]
     pub fn records(&self) -> Vec<Record> {
         let configuration = Record::Configuration(self.shared.configuration.clone());
         vec![self.shared.rounds_record(), configuration, self.acceptor.record()]
@@ -108,7 +106,6 @@ impl Engine {
     }
 
     /// Ranges with operations that wait for this node to get a ballot.
-    #[must_use]
     pub fn ranges_without_ballot(&self) -> Vec<Range> {
         let waits =
             |(range, proposer): (&Range, &Proposer)| proposer.waits_for_ballot().then_some(*range);
@@ -213,24 +210,20 @@ impl Engine {
         std::mem::take(&mut self.shared.outcomes)
     }
 
-    #[must_use]
     pub fn configuration(&self) -> &Configuration {
         &self.shared.configuration
     }
 
-    #[must_use]
     pub fn counts(&self) -> Counts {
         self.shared.counts
     }
 
     /// Latencies of quorums since the start.
-    #[must_use]
     pub fn times(&self) -> Times {
         self.shared.times
     }
 
     /// Number of ranges for which this node holds a lease, and for which it has granted one.
-    #[must_use]
     pub fn leases(&self, now: Now) -> (usize, usize) {
         let configuration = &self.shared.configuration;
         let holds = |proposer: &&Proposer| proposer.holds_lease(configuration, now.elapsed_ms);
@@ -239,19 +232,16 @@ impl Engine {
     }
 
     /// Number of tokens in the registers that this node stores as a voter.
-    #[must_use]
     pub fn tokens(&self) -> usize {
         self.acceptor.tokens()
     }
 
     /// Number of operations that have not ended.
-    #[must_use]
     pub fn pending(&self) -> usize {
         self.shared.pending
     }
 
     /// Whether no work depends on the passing of time.
-    #[must_use]
     pub fn is_idle(&self) -> bool {
         self.shared.pending == 0
             && self.shared.configuration.is_stable()
@@ -261,20 +251,17 @@ impl Engine {
     }
 
     /// Number of registers that this node stores as a voter, tombstones included.
-    #[must_use]
     pub fn registers(&self) -> usize {
         self.acceptor.len()
     }
 
     /// Number of stored tombstones, which wait to be collected.
-    #[must_use]
     pub fn tombstones(&self) -> usize {
         self.acceptor.tombstones()
     }
 
     /// The highest ballot known for a range, or [`Ballot::NONE`]. Its node is the one to forward
     /// operations to.
-    #[must_use]
     pub fn ballot(&self, range: Range) -> Ballot {
         let own = self.proposers.get(&range).and_then(Proposer::ballot);
         self.acceptor.promise(range).max(own.unwrap_or_default())
@@ -283,13 +270,11 @@ impl Engine {
     /// A voter through which the range's leaseholder can be reached. The voter has refused this
     /// node's ballot and renewed the other lease since, which shows that it reaches the
     /// leaseholder.
-    #[must_use]
     pub fn lease_detour(&self, range: Range) -> Option<NodeId> {
         self.proposers.get(&range).and_then(Proposer::lease_detour)
     }
 
     /// The version and state that this voter stores for a key, whether chosen or not.
-    #[must_use]
     pub fn held(&self, key: &[u8]) -> Option<&(Version, Arc<State>)> {
         self.acceptor.held(key)
     }

@@ -49,7 +49,6 @@ pub struct Hello {
 
 impl Hello {
     /// Returns the configuration that the sender has adopted. A bootstrap promise does not count.
-    #[must_use]
     pub fn adopted_configuration(&self) -> Option<&Configuration> {
         self.configuration.as_ref().filter(|configuration| configuration.number > 0)
     }

@@ -145,7 +145,6 @@ pub struct AddWithin<A = i64> {
 
 impl<A> AddWithin<A> {
     /// Converts the numbers of the request.
-    #[must_use]
     pub fn map<B>(self, to: impl Fn(A) -> B) -> AddWithin<B> {
         AddWithin {
             by: to(self.by),
@@ -206,13 +205,11 @@ pub enum Error {
 
 impl Operation {
     /// Whether a successful operation always changes the state.
-    #[must_use]
     pub fn writes(&self) -> bool {
         matches!(self, Operation::Add { .. } | Operation::Append { .. })
     }
 
     /// Whether the operation never changes the state, apart from the removal of an expired value.
-    #[must_use]
     pub fn is_read(&self) -> bool {
         matches!(self, Operation::Get | Operation::Strlen | Operation::Exists | Operation::Ttl)
     }
@@ -221,7 +218,6 @@ impl Operation {
 impl Request {
     /// Whether a chosen state is enough to answer the request. With a token it is not, because the
     /// token must be stored.
-    #[must_use]
     pub fn is_read(&self) -> bool {
         self.operation.is_read() && self.token.is_none()
     }

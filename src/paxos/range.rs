@@ -12,7 +12,6 @@ const SLOTS_PER_RANGE: usize = KEY_SLOTS / RANGES;
 pub struct Range(pub u8);
 
 impl Range {
-    #[must_use]
     pub fn of(key: &[u8]) -> Range {
         Range((usize::from(key_slot(key)) / SLOTS_PER_RANGE) as u8)
     }

@@ -50,7 +50,6 @@ impl State {
     /// Whether the value has expired without a tombstone having been written. `now_ms` may be lower
     /// than in an earlier call, which is harmless: no client is told about the expiry before a
     /// tombstone is chosen.
-    #[must_use]
     pub fn is_overdue(&self, now_ms: u64) -> bool {
         #[cfg(debug_assertions)]
         let now_ms = if crate::base::planted::is(crate::base::planted::Bug::ClockNotChecked) {
@@ -95,20 +94,17 @@ impl Lineage {
     }
 
     /// The lineage of an absent key, where versions up to `floor` may have been collected.
-    #[must_use]
     pub fn after(floor: Version) -> Lineage {
         Lineage { versions: VecDeque::new(), cut_at: floor }
     }
 
     /// Whether the key's current incarnation is known to have begun before `attempt`.
-    #[must_use]
     pub fn began_before(&self, head: Version, attempt: Version) -> bool {
         let first = self.versions.front().copied().unwrap_or(head);
         first != Version::NONE && first < attempt
     }
 
     /// Whether the state with version `head` and this lineage builds on `attempt`.
-    #[must_use]
     pub fn fate(&self, head: Version, attempt: Version) -> Fate {
         let last_of = |ballot: Ballot| {
             let mut known = self.versions.iter().chain(std::iter::once(&head));
@@ -134,7 +130,6 @@ pub struct Delta {
 }
 
 impl Delta {
-    #[must_use]
     pub fn between(base: &State, state: &State) -> Delta {
         let (tokens_gone, tokens_new) = state.tokens.since(&base.tokens);
         Delta {

@@ -36,12 +36,10 @@ pub struct Remembered {
 pub struct Tokens(pub(super) VecDeque<Remembered>);
 
 impl Tokens {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -18,7 +18,6 @@ pub struct Identity {
 }
 
 impl Identity {
-    #[must_use]
     pub fn of(settings: &Settings) -> Identity {
         Identity { node: settings.node, incarnation: settings.incarnation }
     }
@@ -45,7 +44,6 @@ pub struct IdentityFile {
 }
 
 impl IdentityFile {
-    #[must_use]
     pub fn of(config: &Config) -> IdentityFile {
         IdentityFile { path: config.dir.join(format!("node-{}.id", config.cluster_port)) }
     }
@@ -124,13 +122,11 @@ pub struct IdentityKeeper {
 }
 
 impl IdentityKeeper {
-    #[must_use]
     pub fn new(file: IdentityFile, kept: Identity) -> IdentityKeeper {
         IdentityKeeper { file, kept, retry: None }
     }
 
     /// The identity that the file contains.
-    #[must_use]
     pub fn kept(&self) -> Identity {
         self.kept
     }

@@ -47,7 +47,6 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
 
 /// Creates the replication engine of a node without a `cluster-port` that begins to keep its data
 /// on disk while it runs. `me` is the replica as which the node has written in memory so far.
-#[must_use]
 pub fn make_standalone_cluster(config: &Config, me: Replica) -> Cluster {
     let now = Now { wall_ms: unix_ms(), mono_ms: 0 };
     let Replica { node, epoch } = me;

@@ -11,7 +11,6 @@ pub const FUNCTION2: u8 = 245;
 const FUNCTION_PRE_GA: u8 = 246;
 
 /// Encodes libraries, given by their source code, as a payload.
-#[must_use]
 pub fn write_functions<'t>(texts: impl Iterator<Item = &'t [u8]>) -> Vec<u8> {
     let mut payload = Vec::new();
     for text in texts {

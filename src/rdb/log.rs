@@ -58,19 +58,16 @@ impl<S: Source> CommandReader<S> {
     }
 
     /// Reads the commands that follow an RDB file, which must have been read to its end.
-    #[must_use]
     pub fn behind(reader: Reader<S>) -> CommandReader<S> {
         CommandReader::new(reader.into_input())
     }
 
     /// Returns the number of bytes read so far.
-    #[must_use]
     pub fn offset(&self) -> u64 {
         self.input.offset()
     }
 
     /// Returns the position of the last command, or of the one whose reading failed.
-    #[must_use]
     pub fn begins_at(&self) -> u64 {
         self.begins_at
     }

@@ -24,7 +24,6 @@ pub fn body(payload: &[u8]) -> Option<(Dialect, &[u8])> {
 
 /// Opens a DUMP payload of Redis or Valkey. [`Reader::next_element`] then returns the elements of
 /// the value. Returns `None` if the payload is not valid.
-#[must_use]
 pub fn read_payload(payload: &[u8]) -> Option<(Kind, Reader<&[u8]>)> {
     let (dialect, body) = body(payload)?;
     let mut reader = Reader::new(dialect, Input::new(body));
@@ -34,14 +33,12 @@ pub fn read_payload(payload: &[u8]) -> Option<(Kind, Reader<&[u8]>)> {
 
 /// Returns the state that [`write_payload`](super::write_payload) has added to a value. Returns
 /// `None` if there is none, or the payload is not valid.
-#[must_use]
 pub fn state_in(payload: &[u8]) -> Option<Vec<u8>> {
     value_and_state(payload).map(|(_, state)| state)
 }
 
 /// Returns the encoded value in a payload of [`write_payload`](super::write_payload), which begins
 /// with its type, and the state. Returns `None` in the same cases as [`state_in`].
-#[must_use]
 pub fn value_and_state(payload: &[u8]) -> Option<(&[u8], Vec<u8>)> {
     let (_, mut reader) = read_payload(payload)?;
     while reader.next_element().ok()?.is_some() {}

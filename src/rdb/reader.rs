@@ -96,21 +96,18 @@ impl<S: Source> Reader<S> {
     }
 
     /// Returns the number of bytes read so far.
-    #[must_use]
     pub fn offset(&self) -> u64 {
         self.input.offset()
     }
 
     /// Returns whether the file is the first part of an append-only file, according to its
     /// information fields.
-    #[must_use]
     pub fn begins_log(&self) -> bool {
         self.begins_log
     }
 
     /// Returns the database that the next command of the sender's stream concerns. A server that is
     /// itself a replica names it in the file only.
-    #[must_use]
     pub fn stream_db(&self) -> Option<u64> {
         self.stream_db
     }

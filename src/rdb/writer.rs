@@ -86,7 +86,6 @@ impl Value<'_> {
 }
 
 /// Encodes a payload as Redis's own DUMP does.
-#[must_use]
 pub fn write_plain_payload(value: &Value<'_>) -> Vec<u8> {
     let mut payload = Vec::new();
     value.write(None, &mut payload);
@@ -94,7 +93,6 @@ pub fn write_plain_payload(value: &Value<'_>) -> Vec<u8> {
 }
 
 /// Encodes a DUMP payload. Redis restores the value and ignores the `state` after it.
-#[must_use]
 pub fn write_payload(value: &Value<'_>, state: &[u8]) -> Vec<u8> {
     let mut payload = Vec::with_capacity(2 * state.len());
     value.write(None, &mut payload);

@@ -20,7 +20,6 @@ pub struct Transfer {
 
 /// How many of `total` slots each group gets, by the groups' weights. What remains after the
 /// division goes to the groups with the largest remainders. `None` if all weights are 0.
-#[must_use]
 pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
     let (sum, total) = (weights.iter().sum::<u64>(), total as u64);
     if sum == 0 {
@@ -36,7 +35,6 @@ pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
 
 /// The fewest moves after which each group has its share. Groups give away their last slots, so
 /// that what they keep stays in one piece.
-#[must_use]
 pub fn transfers(groups: &[Group], shares: &[usize]) -> Vec<Transfer> {
     let mut transfers = Vec::new();
     let mut lacking: Vec<usize> = groups
@@ -58,7 +56,6 @@ pub fn transfers(groups: &[Group], shares: &[usize]) -> Vec<Transfer> {
 }
 
 /// Joins consecutive slots to ranges, each with its first and last slot.
-#[must_use]
 pub fn ranges(slots: &[u16]) -> Vec<(u16, u16)> {
     slots.chunk_by(|one, next| one + 1 == *next).map(|run| (run[0], run[run.len() - 1])).collect()
 }

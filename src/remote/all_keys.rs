@@ -32,7 +32,6 @@ enum Extent {
 
 impl AllKeys {
     /// The keys of one server, whether or not other groups have more.
-    #[must_use]
     pub fn of(link: impl Link + 'static) -> AllKeys {
         let (extent, groups) = (Extent::Server, Vec::new());
         AllKeys { first: Box::new(link), extent, groups, group: None, pages: None }

@@ -77,7 +77,6 @@ impl Local {
     }
 
     /// Makes sending fail while the process uses more memory than this.
-    #[must_use]
     pub fn with_memory_max(self, memory_max_bytes: u64) -> Local {
         Local { memory_max_bytes, ..self }
     }
@@ -89,13 +88,11 @@ impl Local {
     }
 
     /// The selected database.
-    #[must_use]
     pub fn db(&self) -> u16 {
         self.session.db
     }
 
     /// Opens a key of a scratch server, in which nothing has expired.
-    #[must_use]
     pub fn open(&self, key: KeyRef<'_>) -> Keys<'_> {
         self.node.keyspace.open(key, Mode::Exclusive, STOPPED_MS)
     }

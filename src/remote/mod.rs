@@ -61,20 +61,17 @@ pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
 }
 
 /// Returns whether further commands will fail too after this error, whatever is in their keys.
-#[must_use]
 pub fn is_lasting(error: &[u8]) -> bool {
     LASTING.iter().any(|code| error.starts_with(code))
 }
 
 /// Returns whether a command may have taken effect in spite of this error.
-#[must_use]
 pub fn is_outcome_unknown(error: &[u8]) -> bool {
     error.starts_with(UNKNOWN)
 }
 
 /// Formats a key's name for display. It is shortened, and control characters are escaped so that
 /// the terminal does not interpret them.
-#[must_use]
 pub fn shown(key: &[u8]) -> String {
     let start = key.get(..NAME_BYTES).unwrap_or(key);
     let dots = if start.len() < key.len() { "…" } else { "" };
@@ -82,7 +79,6 @@ pub fn shown(key: &[u8]) -> String {
 }
 
 /// Formats a number of keys, as in `1 key` or `2,000 keys`.
-#[must_use]
 pub fn keys(count: u64) -> String {
     format!("{} {}", grouped(count), if count == 1 { "key" } else { "keys" })
 }

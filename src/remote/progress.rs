@@ -57,7 +57,6 @@ impl Progress {
 
     /// Returns the number of bytes read from all files. `offset` is the position in the current
     /// one.
-    #[must_use]
     pub fn total(&self, offset: u64) -> u64 {
         self.before + offset
     }
@@ -94,7 +93,6 @@ impl Progress {
 }
 
 /// Draws a bar that is filled by the share `done` of `all`.
-#[must_use]
 pub fn bar(done: u64, all: u64) -> String {
     let cells = (share(done, all) * BAR_CELLS as f64) as usize;
     format!("[{}{}]", "=".repeat(cells), " ".repeat(BAR_CELLS.saturating_sub(cells)))

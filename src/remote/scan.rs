@@ -77,7 +77,6 @@ pub fn scan(link: &mut dyn Link, command: &[&[u8]]) -> Result<Page, RemoteError>
 }
 
 /// Returns the bulk strings of an array.
-#[must_use]
 pub fn texts(replies: Vec<Reply>) -> Vec<Vec<u8>> {
     let text = |reply| match reply {
         Reply::Bulk(text) => Some(text),
@@ -87,7 +86,6 @@ pub fn texts(replies: Vec<Reply>) -> Vec<Vec<u8>> {
 }
 
 /// Converts an unexpected reply into an error.
-#[must_use]
 pub fn unexpected(reply: &Reply) -> RemoteError {
     RemoteError::Refused(match reply {
         Reply::Error(text) => String::from_utf8_lossy(text).into_owned(),

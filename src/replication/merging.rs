@@ -52,7 +52,6 @@ impl Merger {
     }
 
     /// Number of merges that found a key to have two types at once.
-    #[must_use]
     pub fn type_conflicts(&self) -> u64 {
         self.type_conflicts
     }

@@ -36,20 +36,17 @@ pub struct Progress {
 
 impl Progress {
     /// The drain that contains, at the latest, what was written before this call.
-    #[must_use]
     pub fn ticket(&self) -> u64 {
         self.begun.load(Ordering::SeqCst) + 1
     }
 
     /// The last drain that has begun.
-    #[must_use]
     pub fn begun(&self) -> u64 {
         self.begun.load(Ordering::SeqCst)
     }
 
     /// The drain that contains, at the latest, everything that can have been read in `keyspace`
     /// before this call.
-    #[must_use]
     pub fn seen(&self, keyspace: &Keyspace) -> u64 {
         // The dirty marks are read first: if a drain has taken a mark away, that drain has begun
         // and is counted below.
@@ -59,7 +56,6 @@ impl Progress {
 
     /// The last drain that would survive a crash of this node; 0 if the node writes nothing to
     /// disk.
-    #[must_use]
     pub fn durable(&self) -> u64 {
         self.durable.load(Ordering::SeqCst)
     }
@@ -70,7 +66,6 @@ impl Progress {
 
     /// The last drain whose journal records are all durable. If the node keeps no log, the drain
     /// survives a crash only with the snapshot that is being taken.
-    #[must_use]
     pub fn logged(&self) -> u64 {
         self.logged.load(Ordering::SeqCst)
     }
@@ -80,25 +75,21 @@ impl Progress {
     }
 
     /// Number of peers that have the drain with this number.
-    #[must_use]
     pub fn confirmed_by(&self, drain: u64) -> usize {
         self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.has >= drain).count()
     }
 
     /// Whether a member, of whichever group, has yet to confirm the drain with this number.
-    #[must_use]
     pub fn lacks(&self, node: u32, drain: u64) -> bool {
         self.peers.lock().iter().any(|peer| peer.node == node && peer.has < drain)
     }
 
     /// Number of peers that would still have the drain with this number after a crash.
-    #[must_use]
     pub fn kept_by(&self, drain: u64) -> usize {
         self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.keeps >= drain).count()
     }
 
     /// Memory of what was drained and the disk thread has not taken yet, and of the encoder.
-    #[must_use]
     pub fn buffer_bytes(&self) -> u64 {
         self.journal_bytes.load(Ordering::Relaxed) + self.encoding_bytes.load(Ordering::Relaxed)
     }
@@ -112,7 +103,6 @@ impl Progress {
     }
 
     /// Number of states of keys that were merged from peers.
-    #[must_use]
     pub fn merged(&self) -> u64 {
         self.merged.load(Ordering::Relaxed)
     }

@@ -45,21 +45,18 @@ pub struct Settings {
 
 impl Settings {
     /// Whether the node has no address for peers, so that it can never meet one.
-    #[must_use]
     pub fn is_alone(&self) -> bool {
         self.address.is_empty()
     }
 
     /// Returns the difference up to which two clocks are considered to agree. It is small enough
     /// that no peer refuses stamps that are this far ahead.
-    #[must_use]
     pub fn clock_slack_ms(&self) -> u64 {
         self.clock_warning_ms.min(self.max_stamp_ahead_ms / 2)
     }
 
     /// Usual settings of a node with peers.
     #[cfg(test)]
-    #[must_use]
     pub fn for_tests(node: u32) -> Settings {
         Settings {
             node,

@@ -45,7 +45,6 @@ impl Span {
 
     /// Returns the argument's bytes, or an empty slice if `buf` is too short to be the parsed
     /// buffer.
-    #[must_use]
     pub fn slice(self, buf: &[u8]) -> &[u8] {
         let start = self.start as usize;
         buf.get(start..start + self.len as usize).unwrap_or_default()
@@ -142,13 +141,11 @@ impl RequestParser {
 
     /// Returns how many bytes are missing from an incomplete argument according to the client. The
     /// caller has to limit what it reserves for them.
-    #[must_use]
     pub fn bytes_wanted(&self) -> usize {
         self.bytes_wanted
     }
 
     /// Returns the length of the part of an incomplete request that is parsed already.
-    #[must_use]
     pub fn parsed_bytes(&self) -> usize {
         self.position
     }

@@ -22,7 +22,6 @@ impl Words {
     }
 
     /// Returns the buffer and the positions of the arguments in it.
-    #[must_use]
     pub fn parts(&self) -> (&[u8], &[Span]) {
         (&self.bytes, &self.spans)
     }

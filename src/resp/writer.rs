@@ -57,7 +57,6 @@ impl<'a> ReplyWriter<'a> {
     }
 
     /// Returns the protocol version of the replies.
-    #[must_use]
     pub fn protocol(&self) -> Protocol {
         self.protocol
     }
@@ -68,13 +67,11 @@ impl<'a> ReplyWriter<'a> {
     }
 
     /// Returns the length of the output, which is the position of the next reply.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.out.len()
     }
 
     /// Returns whether the output is empty.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
     }

@@ -15,7 +15,6 @@ pub struct LoadedLibrary {
 
 impl LoadedLibrary {
     /// Returns the approximate memory use in bytes.
-    #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let of_function = |function: &Registered| {
             let described = function.description.as_ref().map_or(0, |text| text.len());
@@ -39,34 +38,28 @@ impl Libraries {
         self.by_name.values()
     }
 
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&Arc<LoadedLibrary>> {
         self.by_name.get(name)
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_name.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_name.is_empty()
     }
 
-    #[must_use]
     pub fn functions_len(&self) -> usize {
         self.functions.len()
     }
 
     /// Returns the approximate memory use in bytes.
-    #[must_use]
     pub fn memory_bytes(&self) -> usize {
         self.iter().map(|loaded| loaded.memory_bytes()).sum()
     }
 
     /// Returns a function and the library that contains it.
-    #[must_use]
     pub fn find(&self, function: &[u8]) -> Option<(&Arc<LoadedLibrary>, &Registered)> {
         let name = std::str::from_utf8(function).ok()?.to_ascii_lowercase();
         let (loaded, at) = self.functions.get(&name)?;
@@ -74,7 +67,6 @@ impl Libraries {
     }
 
     /// Whether the library exists with exactly the text that has this digest.
-    #[must_use]
     pub fn has(&self, name: &str, digest: &Digest) -> bool {
         self.get(name).is_some_and(|loaded| loaded.library.digest == *digest)
     }

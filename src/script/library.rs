@@ -103,7 +103,6 @@ impl FunctionFlags {
 
     /// Returns the flags that affect execution. The others concern stale replicas and cluster
     /// slots, which do not restrict scripts on this server.
-    #[must_use]
     pub fn rules(self) -> ScriptFlags {
         ScriptFlags { is_plain: false, no_writes: self.0 & 1 != 0, allow_oom: self.0 & 2 != 0 }
     }

@@ -22,7 +22,6 @@ pub enum Supervisor {
 
 impl Supervisor {
     /// The service manager that `supervised` asks for; `None` if the environment does not name it.
-    #[must_use]
     pub fn find(supervised: Supervised) -> Option<Supervisor> {
         let systemd = || var_os("NOTIFY_SOCKET").map(|_| Supervisor::Systemd);
         let upstart = || var_os("UPSTART_JOB").map(|_| Supervisor::Upstart);

@@ -11,7 +11,6 @@ pub struct KeyRef<'a> {
 }
 
 impl<'a> KeyRef<'a> {
-    #[must_use]
     pub fn new(db: u16, name: &'a [u8]) -> KeyRef<'a> {
         KeyRef { db, name, hash: hash_name(name) }
     }

@@ -63,7 +63,6 @@ pub fn snapshot_is_read_or_refused(bytes: &[u8]) {
 }
 
 /// Builds a segment with valid checksums and arbitrary frames.
-#[must_use]
 pub fn forged_segment(frames: &[(u8, Vec<u8>)]) -> Vec<u8> {
     let mut bytes = header(FileKind::Segment);
     for (kind, payload) in frames {
@@ -77,14 +76,12 @@ pub fn forged_segment(frames: &[(u8, Vec<u8>)]) -> Vec<u8> {
 }
 
 /// Builds a frame that marks a position or a gap.
-#[must_use]
 pub fn pair(kind: u8, first: u64, second: u64) -> (u8, Vec<u8>) {
     (kind, [first.to_le_bytes(), second.to_le_bytes()].concat())
 }
 
 /// Builds a snapshot with valid checksums. Each block has a kind, a compression, the uncompressed
 /// length that it claims, and its bytes.
-#[must_use]
 pub fn forged_snapshot(blocks: &[(u8, u8, u32, Vec<u8>)]) -> Vec<u8> {
     let mut bytes = header(FileKind::Snapshot);
     let mut of_blocks = 0;

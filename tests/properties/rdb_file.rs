@@ -152,7 +152,6 @@ fn walk(file: &[u8]) -> Result<(), ReadError<Infallible>> {
 
 /// Builds a file with valid checksums. Each entry has a type or opcode and the bytes that follow
 /// it.
-#[must_use]
 pub fn forged(version: u32, entries: &[(u8, Vec<u8>)]) -> Vec<u8> {
     let magic = if version < 80 { "REDIS0" } else { "VALKEY" };
     let mut bytes = format!("{magic}{version:03}").into_bytes();
@@ -170,7 +169,6 @@ pub fn forged(version: u32, entries: &[(u8, Vec<u8>)]) -> Vec<u8> {
 }
 
 /// The checksum of RDB files, computed bit by bit.
-#[must_use]
 pub fn crc64(bytes: &[u8]) -> u64 {
     let polynomial = 0xad93_d235_94c9_35a9_u64.reverse_bits();
     bytes.iter().fold(0, |crc, byte| {
@@ -181,7 +179,6 @@ pub fn crc64(bytes: &[u8]) -> u64 {
 }
 
 /// Encodes a length in its shortest form.
-#[must_use]
 pub fn length(value: u64) -> Vec<u8> {
     match value {
         0..64 => vec![value as u8],
@@ -191,7 +188,6 @@ pub fn length(value: u64) -> Vec<u8> {
     }
 }
 
-#[must_use]
 pub fn text(bytes: &[u8]) -> Vec<u8> {
     [&length(bytes.len() as u64), bytes].concat()
 }

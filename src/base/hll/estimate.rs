@@ -9,7 +9,6 @@ const ALPHA: f64 = 0.721_347_520_444_481_7;
 pub(super) type Histogram = [u32; RANK_LIMIT as usize + 1];
 
 /// The approximate number of distinct elements that were added.
-#[must_use]
 pub fn estimate(ranks: &Ranks) -> u64 {
     // Neighbouring registers often have equal ranks. In a single histogram, each increment would
     // wait for the previous one.

@@ -6,7 +6,6 @@ const REGISTER_BITS: u32 = 14;
 
 /// The register of an element, and its rank: the position, counted from 1, of the lowest set bit in
 /// the rest of the hash.
-#[must_use]
 pub fn hash(element: &[u8]) -> (u16, u8) {
     let hash = murmur_64a(element, SEED);
     let register = (hash & ((1 << REGISTER_BITS) - 1)) as u16;

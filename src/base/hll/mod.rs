@@ -53,7 +53,6 @@ pub enum Form {
 }
 
 /// A HyperLogLog without elements.
-#[must_use]
 pub fn empty() -> Vec<u8> {
     let mut text = header(SPARSE);
     sparse::put_zeros(&mut text, REGISTERS);
@@ -123,7 +122,6 @@ pub fn rank(text: &[u8], register: u16) -> Result<u8, HllError> {
 }
 
 /// The bytes of a dense string that hold a register.
-#[must_use]
 pub fn dense_bytes(register: u16) -> Range<usize> {
     let start = HEADER + usize::from(register) % REGISTERS * RANK_BITS / 8;
     start..(start + 2).min(DENSE_BYTES)
@@ -167,7 +165,6 @@ pub fn ranks(text: &[u8]) -> Result<Box<Ranks>, HllError> {
 
 /// Builds the string of these registers. It is sparse if that takes no more than `sparse_max_bytes`
 /// and can hold all ranks. The cached cardinality is stale.
-#[must_use]
 pub fn of_ranks(ranks: &Ranks, sparse_max_bytes: usize) -> Vec<u8> {
     let mut text = header(SPARSE);
     if !sparse::put_ranks(&mut text, ranks, sparse_max_bytes) {
@@ -198,7 +195,6 @@ pub fn count(text: &[u8]) -> Result<u64, HllError> {
 }
 
 /// The cached cardinality, unless it is stale.
-#[must_use]
 pub fn cardinality(text: &[u8]) -> Option<u64> {
     let bytes: [u8; 8] = text.get(CARDINALITY)?.try_into().ok()?;
     (bytes[7] & STALE == 0).then(|| u64::from_le_bytes(bytes))

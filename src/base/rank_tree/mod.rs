@@ -28,12 +28,10 @@ impl<K> Default for RankTree<K> {
 }
 
 impl<K> RankTree<K> {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
@@ -57,19 +55,16 @@ impl<K> RankTree<K> {
     }
 
     /// The key that has `rank` keys before it.
-    #[must_use]
     pub fn get(&self, rank: usize) -> Option<&K> {
         self.leaf_at(rank).and_then(|(keys, at)| keys.get(at))
     }
 
     /// The keys at these ranks. Ranks past the end are ignored.
-    #[must_use]
     pub fn range(&self, ranks: Range<usize>) -> Ranks<'_, K> {
         Ranks::new(self, ranks.start.min(self.len)..ranks.end.min(self.len))
     }
 
     /// Heap bytes of the tree, without what its keys hold.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.root.heap_bytes()
     }

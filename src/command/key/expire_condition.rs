@@ -40,7 +40,6 @@ impl Condition {
 
     /// Converts the condition for an operation on a linearizable key. Returns `None` for XX with
     /// LT, which such keys do not support.
-    #[must_use]
     pub fn to_operation(self) -> Option<ExpireIf> {
         match self {
             Condition { xx: true, lt: true, .. } => None,
@@ -63,7 +62,6 @@ impl Condition {
     }
 
     /// Whether the deadline `at_ms` may replace `current_ms`.
-    #[must_use]
     pub fn allows(self, current_ms: Option<u64>, at_ms: i64) -> bool {
         let at_ms = i128::from(at_ms);
         match current_ms.map(i128::from) {

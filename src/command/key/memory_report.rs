@@ -15,7 +15,6 @@ pub enum Value {
 ///
 /// Statistics that do not apply to this server, such as a replication backlog, are 0. Allocator
 /// statistics are derived from the memory of the whole process, as in a Redis without jemalloc.
-#[must_use]
 pub fn report(memory: &MemoryFigures, keys: u64) -> Vec<(&'static str, Value)> {
     use Value::{Count, Difference, Ratio};
     let overhead_bytes = memory.startup_bytes.saturating_add(memory.clients_bytes);
@@ -59,13 +58,11 @@ pub fn report(memory: &MemoryFigures, keys: u64) -> Vec<(&'static str, Value)> {
 }
 
 /// Returns `part / whole`, or 0 if `whole` is 0.
-#[must_use]
 pub fn ratio(part: u64, whole: u64) -> f64 {
     if whole == 0 { 0.0 } else { part as f64 / whole as f64 }
 }
 
 /// Returns `left - right`, clamped to the range of `i64`.
-#[must_use]
 pub fn difference(left: u64, right: u64) -> i64 {
     let difference = i128::from(left) - i128::from(right);
     difference.clamp(i64::MIN.into(), i64::MAX.into()) as i64

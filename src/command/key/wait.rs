@@ -88,7 +88,6 @@ fn await_confirmed(call: &mut Call<'_, '_>, what: Confirmation, timeout_ms: u64)
 impl AwaitConfirmed {
     /// How many nodes have confirmed the writes up to `drain`: one number for WAIT, two for
     /// WAITAOF.
-    #[must_use]
     pub fn confirmed(&self, node: &Node, drain: u64) -> Vec<i64> {
         let count = |peers: usize| i64::try_from(peers).unwrap_or(i64::MAX);
         match self.what {
@@ -100,7 +99,6 @@ impl AwaitConfirmed {
     }
 
     /// The request of a client that has waited for so long already.
-    #[must_use]
     pub fn after(self, waited: Duration) -> AwaitConfirmed {
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let timeout_ms = match self.timeout_ms {
@@ -111,7 +109,6 @@ impl AwaitConfirmed {
     }
 
     /// The same request, for a node of another group.
-    #[must_use]
     pub fn words(&self) -> Vec<String> {
         let timeout = self.timeout_ms.to_string();
         match self.what {

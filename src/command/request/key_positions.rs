@@ -37,7 +37,6 @@ impl Deref for KeyArguments {
 
 /// Returns the arguments of a request that are keys. An invalid request (`SINTERCARD zero`) has
 /// none, and its command reports the error.
-#[must_use]
 pub fn find_keys(entry: &'static Entry, args: Args<'_>) -> KeyArguments {
     if let Some(fixed) = &entry.fixed_keys {
         return KeyArguments::Fixed(fixed);

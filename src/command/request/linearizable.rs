@@ -44,13 +44,11 @@ impl PendingRequests {
 
     /// Whether a further command can join. After MLIMIT none can, as it would come between the two
     /// rounds.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.reservations.is_none()
     }
 
     /// The requests that have to follow, given the outcomes of all so far.
-    #[must_use]
     pub fn second_round(&self, outcomes: &[Outcome]) -> Vec<(Name, Request)> {
         let Some(reservations) = &self.reservations else { return Vec::new() };
         reservations.second_round(&outcomes[self.first_reservation(outcomes)..])

@@ -18,7 +18,6 @@ pub enum Merge {
 
 impl Merge {
     /// Whether the request fails unless all of its pieces succeed.
-    #[must_use]
     pub fn needs_all(&self) -> bool {
         !matches!(self, Merge::Alike(Needs::Own | Needs::Any))
     }
@@ -65,13 +64,11 @@ fn in_part(error: &[u8]) -> String {
 /// The end of every error that says that a forwarded request was not executed.
 pub const NOTHING_DONE: &str = "; nothing was done";
 
-#[must_use]
 pub fn is_error(reply: &[u8]) -> bool {
     reply.starts_with(b"-")
 }
 
 /// The text of an encoded error, beginning with its code.
-#[must_use]
 pub fn error_text(reply: &[u8]) -> String {
     String::from_utf8_lossy(reply.get(1..).unwrap_or_default().trim_ascii_end()).into_owned()
 }
@@ -81,7 +78,6 @@ fn integer(reply: &[u8]) -> Option<i64> {
 }
 
 /// The integers of a reply that is one, or an array of some.
-#[must_use]
 pub fn integers(reply: &[u8]) -> Vec<i64> {
     integer(reply).into_iter().chain(items(reply).filter_map(integer)).collect()
 }

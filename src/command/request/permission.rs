@@ -61,7 +61,6 @@ pub fn permit(
 }
 
 /// Whether the user may run the command and also read every key, which SORT needs for its patterns.
-#[must_use]
 pub fn may_read_any_key(account: &Account, request: &ResolvedRequest<'_>) -> bool {
     let check = |request: &Request<'_>| account.user().check_with_any_key(request, Access::READ);
     account.is_unrestricted() || with_uses(request, check)
@@ -100,7 +99,6 @@ fn channels_of<'a>(row: &Command, args: Args<'a>) -> impl Iterator<Item = Channe
 
 /// Formats the reason for a denial, for error replies and ACL DRYRUN. The denied key or channel is
 /// included only if `names_object` is set.
-#[must_use]
 pub fn text(
     denied: Denied,
     user: &[u8],
@@ -125,7 +123,6 @@ pub fn text(
 }
 
 /// Returns the error for a command that was allowed when it was queued, but no longer is at EXEC.
-#[must_use]
 pub fn text_in_exec(denied: Denied) -> String {
     let reason = match denied {
         Denied::Command => "no permission to execute the command or subcommand",
@@ -139,7 +136,6 @@ pub fn text_in_exec(denied: Denied) -> String {
 }
 
 /// Returns the context in which the client's commands run, for ACL LOG.
-#[must_use]
 pub fn context(session: &Session) -> Context {
     if session.is_in_transaction() { Context::Multi } else { Context::TopLevel }
 }

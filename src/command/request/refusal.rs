@@ -48,7 +48,6 @@ pub fn resolve(
 
 /// Returns the error that writes currently get, if the node refuses them. This takes no locks of
 /// keys.
-#[must_use]
 pub fn write_refusal(node: &Node) -> Option<String> {
     let config = node.config();
     if node.keyspace.is_exhausted(&config, node.log_buffer_bytes()) {

@@ -17,7 +17,6 @@ pub struct Reservations(pub Vec<(Name, Operation)>);
 
 impl Reservations {
     /// The requests of the second round, given the outcomes of the first.
-    #[must_use]
     pub fn second_round(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
         let have_passed = first.iter().all(|outcome| reserved_until_ms(outcome).is_some());
         let next = |((key, reserve), outcome): (&(Name, Operation), &Outcome)| {

@@ -17,13 +17,11 @@ pub struct ResolvedRequest<'a> {
 
 impl<'a> ResolvedRequest<'a> {
     /// Finds the keys of a request for the command of `entry`.
-    #[must_use]
     pub fn new(entry: &'static Entry, args: Args<'a>) -> ResolvedRequest<'a> {
         ResolvedRequest::with_hash(entry, args, None)
     }
 
     /// Like [`ResolvedRequest::new`], with the hash of the only key, if there is one.
-    #[must_use]
     pub fn with_hash(
         entry: &'static Entry,
         args: Args<'a>,
@@ -39,7 +37,6 @@ impl<'a> ResolvedRequest<'a> {
     }
 
     /// Returns the request's only key and its argument index, if its hash is known.
-    #[must_use]
     pub fn only_key(&self, db: u16) -> Option<(usize, KeyRef<'a>)> {
         let (at, hash) = (self.entry.only_key?, self.hash?);
         Some((at, KeyRef { db, name: self.args.get(at)?, hash }))

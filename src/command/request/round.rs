@@ -42,7 +42,6 @@ pub struct Forwarding {
 
 impl Forwarding {
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
-    #[must_use]
     pub fn is_own_part(&self) -> bool {
         self.hops > 0 && self.origin.is_none()
     }
@@ -151,7 +150,6 @@ impl Round {
     }
 
     /// Whether this node may execute a request for a slot before the round has been answered.
-    #[must_use]
     pub fn may_overtake(&self, slot: u16, sender: Sender) -> bool {
         !self.has_own_part && self.owners.of(slot, sender) == Owner::ThisNode
     }
@@ -169,7 +167,6 @@ impl Round {
 }
 
 impl Part {
-    #[must_use]
     pub fn new(group: usize) -> Part {
         let (bytes, pieces) = (Vec::with_capacity(PART_BYTES), Vec::new());
         Part { group, bytes, pieces, scripts: Vec::new(), calls_functions: false }
@@ -201,7 +198,6 @@ impl Part {
     }
 
     /// The encoded commands of the piece with this index, and of all later ones.
-    #[must_use]
     pub fn bytes_from(&self, piece: usize) -> &[u8] {
         let before = piece.checked_sub(1).and_then(|before| self.pieces.get(before));
         self.bytes.get(before.map_or(0, |before| before.end)..).unwrap_or_default()
@@ -221,7 +217,6 @@ impl Part {
 }
 
 /// Whether a command may change data.
-#[must_use]
 pub fn may_write(entry: &Entry) -> bool {
     entry.command.flags.has(Flags::WRITE) || entry.command.flags.has(Flags::MAY_WRITE)
 }

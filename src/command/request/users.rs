@@ -103,7 +103,6 @@ fn user_of(node: &Node, line: &UserLine) -> Result<User, String> {
 
 /// Returns the current users as lines for the configuration file. The result is empty if there is
 /// only the default user, and only `requirepass` affects it.
-#[must_use]
 pub fn user_lines(node: &Node) -> Vec<UserLine> {
     let accounts = node.access.all();
     let default = User::default_user(node.config().requirepass.as_deref());

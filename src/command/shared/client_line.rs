@@ -16,12 +16,10 @@ pub enum Class {
 }
 
 impl Class {
-    #[must_use]
     pub fn of(client: &ClientHandle) -> Class {
         if client.has(flag::PUBSUB) { Class::Pubsub } else { Class::Normal }
     }
 
-    #[must_use]
     pub fn from_name(name: &[u8]) -> Option<Class> {
         let class = match name.to_ascii_lowercase().as_slice() {
             b"normal" => Class::Normal,
@@ -36,7 +34,6 @@ impl Class {
 
 /// Formats a client as CLIENT LIST and CLIENT INFO do, without the line break. File descriptors are
 /// not exposed, so `fd` is always -1.
-#[must_use]
 pub fn line(client: &ClientHandle, now_ms: u64) -> String {
     let activity = &client.activity;
     let names = client.names();

@@ -32,7 +32,6 @@ pub enum MemberState {
 }
 
 impl Member<'_> {
-    #[must_use]
     pub fn is_online(&self) -> bool {
         matches!(self.state, MemberState::Online(_))
     }
@@ -49,7 +48,6 @@ pub struct Shard<'s> {
 }
 
 /// Returns all groups, as [`Status::groups`] orders them.
-#[must_use]
 pub fn shards(status: &Status, uses_tls: bool) -> Vec<Shard<'_>> {
     status
         .groups()
@@ -65,7 +63,6 @@ pub fn shards(status: &Status, uses_tls: bool) -> Vec<Shard<'_>> {
 /// Returns the nodes of a group that have a port for clients with TLS, or for those without: the
 /// primary, then its replicas ordered by id. If no node of this node's group is online, this one is
 /// shown as the primary, because client libraries treat a cluster without a primary as an error.
-#[must_use]
 pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<Member<'s>> {
     let myself =
         Member { node: status.node, clients: &status.clients, state: state(status.service) };
@@ -83,7 +80,6 @@ pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<Membe
 }
 
 /// Formats ranges of slots, as in `0-10 20-20`.
-#[must_use]
 pub fn ranges_text(ranges: &[(u16, u16)]) -> String {
     let ranges = ranges.iter().map(|(first, last)| format!("{first}-{last}"));
     ranges.collect::<Vec<_>>().join(" ")
@@ -91,14 +87,12 @@ pub fn ranges_text(ranges: &[(u16, u16)]) -> String {
 
 /// Whether a client is given the ports for TLS. As in Redis, it gets those by which it has
 /// connected itself. On a Unix socket, it gets the ports that there are.
-#[must_use]
 pub fn has_tls_ports(node: &Node, session: &Session) -> bool {
     session.client.has(flag::TLS) || node.config().port == 0
 }
 
 /// Where a client reaches the keys of a group, for MOVED: the port for clients of its primary.
 /// `None` if that does not answer.
-#[must_use]
 pub fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<String> {
     let status = node.cluster.as_ref()?.status_without_keys();
     let uses_tls = has_tls_ports(node, session);
@@ -109,7 +103,6 @@ pub fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<
 }
 
 /// The `cluster-port` of a group's primary, or of this node for its own group.
-#[must_use]
 pub fn address_of(status: &Status, group: &str) -> Option<String> {
     if group == status.group {
         return Some(status.address.clone());
@@ -122,7 +115,6 @@ pub fn address_of(status: &Status, group: &str) -> Option<String> {
     online.min().map(|(.., address)| address.clone())
 }
 
-#[must_use]
 pub fn of_peer(peer: &PeerStatus) -> Member<'_> {
     Member {
         node: peer.node,

@@ -35,7 +35,6 @@ pub type RunDirectly = fn(&mut DirectCall<'_, '_>) -> Result<DirectEffect, Acces
 
 impl DirectEffect {
     /// The effect of a command that reads its key.
-    #[must_use]
     pub fn of_read(is_found: bool) -> DirectEffect {
         if is_found { DirectEffect::Hit } else { DirectEffect::Miss }
     }

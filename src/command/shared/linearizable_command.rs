@@ -72,14 +72,12 @@ pub enum Shape {
 
 impl LinearizableCommand {
     /// A command with a single key.
-    #[must_use]
     pub fn one(args: Args<'_>, operation: Operation, shape: Shape) -> LinearizableCommand {
         let operations = vec![(Name::from_slice(&args[1]), operation)];
         LinearizableCommand { operations, shape, token: None }
     }
 
     /// A command whose arguments are all keys, with the same operation on each.
-    #[must_use]
     pub fn each(args: Args<'_>, operation: &Operation, shape: Shape) -> LinearizableCommand {
         let keys = args.iter().skip(1);
         let operations = keys.map(|key| (Name::from_slice(key), operation.clone())).collect();
@@ -201,7 +199,6 @@ fn error_of(outcome: &Outcome) -> Option<String> {
 }
 
 /// Converts the deadline of an ordinary write to that of a register operation.
-#[must_use]
 pub fn deadline(deadline: crate::store::Deadline) -> Deadline {
     match deadline {
         crate::store::Deadline::Keep => Deadline::Keep,
@@ -211,7 +208,6 @@ pub fn deadline(deadline: crate::store::Deadline) -> Deadline {
 }
 
 /// Converts an argument to a register value.
-#[must_use]
 pub fn value(argument: &[u8]) -> Arc<[u8]> {
     Arc::from(argument)
 }

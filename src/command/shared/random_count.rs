@@ -82,7 +82,6 @@ pub fn parse(
 }
 
 /// A random member; `None` if there are none.
-#[must_use]
 pub fn draw<'v, V: Value<Series = ()>>(members: &'v View<'_, V>) -> Option<&'v [u8]> {
     let numbers = (!members.is_empty()).then(|| members.numbers())?;
     let mut random = rand::rng();
@@ -91,7 +90,6 @@ pub fn draw<'v, V: Value<Series = ()>>(members: &'v View<'_, V>) -> Option<&'v [
 }
 
 /// Up to `count` distinct random members. Every selection is equally likely.
-#[must_use]
 pub fn draw_distinct<'v, V: Value<Series = ()>>(
     members: &'v View<'_, V>,
     count: usize,

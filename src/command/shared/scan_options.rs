@@ -115,13 +115,11 @@ impl<'a> ScanOptions<'a> {
     }
 
     /// Whether a key or member matches the MATCH pattern.
-    #[must_use]
     pub fn wants_name(&self, name: &[u8]) -> bool {
         self.pattern.is_none_or(|pattern| pattern == b"*" || glob::matches(pattern, name, false))
     }
 
     /// Whether a key matches the MATCH pattern and the TYPE.
-    #[must_use]
     pub fn wants_key(&self, name: &[u8], kind: Kind) -> bool {
         let kind_fits = match self.kind {
             WantedKind::Any => true,

@@ -33,7 +33,6 @@ const BUSY_FUNCTION: &str =
     "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
 
 /// Returns the error for other clients while a script or function has been running for too long.
-#[must_use]
 pub const fn busy_with(kind: Kind) -> &'static str {
     match kind {
         Kind::Script => BUSY_SCRIPT,
@@ -42,7 +41,6 @@ pub const fn busy_with(kind: Kind) -> &'static str {
 }
 
 /// Returns the BUSY error for whatever is running now.
-#[must_use]
 pub fn busy(node: &Node) -> &'static str {
     busy_with(node.scripts.running.kind())
 }

@@ -4,7 +4,6 @@ use crate::command::Args;
 use std::ops::Range;
 
 /// Returns the indexes of the keys: those behind STREAMS, of which the second half are ids.
-#[must_use]
 pub fn positions(args: Args<'_>) -> Range<usize> {
     let streams = options(args).find(|at| args[*at].eq_ignore_ascii_case(b"streams"));
     streams.map_or(0..0, |at| at + 1..at + 1 + (args.len() - at - 1) / 2)

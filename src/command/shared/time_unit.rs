@@ -13,7 +13,6 @@ impl TimeUnit {
     /// Returns the time that is `amount` units after `base_ms`, in Unix milliseconds. With a base
     /// of 0, `amount` is a Unix time. The result is negative for times before 1970, and `None` if
     /// it does not fit into 64 bits.
-    #[must_use]
     pub fn deadline_ms(self, amount: i64, base_ms: u64) -> Option<i64> {
         let amount_ms = match self {
             TimeUnit::Seconds => amount.checked_mul(1000)?,
@@ -33,7 +32,6 @@ impl TimeUnit {
     }
 
     /// Converts milliseconds to this unit, rounding half up as TTL and EXPIRETIME do.
-    #[must_use]
     pub fn of_ms(self, ms: u64) -> i64 {
         let amount = match self {
             TimeUnit::Seconds => ms / 1000 + u64::from(ms % 1000 >= 500),
@@ -58,7 +56,6 @@ impl TimeOption {
     pub const PXAT: TimeOption = TimeOption { unit: TimeUnit::Milliseconds, from_now: false };
 
     /// Parses the name of the option. Returns `None` for any other word.
-    #[must_use]
     pub fn parse(word: &[u8]) -> Option<TimeOption> {
         match word.to_ascii_lowercase().as_slice() {
             b"ex" => Some(TimeOption::EX),
@@ -70,14 +67,12 @@ impl TimeOption {
     }
 
     /// Returns the Unix time in milliseconds from which the number counts.
-    #[must_use]
     pub fn base_ms(self, now_ms: u64) -> u64 {
         if self.from_now { now_ms } else { 0 }
     }
 }
 
 /// Returns Redis's error for a deadline that does not fit into 64 bits.
-#[must_use]
 pub fn invalid_expire_time(command: &str) -> CommandError {
     CommandError::text(format!("ERR invalid expire time in '{command}' command"))
 }

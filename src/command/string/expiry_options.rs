@@ -52,7 +52,6 @@ enum Given<'a> {
 
 impl<'a> ExpiryOptions<'a> {
     /// Creates the options of SET, which removes the deadline by default.
-    #[must_use]
     pub(super) fn of_set() -> ExpiryOptions<'a> {
         const SET: &Dialect =
             &Dialect { word: b"KEEPTTL", word_means: Deadline::Keep, default: Deadline::Clear };
@@ -60,7 +59,6 @@ impl<'a> ExpiryOptions<'a> {
     }
 
     /// Creates the options of GETEX and INCREX, which keep the deadline by default.
-    #[must_use]
     pub(super) fn of_update() -> ExpiryOptions<'a> {
         const UPDATE: &Dialect =
             &Dialect { word: b"PERSIST", word_means: Deadline::Clear, default: Deadline::Keep };
@@ -94,13 +92,11 @@ impl<'a> ExpiryOptions<'a> {
     }
 
     /// Whether any expiry option was given.
-    #[must_use]
     pub(super) fn is_given(&self) -> bool {
         self.given != Given::Nothing
     }
 
     /// Whether `KEEPTTL` or `PERSIST` was given.
-    #[must_use]
     pub(super) fn is_word(&self) -> bool {
         self.given == Given::Word
     }

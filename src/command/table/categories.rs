@@ -29,7 +29,6 @@ pub const CATEGORIES: &[&str] = &[
 ];
 
 /// Returns the categories of a command or subcommand.
-#[must_use]
 pub fn categories(entry: &Entry) -> Vec<&'static str> {
     CATEGORIES.iter().copied().filter(|category| belongs(entry, category)).collect()
 }

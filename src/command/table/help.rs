@@ -39,7 +39,6 @@ pub fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Returns Redis's error for a subcommand whose arguments have the wrong number or form.
 /// `container` is in upper case.
-#[must_use]
 pub fn subcommand_refused(container: &str, word: &[u8]) -> CommandError {
     let word = String::from_utf8_lossy(word.get(..128).unwrap_or(word));
     CommandError::text(format!(

@@ -4,7 +4,6 @@ use crate::command::table::{Command, Place};
 
 /// Returns the first key, the last one (negative counts from the end) and the step, or zeros if no
 /// range describes the keys. Adjacent specs form a single range, as in Redis.
-#[must_use]
 pub fn key_range(command: &Command) -> [i16; 3] {
     let mut whole: Option<[i16; 3]> = None;
     for spec in command.keys {

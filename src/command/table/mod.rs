@@ -64,7 +64,6 @@ pub struct Command {
 impl Command {
     /// The defaults of a row's fields, of which the route has none. A family that changes some of
     /// them has a `BASE` of its own.
-    #[must_use]
     pub const fn routed(route: Route) -> Command {
         Command {
             name: "",
@@ -93,7 +92,6 @@ impl Command {
     }
 
     /// Returns how a request accesses the keys of `spec`.
-    #[must_use]
     pub fn access(&self, spec: &KeySpec, request: Args<'_>) -> KeyAccess {
         self.access.map_or(spec.access, |access| access(request))
     }
@@ -151,22 +149,18 @@ impl Flags {
     /// The command is meant for developers of the server. COMMAND DOCS reports it as `syscmd`.
     pub const INTERNAL: Flags = Flags(1 << 26);
 
-    #[must_use]
     pub const fn or(self, other: Flags) -> Flags {
         Flags(self.0 | other.0)
     }
 
-    #[must_use]
     pub const fn and(self, other: Flags) -> Flags {
         Flags(self.0 & other.0)
     }
 
-    #[must_use]
     pub const fn not(self) -> Flags {
         Flags(!self.0)
     }
 
-    #[must_use]
     pub const fn has(self, other: Flags) -> bool {
         self.0 & other.0 == other.0
     }
@@ -192,13 +186,11 @@ pub struct Channels {
 
 impl KeySpec {
     /// Describes the first argument as a key.
-    #[must_use]
     pub const fn first(access: KeyAccess) -> KeySpec {
         KeySpec { place: Place::FIRST, access }
     }
 
     /// Whether the arguments are keys. Shard channels only look like keys to cluster clients.
-    #[must_use]
     pub fn are_keys(&self) -> bool {
         !self.access.contains(&"not_key")
     }
@@ -268,7 +260,6 @@ pub enum Reach {
 
 impl Reach {
     /// Whether the command accesses more of the keyspace than named keys.
-    #[must_use]
     pub const fn is_wide(self) -> bool {
         matches!(self, Reach::Browse | Reach::Whole)
     }
@@ -298,7 +289,6 @@ pub enum Group {
 
 impl Group {
     /// Returns the name of the group in COMMAND DOCS and the documentation.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Group::String => "string",
@@ -346,7 +336,6 @@ impl Flags {
     ];
 
     /// Returns the names of the flags that are set.
-    #[must_use]
     pub fn names(self) -> Vec<&'static str> {
         Flags::NAMES.iter().filter(|(flag, _)| self.has(*flag)).map(|(_, name)| *name).collect()
     }

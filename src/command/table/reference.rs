@@ -35,7 +35,6 @@ const GROUPS: &[(Group, &str)] = &[
 ];
 
 /// Returns the text of docs/commands.md.
-#[must_use]
 pub fn markdown() -> String {
     let mut text = HEAD.to_owned();
     for (group, title) in GROUPS {

@@ -166,13 +166,11 @@ fn first_key(command: &Command) -> Option<usize> {
 }
 
 /// Returns every command, each followed by its subcommands.
-#[must_use]
 pub fn all() -> &'static [Entry] {
     &registry().entries
 }
 
 /// Returns the name by which a command is called, which `rename-command` may have changed.
-#[must_use]
 pub fn called(name: &'static str) -> &'static str {
     all().iter().find(|entry| entry.full_name == name).map_or(name, |entry| entry.called)
 }
@@ -183,13 +181,11 @@ pub fn commands() -> impl Iterator<Item = &'static Entry> {
 }
 
 /// Returns the command with this name, in any letter case.
-#[must_use]
 pub fn find(name: &[u8]) -> Option<&'static Entry> {
     find_in(&registry().by_name, name)
 }
 
 /// Returns the command or subcommand with a full name such as `config|get`.
-#[must_use]
 pub fn find_full(name: &[u8]) -> Option<&'static Entry> {
     match name.iter().position(|byte| *byte == b'|') {
         Some(bar) => find(&name[..bar])?.subcommand(&name[bar + 1..]),
@@ -198,7 +194,6 @@ pub fn find_full(name: &[u8]) -> Option<&'static Entry> {
 }
 
 /// Returns the command or subcommand that a request names.
-#[must_use]
 pub fn named(request: Args<'_>) -> Option<&'static Entry> {
     let entry = find(request.get(0)?)?;
     match request.get(1) {
@@ -210,26 +205,22 @@ pub fn named(request: Args<'_>) -> Option<&'static Entry> {
 impl Entry {
     /// Whether clients can call the command: `rename-command` may have disabled it or its
     /// container.
-    #[must_use]
     pub fn is_callable(&self) -> bool {
         let container = self.parent.and_then(|parent| all().get(parent));
         !container.unwrap_or(self).called.is_empty()
     }
 
     /// Whether the command is EXEC.
-    #[must_use]
     pub fn is_exec(&self) -> bool {
         self.command.reach == Reach::Transaction
     }
 
     /// Whether the first word of a request is enough to identify the command.
-    #[must_use]
     pub fn has_own_name(&self) -> bool {
         self.parent.is_none() && self.command.subcommands.is_empty()
     }
 
     /// Returns the subcommand with this name, in any letter case.
-    #[must_use]
     pub fn subcommand(&self, name: &[u8]) -> Option<&'static Entry> {
         find_in(&self.by_subcommand, name)
     }

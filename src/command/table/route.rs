@@ -33,7 +33,6 @@ pub enum Split {
 
 impl Split {
     /// Number of arguments for each key, including the key.
-    #[must_use]
     pub fn step(self) -> usize {
         if self == Split::Pairs { 2 } else { 1 }
     }
@@ -52,13 +51,11 @@ pub enum Needs {
 
 impl Route {
     /// Whether the keys of a request decide where it is executed.
-    #[must_use]
     pub const fn follows_keys(self) -> bool {
         matches!(self, Route::ByKey | Route::Split(_))
     }
 
     /// Why a transaction or script cannot run the command if there are several groups.
-    #[must_use]
     pub fn refusal_when_nested(self) -> Option<&'static str> {
         match self {
             Route::Refused(reason) => Some(reason),

@@ -46,14 +46,12 @@ pub fn directives() -> impl Iterator<Item = &'static Directive> {
 }
 
 /// Finds a directive by its name or an alias, ignoring case.
-#[must_use]
 pub fn find(name: &[u8]) -> Option<&'static Directive> {
     let is_meant = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);
     directives().find(|directive| directive.names().any(is_meant))
 }
 
 /// Returns the directive name that is most similar to `name`, if any is close enough to suggest.
-#[must_use]
 pub fn similar(name: &[u8]) -> Option<&'static str> {
     let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
     let most = (name.len() / 3).max(1);

@@ -19,7 +19,6 @@ use std::path::{Path, PathBuf};
 /// Whether a folder holds the log of a voter. The folder's name does not matter, because a voter
 /// that starts from an incomplete copy could undo acknowledged writes whatever the folder is
 /// called.
-#[must_use]
 pub fn is_voters(folder: &Path) -> bool {
     let Ok(report) = check(&Directory::new(folder)) else { return false };
     // Voter logs are recognised by the identity that `Store::open_in` writes, in which the node id

@@ -48,7 +48,6 @@ impl<V: Value> From<Compact<V>> for Collections {
 }
 
 impl<V: Value> Compact<V> {
-    #[must_use]
     pub fn into_full(self) -> Box<Collection<V>> {
         match self {
             Compact::Packed(packed) => Box::new(packed.to_collection()),
@@ -133,7 +132,6 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    #[must_use]
     pub fn contains(&self, name: &[u8]) -> bool {
         match self {
             Compact::Packed(packed) => packed.contains(name),

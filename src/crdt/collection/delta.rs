@@ -112,13 +112,11 @@ impl<V: Value> Collection<V> {
     }
 
     /// The whole state without its causal context.
-    #[must_use]
     pub fn without_context(&self) -> Collection<V> {
         self.with_context(Tracking::default(), self.known())
     }
 
     /// The present state of the members that `delta` mentions, without causal context.
-    #[must_use]
     pub fn part(&self, delta: &Collection<V>) -> Collection<V> {
         self.with_context(
             Tracking::default(),
@@ -127,7 +125,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether this is a delta without any news.
-    #[must_use]
     pub fn reports_nothing(&self) -> bool {
         let is_idle = |tracking: &Tracking| {
             let chain = tracking.chain.filter(|chain| chain.since == chain.upto);
@@ -140,7 +137,6 @@ impl<V: Value> Collection<V> {
     /// first part, from `None`, has everything but the live members of the table, and the others
     /// have about `count` of these each. Returns the place of the next part, as
     /// [`Collection::scan`] does.
-    #[must_use]
     pub fn part_from(&self, place: Option<u64>, count: usize) -> (Collection<V>, u64) {
         let Some(place) = place else {
             let mut context = Tracking::default();
@@ -159,14 +155,12 @@ impl<V: Value> Collection<V> {
     }
 
     /// All tombstones and forgotten stamps, without causal context.
-    #[must_use]
     pub fn only_tombstones(&self) -> Collection<V> {
         self.tombstones_and(Member::only_tombstones)
     }
 
     /// Like [`Collection::only_tombstones`], but with everything that is live in a small
     /// collection, and with the whole of each live member whose value is partly forgotten.
-    #[must_use]
     pub fn tombstones_to_send(&self) -> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their context, the entries of a stream would seem to follow a gap.
@@ -203,7 +197,6 @@ impl<V: Value> Collection<V> {
     ///
     /// An expired member is no tombstone here: its value would add to what the members have counted
     /// in it since they dropped it.
-    #[must_use]
     pub fn undelivered(
         &self,
         delivered: &Delivery<'_>,
@@ -235,7 +228,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether `other` has counts of the replica `me` that this collection lacks.
-    #[must_use]
     pub fn is_behind_on(&self, me: Replica, other: &Collection<V>) -> bool {
         other.known().any(|(name, theirs)| {
             theirs.value.exceeds(me, self.find(&name).as_ref().map(|mine| &mine.value))

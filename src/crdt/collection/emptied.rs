@@ -31,7 +31,6 @@ pub struct Emptied<V> {
 impl<V: Value> Emptied<V> {
     /// Encodes a collection. Returns `None` if it has live members, no tombstones, tombstones of
     /// more than `max` members, or bookkeeping for which the encoding has no room.
-    #[must_use]
     pub fn of(full: &Collection<V>, max: usize) -> Option<Emptied<V>> {
         let is_emptied = full.is_empty() && !full.is_blank() && full.tombstones.len() <= max;
         let tracking = full.tracking.as_ref().filter(|_| is_emptied)?;

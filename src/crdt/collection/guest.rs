@@ -124,7 +124,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether the guest has written the member, and nobody has removed that since.
-    #[must_use]
     pub fn is_of_guest(&self, name: &[u8], node: u32) -> bool {
         self.live_member(name).is_some_and(|known| known.is_of_guest(node))
     }

@@ -123,23 +123,19 @@ pub struct Collection<V: Value> {
 
 impl<V: Value> Collection<V> {
     /// Stamp at which the key last became a collection of this type.
-    #[must_use]
     pub fn created(&self) -> Stamp {
         self.created
     }
 
     /// Number of live members, as of the last `purge_expired`.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.members.len() + self.series.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.members.is_empty() && self.series.is_empty()
     }
 
-    #[must_use]
     pub fn contains(&self, member: &[u8]) -> bool {
         match V::Series::takes(member) {
             true => self.series.contains(member),
@@ -148,7 +144,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether there is a live member with an addition of this replica.
-    #[must_use]
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
         let is_by = |member: MemberRef<'_, V>| {
             member.member().dots().iter().any(|dot| dot.replica == by && dot.is_live())
@@ -157,7 +152,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// The deadline of a member: `None` if it does not exist, `Some(None)` if it has no deadline.
-    #[must_use]
     pub fn deadline_ms(&self, member: &[u8]) -> Option<Option<u64>> {
         match V::Series::takes(member) {
             true => self.series.contains(member).then_some(None),
@@ -175,7 +169,6 @@ impl<V: Value> Collection<V> {
     }
 
     /// The value of a live member.
-    #[must_use]
     pub fn get(&self, member: &[u8]) -> Option<V> {
         match V::Series::takes(member) {
             true => self.series.get(member).map(|member| member.value),
@@ -184,19 +177,16 @@ impl<V: Value> Collection<V> {
     }
 
     /// As [`Collection::value`], with what is needed to unpack the value.
-    #[must_use]
     pub fn unpacker(&self, member: &[u8]) -> Option<Either<Unpacker<'_>, &V>> {
         self.members.get(member).map(MemberRef::unpacker)
     }
 
     /// The value of a live member in the form in which it is held.
-    #[must_use]
     pub fn value(&self, member: &[u8]) -> Option<Either<PackedValue<'_>, &V>> {
         self.members.get(member).map(MemberRef::value)
     }
 
     /// The live members, ordered by their values.
-    #[must_use]
     pub fn index(&self) -> &V::Index {
         &self.index
     }
@@ -222,14 +212,12 @@ impl<V: Value> Collection<V> {
 
     /// The earliest time at which a member may expire. From then on [`Collection::purge_expired`]
     /// must run before the collection is read.
-    #[must_use]
     pub fn next_due_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
     }
 
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet. O(n) at
     /// worst.
-    #[must_use]
     pub fn has_live_member(&self, now_ms: u64) -> bool {
         let is_live = |at_ms: Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
         !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
@@ -237,33 +225,28 @@ impl<V: Value> Collection<V> {
 
     /// The sum of the digests of all live members; 0 where tombstones are dropped. Stable between
     /// processes.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         let tracking = self.tracking.as_ref();
         tracking.map_or(0, |tracking| tracking.digest(|| self.digest_from_scratch()))
     }
 
     /// [`Collection::digest`] computed from the members, not read from the running sum.
-    #[must_use]
     pub fn digest_from_scratch(&self) -> u64 {
         let digests = self.live().map(|(name, member)| tracking::digest_of(&name, &member));
         digests.fold(0, u64::wrapping_add)
     }
 
     /// Whether [`Collection::collect`] could drop anything.
-    #[must_use]
     pub fn has_tombstones(&self) -> bool {
         !self.tombstones.is_empty() || !self.forgotten.is_empty() || self.has_forgotten_parts()
     }
 
     /// Whether the collection holds nothing, not even tombstones.
-    #[must_use]
     pub fn is_blank(&self) -> bool {
         self.is_empty() && self.tombstones.is_empty() && self.forgotten.is_empty()
     }
 
     /// The latest stamp in the collection. O(n), so only for states that are rarely written.
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let dots = self.known().map(|(_, member)| member.max_stamp());
         let forgotten = self.forgotten.iter().map(|(_, upto)| *upto);
@@ -274,7 +257,6 @@ impl<V: Value> Collection<V> {
 
     /// Heap bytes of the collection. The share of long names and values is estimated from the first
     /// members.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let entry = size_of::<(Name, Member<V>)>() + 2 * size_of::<usize>();
@@ -326,13 +308,11 @@ impl<V: Value<Series = ()>> Collection<V> {
 
     /// The live members have numbers below this, by which they can be drawn at random. Not all
     /// numbers have a member, and any change may assign them anew.
-    #[must_use]
     pub fn numbers(&self) -> usize {
         self.members.numbers()
     }
 
     /// The member with a number.
-    #[must_use]
     pub fn numbered(&self, number: usize) -> Option<&[u8]> {
         self.members.numbered(number).map(MemberRef::name)
     }
@@ -340,7 +320,6 @@ impl<V: Value<Series = ()>> Collection<V> {
     /// Returns about `count` members from the cursor on, and the next cursor, which is 0 at the
     /// end. A member that is there from the first call to the last is returned, whatever happens to
     /// the others.
-    #[must_use]
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         self.members.scan(cursor, count)
     }

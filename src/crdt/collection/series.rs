@@ -127,13 +127,11 @@ impl<V: Value> Collection<V> {
     }
 
     /// The names of all live members.
-    #[must_use]
     pub fn names(&self) -> Vec<Name> {
         self.live().map(|(name, _)| Name::from_slice(&name)).collect()
     }
 
     /// The members that stand apart from the table.
-    #[must_use]
     pub fn series(&self) -> &V::Series {
         &self.series
     }
@@ -141,14 +139,12 @@ impl<V: Value> Collection<V> {
 
 impl<V: Value> Member<V> {
     /// A member that one write has left.
-    #[must_use]
     pub fn written(tag: Tag, value: V) -> Member<V> {
         let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(None));
         Member::new(Dots::One(dot), value)
     }
 
     /// The only write of which anything is known, if the member has no deadline.
-    #[must_use]
     pub fn only_tag(&self) -> Option<Tag> {
         match self.dots() {
             [dot] if dot.state() == DotState::Live(None) => Some(Tag::new(dot.stamp, dot.replica)),

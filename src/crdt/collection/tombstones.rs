@@ -6,7 +6,6 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 impl<V: Value> Collection<V> {
     /// Whether the collection holds tombstones of removed or expired members.
-    #[must_use]
     pub fn has_member_tombstones(&self) -> bool {
         !self.tombstones.is_empty()
     }
@@ -14,7 +13,6 @@ impl<V: Value> Collection<V> {
     /// A hash that changes whenever more is forgotten; 0 when nothing is. Tombstones of single
     /// members do not count, because [`Collection::has_member_tombstones`] reports them. An empty
     /// collection counts as forgotten, so that it is collected.
-    #[must_use]
     pub fn tombstones_hash(&self) -> u64 {
         let partly_forgotten =
             self.tracking.as_ref().map_or(0, |tracking| tracking.forgotten_digest());

@@ -113,7 +113,6 @@ pub trait Value:
     }
 
     /// The forgotten parts only.
-    #[must_use]
     fn only_tombstones(&self) -> Self {
         Self::default()
     }
@@ -131,13 +130,11 @@ pub trait Value:
     }
 
     /// The writes that were not `delivered`. `theirs` is the value that the members have now.
-    #[must_use]
     fn undelivered(&self, _delivered: &Delivery<'_>, _theirs: Option<&Self>) -> Self {
         self.clone()
     }
 
     /// What the replicas of a node have contributed.
-    #[must_use]
     fn written_by(&self, _node: u32) -> Self {
         self.clone()
     }

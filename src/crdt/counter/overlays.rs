@@ -8,32 +8,27 @@ use crate::crdt::{
 
 impl Counter {
     /// The bits over the text, if any are live.
-    #[must_use]
     pub fn bits(&self) -> Option<&Bits> {
         self.overlays.as_ref().map(|overlays| &overlays.bits).filter(|bits| bits.has_value())
     }
 
     /// The registers over the text, if any are live.
-    #[must_use]
     pub fn registers(&self) -> Option<&Registers> {
         let registers = self.overlays.as_ref().map(|overlays| &overlays.registers);
         registers.filter(|registers| registers.has_value())
     }
 
     /// Whether bits or registers are live.
-    #[must_use]
     pub fn is_overlaid(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_value())
     }
 
     /// Whether a replica of this node has written live bits or registers.
-    #[must_use]
     pub fn has_cells_of(&self, node: u32) -> bool {
         self.cell_writers().any(|writer| writer.node == node)
     }
 
     /// Whether another node than this one has written live bits or registers.
-    #[must_use]
     pub fn has_cells_of_others(&self, node: u32) -> bool {
         self.cell_writers().any(|writer| writer.node != node)
     }
@@ -43,26 +38,22 @@ impl Counter {
     }
 
     /// Whether any count is live.
-    #[must_use]
     pub fn is_counted(&self) -> bool {
         self.slots.iter().any(|(_, slot)| !slot.is_forgotten())
             || self.floats.iter().any(|(_, slot)| !slot.is_forgotten())
     }
 
     /// Whether there are overlays, including forgotten ones that are not collected yet.
-    #[must_use]
     pub fn has_overlays(&self) -> bool {
         self.overlays.is_some()
     }
 
     /// Whether any cells are fresh, that is, not yet known to be on all nodes.
-    #[must_use]
     pub fn has_fresh_cells(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_fresh())
     }
 
     /// Whether a bit is 1, in the overlay or, where that has none, in the text below.
-    #[must_use]
     pub fn shows_bit(&self, place: u32) -> bool {
         let below = || {
             let byte = self.base.get().and_then(|(_, text)| text.get(place as usize / 8));

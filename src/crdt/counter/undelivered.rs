@@ -9,7 +9,6 @@ impl Counter {
     ///
     /// If they have deleted a slot, it comes back with the delivered counts forgotten. If it is
     /// unknown which counts were delivered, it does not come back.
-    #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Counter) -> Counter {
         let (writer, mut part) = (delivered.writer, Counter::default());
         if self.base.is_live() && delivered.lacks(self.base.tag()) {

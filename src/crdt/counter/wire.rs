@@ -107,7 +107,6 @@ impl Counter {
 
 /// Counters by themselves, as the store holds them in memory.
 impl Counter {
-    #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = Encoder::new(self.created);
         self.encode(&mut out);

@@ -8,7 +8,6 @@ use crate::crdt::GcEpoch;
 
 impl Key {
     /// Whether [`Key::collect`] could drop anything.
-    #[must_use]
     pub fn has_tombstones(&self, now_ms: u64) -> bool {
         self.incarnations
             .iter()
@@ -26,7 +25,6 @@ impl Key {
     }
 
     /// Whether users do not see the key, and a deadline of it is still to come.
-    #[must_use]
     pub fn has_unused_deadlines(&self, now_ms: u64) -> bool {
         self.kind(now_ms).is_none()
             && self.incarnations.iter().any(|incarnation| incarnation.expires_later(now_ms))

@@ -20,7 +20,6 @@ impl Key {
 
     /// The present state of everything that `delta`, which comes from another node, has changed.
     /// Collections have only the members that it mentions.
-    #[must_use]
     pub fn part(&self, delta: &Key) -> Key {
         let of_delta = |incarnation: &&Incarnation| {
             delta.incarnations.iter().find(|theirs| theirs.id == incarnation.id)
@@ -39,7 +38,6 @@ impl Key {
 
     /// Returns all tombstones of the key: forgotten, removed and expired state, and expired
     /// incarnations as a whole.
-    #[must_use]
     pub fn only_tombstones(&self, now_ms: u64) -> Key {
         let incarnations =
             self.incarnations.iter().map(|incarnation| match incarnation.is_past(now_ms) {
@@ -58,13 +56,11 @@ impl Key {
     }
 
     /// The local contribution of the replica `me` to the newest incarnation.
-    #[must_use]
     pub fn own(&self, me: Replica) -> LocalContribution {
         self.newest().map(|incarnation| incarnation.counter.own(me)).unwrap_or_default()
     }
 
     /// The local contribution of the replica `me` to a hash field in the newest incarnation.
-    #[must_use]
     pub fn own_of_field(&self, me: Replica, field: &[u8]) -> LocalContribution {
         let hash = self.newest().and_then(Incarnation::members::<Field>);
         hash.and_then(|hash| hash.get(field)).map(|field| field.own(me)).unwrap_or_default()
@@ -81,7 +77,6 @@ impl Key {
 
     /// Whether `other` has counts of the replica `me` that this key lacks. If `me` is this node, it
     /// has lost some of its own counts.
-    #[must_use]
     pub fn is_behind_on(&self, me: Replica, other: &Key) -> bool {
         other.incarnations.iter().any(|theirs| {
             let mine = self.incarnations.iter().find(|mine| mine.id == theirs.id);
@@ -92,7 +87,6 @@ impl Key {
     }
 
     /// Whether one of these nodes has written a string or a field that has not expired.
-    #[must_use]
     pub fn has_record_of(&self, is_among: &dyn Fn(u32) -> bool, now_ms: u64) -> bool {
         self.present(now_ms).any(|incarnation| {
             let string = incarnation.counter.base().get().map(|(tag, _)| tag);

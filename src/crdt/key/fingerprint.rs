@@ -12,7 +12,6 @@ impl Key {
     ///
     /// Forgotten and expired state is left out, so that a node that has collected it has the
     /// fingerprint of one that has not.
-    #[must_use]
     pub fn fingerprint(&self, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
         for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
@@ -34,7 +33,6 @@ impl Key {
 
     /// The fingerprint of a key with only its first incarnation, in which replicas have counted and
     /// nothing else was written. `slots` are ordered by replica, and nothing of them is forgotten.
-    #[must_use]
     pub fn fingerprint_of_count<'s>(
         name: &[u8],
         ends: &DeadlineRegister,

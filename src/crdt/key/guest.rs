@@ -31,7 +31,6 @@ pub struct GuestWrite {
 
 impl GuestWrite {
     /// The tag with which the guest writes a register whose last stamp is `before`.
-    #[must_use]
     pub fn tag_after(&self, before: Stamp) -> Tag {
         let stamp = self.as_of.max(Stamp(before.0.saturating_add(1)));
         Tag::new(stamp.min(self.write.stamp()), self.write.replica())
@@ -125,7 +124,6 @@ impl Key {
     }
 
     /// Whether the guest has written a field that has expired: one of `names`, or else any.
-    #[must_use]
     pub fn has_expired_fields_of(&self, node: u32, names: Option<&[&[u8]]>, now_ms: u64) -> bool {
         let mut hashes = self.present(now_ms).filter_map(Incarnation::members::<Field>);
         hashes.any(|hash| !hash.expired_of_guest(node, names).is_empty())
@@ -142,13 +140,11 @@ impl Key {
     }
 
     /// Whether anything that the guest has written is visible.
-    #[must_use]
     pub fn has_guest(&self, node: u32, now_ms: u64) -> bool {
         self.present(now_ms).any(|incarnation| incarnation.has_guest(node))
     }
 
     /// Whether somebody else has set or removed the deadline after the guest had last done so.
-    #[must_use]
     pub fn is_deadline_overridden(&self, node: u32, now_ms: u64) -> bool {
         let Some(incarnation) = self.present(now_ms).last() else { return false };
         let (tag, at_ms) = (incarnation.deadline.tag(), incarnation.deadline.at_ms());

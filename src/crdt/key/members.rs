@@ -81,14 +81,12 @@ impl Key {
 
     /// The visible deadline of a member. `None` means that the member does not exist, `Some(None)`
     /// that it has no deadline.
-    #[must_use]
     pub fn member_deadline_ms<V: Value>(&self, now_ms: u64, name: &[u8]) -> Option<Option<u64>> {
         // If several incarnations have the member, the deadline in the newest of them is visible.
         self.members::<V>(now_ms).filter_map(|members| members.deadline_ms(name)).last()
     }
 
     /// The visible value of a hash field.
-    #[must_use]
     pub fn field(&self, now_ms: u64, name: &[u8]) -> Option<Visible<'_>> {
         let mut reading = Reading::default();
         for field in self.members::<Field>(now_ms).filter_map(|hash| hash.unpacker(name)) {

@@ -46,7 +46,6 @@ pub struct Key {
 
 impl Key {
     /// A key that has only its first incarnation.
-    #[must_use]
     pub fn first_incarnation(
         deadline: DeadlineRegister,
         counter: Counter,
@@ -57,13 +56,11 @@ impl Key {
         Key { incarnations: SmallVec::from_iter([incarnation]) }
     }
 
-    #[must_use]
     pub fn incarnations(&self) -> &[Incarnation] {
         &self.incarnations
     }
 
     /// The first incarnation, if the key has no other.
-    #[must_use]
     pub fn only_first_incarnation(&self) -> Option<&Incarnation> {
         match &self.incarnations[..] {
             [only] if only.id == Tag::NEVER => Some(only),
@@ -82,7 +79,6 @@ impl Key {
     }
 
     /// The newest incarnation. Writes go there, unless it has expired.
-    #[must_use]
     pub fn newest(&self) -> Option<&Incarnation> {
         self.incarnations.last()
     }
@@ -96,19 +92,16 @@ impl Key {
     }
 
     /// The visible type, or `None` if the key does not exist for users.
-    #[must_use]
     pub fn kind(&self, now_ms: u64) -> Option<Kind> {
         self.present(now_ms).flat_map(Incarnation::live_types).max().map(|(_, kind)| kind)
     }
 
     /// The visible string, if the visible type is a string.
-    #[must_use]
     pub fn text(&self, now_ms: u64) -> Option<Visible<'_>> {
         self.reading(now_ms)?.value()
     }
 
     /// The parts of the visible string, not yet combined into a value.
-    #[must_use]
     pub fn reading(&self, now_ms: u64) -> Option<Reading<'_>> {
         if self.kind(now_ms)? != Kind::String {
             return None;
@@ -129,19 +122,16 @@ impl Key {
     }
 
     /// The visible deadline of the key, or `None` if it has none.
-    #[must_use]
     pub fn deadline_ms(&self, now_ms: u64) -> Option<u64> {
         self.deadline(now_ms)?.at_ms()
     }
 
     /// The register of the visible deadline, or `None` if nothing is present.
-    #[must_use]
     pub fn deadline(&self, now_ms: u64) -> Option<DeadlineRegister> {
         self.present(now_ms).map(|incarnation| incarnation.deadline).max_by_key(|ends| ends.tag())
     }
 
     /// The earliest time at which an incarnation or a member may expire.
-    #[must_use]
     pub fn next_due_ms(&self, now_ms: u64) -> Option<u64> {
         let incarnations =
             self.present(now_ms).filter_map(|incarnation| incarnation.deadline.at_ms());
@@ -151,7 +141,6 @@ impl Key {
 
     /// Whether several types are live, because nodes created them without having heard of each
     /// other.
-    #[must_use]
     pub fn has_type_conflict(&self, now_ms: u64) -> bool {
         let mut kinds =
             self.present(now_ms).flat_map(Incarnation::live_types).map(|(_, kind)| kind);
@@ -282,12 +271,10 @@ impl Key {
         follows
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         self.incarnations.iter().map(Incarnation::max_stamp).max().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         let spilled = if self.incarnations.spilled() { self.incarnations.capacity() } else { 0 };
         let parts = self.incarnations.iter().map(|incarnation| {

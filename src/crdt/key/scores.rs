@@ -6,7 +6,6 @@ use crate::crdt::{MemberDeadline, Score, Write};
 impl Key {
     /// The score of a member over all incarnations, or `None` if it does not exist.
     /// [`Key::purge_expired`] must run first.
-    #[must_use]
     pub fn score(&self, now_ms: u64, name: &[u8]) -> Option<f64> {
         Score::combined(self.members::<Score>(now_ms).filter_map(|set| set.get(name)))
     }

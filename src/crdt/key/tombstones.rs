@@ -10,7 +10,6 @@ impl Key {
     /// A hash that changes whenever more is forgotten or expires; 0 if nothing is forgotten or
     /// expired. Tombstones of members are left out, because [`Key::has_member_tombstones`] reports
     /// them.
-    #[must_use]
     pub fn tombstones_hash(&self, now_ms: u64) -> u64 {
         let mut hasher = Xxh3Default::new();
         let mut any = false;
@@ -28,7 +27,6 @@ impl Key {
     }
 
     /// Whether any collection has tombstones of members, or any overlay has fresh cells.
-    #[must_use]
     pub fn has_member_tombstones(&self) -> bool {
         let mut members =
             self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());
@@ -41,14 +39,12 @@ impl Key {
     }
 
     /// The ids of the expired incarnations.
-    #[must_use]
     pub fn expired(&self, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let expired = self.incarnations.iter().filter(|incarnation| incarnation.is_past(now_ms));
         expired.map(Incarnation::id).collect()
     }
 
     /// Whether any of these incarnations exists and has not expired.
-    #[must_use]
     pub fn has_any_present(&self, ids: &[Tag], now_ms: u64) -> bool {
         self.present(now_ms).any(|incarnation| ids.contains(&incarnation.id()))
     }

@@ -10,7 +10,6 @@ const BROUGHT: u32 = u32::MAX;
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
     /// the members have now. The result is blank if there is nothing to bring back.
-    #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Key, now_ms: u64) -> Key {
         // The result must not depend on whether expired members have been removed yet.
         let mut theirs = theirs.clone();

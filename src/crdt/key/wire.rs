@@ -147,7 +147,6 @@ pub enum KeyDelta<'a> {
 }
 
 impl KeyDelta<'_> {
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         match self {
             KeyDelta::Plain(plain) => plain.max_stamp(),

@@ -29,7 +29,6 @@ impl Ends {
     }
 
     /// As [`Usage::of`] for all portions.
-    #[must_use]
     pub fn usage(&self, own: Portion, now_ms: u64) -> Usage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
         let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
@@ -42,7 +41,6 @@ impl Ends {
     }
 
     /// As [`Usage::wait_ms`] for all portions.
-    #[must_use]
     pub fn wait_ms(&self, usage: &Usage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
         let most_before = u128::from(max.checked_sub(amount)?);
         Some(match usage.others <= most_before {
@@ -52,13 +50,11 @@ impl Ends {
     }
 
     /// When the last taker expires.
-    #[must_use]
     pub fn last_deadline_ms(&self) -> Option<u64> {
         self.deadlines.last_key_value().map(|(at_ms, _)| *at_ms)
     }
 
     /// The name of a replica's window.
-    #[must_use]
     pub fn window_of(&self, me: Replica) -> Option<&Name> {
         self.windows.iter().find(|name| Taker::is_window_of(name, me))
     }

@@ -35,7 +35,6 @@ const WITH_TAG: u8 = 2;
 
 impl Taken {
     /// What a name holds since the write with this tag.
-    #[must_use]
     pub fn by_name(tag: Tag, portion: Portion) -> Taken {
         Taken { tag, is_window: false, buckets: put_buckets(&[Bucket::of(portion)]).into() }
     }
@@ -47,7 +46,6 @@ impl Taken {
     }
 
     /// The packed value of a window after adding an amount, and when the last portion ends.
-    #[must_use]
     pub fn added(window: &[u8], portion: Portion, now_ms: u64) -> (Vec<u8>, u64) {
         let mut out = BucketWriter::new(window.len() + BUCKET_BYTES_MAX);
         let (mut new, mut count) = (Some(portion), 0);
@@ -69,7 +67,6 @@ impl Taken {
         }
     }
 
-    #[must_use]
     pub fn tag(&self) -> Tag {
         self.tag
     }
@@ -84,13 +81,11 @@ impl Taken {
     }
 
     /// The buckets of a packed value, which [`Taken::added`] takes.
-    #[must_use]
     pub fn packed_buckets(value: PackedValue<'_>) -> &[u8] {
         if value.kind & WITH_TAG == 0 { value.bytes } else { value.after_tag().rest() }
     }
 
     /// The buckets, which [`Taken::added`] takes.
-    #[must_use]
     pub fn buckets(&self) -> &[u8] {
         &self.buckets
     }

@@ -20,7 +20,6 @@ const NAME: u8 = 1;
 
 impl<'n> Taker<'n> {
     /// The name as the collection holds it.
-    #[must_use]
     pub fn to_name(self) -> Name {
         let mut name = Vec::with_capacity(size_of::<Name>());
         match self {
@@ -39,7 +38,6 @@ impl<'n> Taker<'n> {
     }
 
     /// Reads a name. Returns `None` if this release does not know the kind.
-    #[must_use]
     pub fn of(name: &'n [u8]) -> Option<Taker<'n>> {
         let (kind, rest) = name.split_first()?;
         match *kind {
@@ -56,7 +54,6 @@ impl<'n> Taker<'n> {
     }
 
     /// Whether this is the name of a window of the replica.
-    #[must_use]
     pub fn is_window_of(name: &[u8], me: Replica) -> bool {
         matches!(Taker::of(name), Some(Taker::Window { replica, .. }) if replica == me)
     }

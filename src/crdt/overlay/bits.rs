@@ -38,7 +38,6 @@ impl Default for Chunk {
 
 impl Bitmap {
     /// The bit at `place`, or `None` if none was written over the text there.
-    #[must_use]
     pub fn get(&self, place: u32) -> Option<bool> {
         let chunk = self.chunks.get(&(place / CHUNK_BITS))?;
         let (word, mask) = word_and_mask(place);
@@ -47,7 +46,6 @@ impl Bitmap {
     }
 
     /// The minimum length in bytes of a text with these bits.
-    #[must_use]
     pub fn len_bytes(&self) -> usize {
         let Some((number, chunk)) = self.chunks.last_key_value() else { return 0 };
         let last =

@@ -98,7 +98,6 @@ impl<C: Cells> Overlay<C> {
 
     /// The present state of the cells in `delta` that are still fresh. The others have become
     /// plain, so all members hold them.
-    #[must_use]
     pub fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
         let mut part = Overlay::default();
         let known = delta.fresh.keys().filter_map(|key| Some((key, self.fresh.get(key)?)));
@@ -107,7 +106,6 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// Whether the next delta is the whole overlay.
-    #[must_use]
     pub fn is_all_unsent(&self) -> bool {
         self.pending.is_all()
     }
@@ -118,7 +116,6 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// The forgotten parts only.
-    #[must_use]
     pub fn only_tombstones(&self) -> Overlay<C> {
         let (forgotten, wiped) = (self.forgotten.clone(), self.wiped.clone());
         let mut part = Overlay { forgotten, wiped, ..Overlay::default() };
@@ -128,7 +125,6 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// The live cells that were not `delivered`, and that the members' state `theirs` lacks.
-    #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlay<C>>) -> Overlay<C> {
         let mut part = Overlay::default();
         // An undelivered cell can be plain only if the node had no other members then. All plain

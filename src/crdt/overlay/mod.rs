@@ -115,25 +115,21 @@ pub struct Overlay<C: Cells> {
 }
 
 impl<C: Cells> Overlay<C> {
-    #[must_use]
     pub fn shown(&self) -> &C {
         &self.shown
     }
 
     /// Whether any cell is visible.
-    #[must_use]
     pub fn has_value(&self) -> bool {
         !self.shown.is_empty()
     }
 
     /// Whether the overlay holds nothing, not even tombstones.
-    #[must_use]
     pub fn is_blank(&self) -> bool {
         !self.has_value() && self.fresh.is_empty() && self.forgotten.is_empty()
     }
 
     /// Whether any cell is fresh.
-    #[must_use]
     pub fn has_fresh(&self) -> bool {
         !self.fresh.is_empty()
     }
@@ -238,7 +234,6 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// A hash that changes whenever more is forgotten; 0 if nothing is. Fresh cells are left out.
-    #[must_use]
     pub fn tombstones_hash(&self) -> u64 {
         if self.forgotten.is_empty() && self.has_value() {
             return 0;
@@ -250,7 +245,6 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// A hash of the live cells, the same whether they are plain or fresh.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         let mut hasher = Xxh3Default::new();
         hasher.update(&self.shown.digest().to_le_bytes());
@@ -258,7 +252,6 @@ impl<C: Cells> Overlay<C> {
         hasher.digest()
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let maps = [&self.seen, &self.plain, &self.forgotten];
         let stamps = maps.into_iter().flat_map(|map| map.iter().map(|(_, stamp)| *stamp));
@@ -266,14 +259,12 @@ impl<C: Cells> Overlay<C> {
     }
 
     /// The latest tag of all cells that this node has seen.
-    #[must_use]
     pub fn max_tag(&self) -> Tag {
         let tags = self.seen.iter().map(|(replica, stamp)| Tag::new(*stamp, replica));
         tags.max().unwrap_or(Tag::NEVER)
     }
 
     /// Heap bytes, including this struct.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         let maps = [&self.seen, &self.plain, &self.forgotten, &self.wiped];
         size_of::<Overlay<C>>()

@@ -21,17 +21,14 @@ pub struct Overlays {
 }
 
 impl Overlays {
-    #[must_use]
     pub fn has_value(&self) -> bool {
         self.bits.has_value() || self.registers.has_value()
     }
 
-    #[must_use]
     pub fn is_blank(&self) -> bool {
         self.bits.is_blank() && self.registers.is_blank()
     }
 
-    #[must_use]
     pub fn has_fresh(&self) -> bool {
         self.bits.has_fresh() || self.registers.has_fresh()
     }
@@ -56,7 +53,6 @@ impl Overlays {
         self.registers.drop_tombstones();
     }
 
-    #[must_use]
     pub fn tombstones_hash(&self) -> u64 {
         let registers = match self.registers == Registers::default() {
             true => 0,
@@ -66,7 +62,6 @@ impl Overlays {
         bits ^ registers.rotate_left(1)
     }
 
-    #[must_use]
     pub fn only_tombstones(&self) -> Overlays {
         Overlays {
             bits: self.bits.only_tombstones(),
@@ -85,7 +80,6 @@ impl Overlays {
     }
 
     /// As [`Overlay::part`](super::Overlay::part), for each overlay.
-    #[must_use]
     pub fn part(&self, delta: &Overlays) -> Overlays {
         let (bits, registers) = (&delta.bits, &delta.registers);
         Overlays {
@@ -101,7 +95,6 @@ impl Overlays {
     }
 
     /// Whether the next delta must hold everything, including the text below.
-    #[must_use]
     pub fn is_all_unsent(&self) -> bool {
         self.bits.is_all_unsent() || self.registers.is_all_unsent()
     }
@@ -115,7 +108,6 @@ impl Overlays {
     }
 
     /// Applies [`Overlay::undelivered`](super::Overlay::undelivered) to bits and registers.
-    #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlays>) -> Overlays {
         let bits = self.bits.undelivered(delivered, theirs.map(|theirs| &theirs.bits));
         let theirs = theirs.map(|theirs| &theirs.registers);
@@ -123,18 +115,15 @@ impl Overlays {
         Overlays { bits, registers, sent_base: Tag::NEVER }
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         self.bits.max_stamp().max(self.registers.max_stamp())
     }
 
-    #[must_use]
     pub fn max_tag(&self) -> Tag {
         self.bits.max_tag().max(self.registers.max_tag())
     }
 
     /// Heap bytes, including this struct.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.bits.heap_bytes() + self.registers.heap_bytes() + size_of::<Tag>()
     }

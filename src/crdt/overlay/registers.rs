@@ -33,7 +33,6 @@ impl Default for Ranks {
 }
 
 impl Ranks {
-    #[must_use]
     pub fn get(&self, register: u16) -> u8 {
         match &self.storage {
             Storage::Sparse(raised) => {

@@ -58,7 +58,6 @@ impl Default for Score {
 
 impl Score {
     /// The visible score, or `None` if nothing is live.
-    #[must_use]
     pub fn get(&self) -> Option<f64> {
         match &self.0 {
             Form::Written { score, .. } => Some(*score),
@@ -69,7 +68,6 @@ impl Score {
 
     /// The score of a member over several incarnations: their latest base, plus the counts of all
     /// of them.
-    #[must_use]
     pub fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
         let scores: SmallVec<[ReplicaMap<Share>; 1]> =
             scores.map(|score| score.0.widened()).collect();
@@ -77,7 +75,6 @@ impl Score {
     }
 
     /// Whether nothing is known of the score, not even a tombstone.
-    #[must_use]
     pub fn is_blank(&self) -> bool {
         matches!(&self.0, Form::Shared(shares) if shares.is_empty())
     }
@@ -149,7 +146,6 @@ impl Score {
     }
 
     /// Whether [`Score::collect`] could drop anything.
-    #[must_use]
     pub fn has_tombstones(&self) -> bool {
         match &self.0 {
             Form::Written { .. } | Form::Counted { .. } => false,
@@ -158,7 +154,6 @@ impl Score {
     }
 
     /// The forgotten parts only.
-    #[must_use]
     pub fn only_tombstones(&self) -> Score {
         let mut part = ReplicaMap::default();
         if let Form::Shared(shares) = &self.0 {
@@ -173,7 +168,6 @@ impl Score {
     }
 
     /// What the replica `me` alone has counted.
-    #[must_use]
     pub fn own(&self, me: Replica) -> Option<LocalScore> {
         let share = self.shares(|shares| shares.get(me).copied())?;
         let ScoreSlot { opened, seq, sum, .. } = share.slot;
@@ -182,7 +176,6 @@ impl Score {
 
     /// Returns the writes that were not `delivered`, as
     /// [`Counter::undelivered`](super::Counter::undelivered) does, without tombstones.
-    #[must_use]
     pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Score>) -> Score {
         let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
         let mut share = share_of(self).unwrap_or_default();
@@ -205,7 +198,6 @@ impl Score {
     }
 
     /// What the replicas of a node have written and counted.
-    #[must_use]
     pub fn written_by(&self, node: u32) -> Score {
         let mut part = ReplicaMap::default();
         self.shares(|shares| {
@@ -216,7 +208,6 @@ impl Score {
         Score::of(part)
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let stamps =
             |shares: &ReplicaMap<Share>| shares.iter().map(|(_, share)| share.max_stamp()).max();
@@ -224,7 +215,6 @@ impl Score {
     }
 
     /// Whether the score has counts of the replica `me` that `known` lacks.
-    #[must_use]
     pub fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
         let slot = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.slot));
         let known = known.and_then(slot);
@@ -235,7 +225,6 @@ impl Score {
     }
 
     /// A seeded hash of the live parts, stable between processes.
-    #[must_use]
     pub fn digest(&self, seed: u64) -> u64 {
         let living = |share: &Share| {
             let mut share = *share;
@@ -246,7 +235,6 @@ impl Score {
 
     /// A hash that changes whenever more of what [`Score::collect`] could drop is forgotten; 0 if
     /// nothing is.
-    #[must_use]
     pub fn tombstones_hash(&self) -> u64 {
         if !self.has_tombstones() {
             return 0;
@@ -254,7 +242,6 @@ impl Score {
         self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
             Form::Written { .. } | Form::Counted { .. } => 0,

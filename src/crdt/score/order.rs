@@ -48,12 +48,10 @@ pub struct ScoreOrder {
 }
 
 impl ScoreOrder {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.tree.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.tree.is_empty()
     }
@@ -71,7 +69,6 @@ impl ScoreOrder {
     }
 
     /// The number of members that sort before this score and name.
-    #[must_use]
     pub fn rank(&self, score: f64, name: &[u8]) -> usize {
         self.tree.partition_point(|ranked| ranked.compare(score, name).is_lt())
     }
@@ -92,7 +89,6 @@ impl ScoreOrder {
     }
 
     /// Heap bytes of the order. The share of long names is estimated from the first members.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let spilled: usize =

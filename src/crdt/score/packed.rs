@@ -66,13 +66,11 @@ impl Score {
     }
 
     /// The visible score in the form in which it is held; `None` if nothing is live.
-    #[must_use]
     pub fn visible(score: Either<PackedValue<'_>, &Score>) -> Option<f64> {
         score.either(|packed| Some(Score::of_packed(packed)), Score::get)
     }
 
     /// The visible score in a packed sorted set.
-    #[must_use]
     pub fn of_packed(score: PackedValue<'_>) -> f64 {
         if score.kind == WRITTEN {
             return PackedValue::read_number(Reader::new(score.bytes));

@@ -12,35 +12,29 @@ pub struct Sum {
 }
 
 impl Sum {
-    #[must_use]
     pub fn of(value: f64) -> Sum {
         Sum { high: value, low: 0.0 }
     }
 
     /// The sum with these two parts, or `None` if no finite sum has them.
-    #[must_use]
     pub(super) fn of_parts(high: f64, low: f64) -> Option<Sum> {
         let is_sum = high.is_finite() && low.is_finite() && high + low == high;
         is_sum.then_some(Sum { high, low })
     }
 
-    #[must_use]
     pub(super) fn parts(self) -> (f64, f64) {
         (self.high, self.low)
     }
 
     /// The nearest double.
-    #[must_use]
     pub fn round(self) -> f64 {
         self.high
     }
 
-    #[must_use]
     pub fn is_finite(self) -> bool {
         self.high.is_finite()
     }
 
-    #[must_use]
     pub fn plus(self, other: Sum) -> Sum {
         let (high, error) = two_sum(self.high, other.high);
         if !high.is_finite() {
@@ -51,7 +45,6 @@ impl Sum {
         Sum::finite(fast_two_sum(high, low_error + rest))
     }
 
-    #[must_use]
     pub fn minus(self, other: Sum) -> Sum {
         self.plus(Sum { high: -other.high, low: -other.low })
     }

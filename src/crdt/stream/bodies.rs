@@ -10,7 +10,6 @@ use crate::crdt::ReplicaMap;
 const BODY_BYTES: usize = 128;
 
 /// Writes the fields and values of an entry.
-#[must_use]
 pub fn put_fields<'f>(fields: impl Iterator<Item = &'f [u8]>) -> Vec<u8> {
     let mut body = Vec::with_capacity(BODY_BYTES);
     fields.for_each(|text| put_bytes(&mut body, text));
@@ -51,13 +50,11 @@ pub struct Delivered {
 }
 
 impl Delivered {
-    #[must_use]
     pub fn upto(&self, writer: Replica) -> EntryId {
         self.writers.get(writer).map_or(self.floor, |upto| self.floor.max(*upto))
     }
 
     /// The highest id, which XINFO reports.
-    #[must_use]
     pub fn last(&self) -> EntryId {
         self.writers
             .iter()
@@ -72,7 +69,6 @@ impl Delivered {
     }
 
     /// Whether everything that `other` has delivered is delivered here, too.
-    #[must_use]
     pub fn includes(&self, other: &Delivered) -> bool {
         self.floor >= other.floor && other.writers.iter().all(|(by, upto)| self.upto(by) >= *upto)
     }
@@ -117,7 +113,6 @@ pub struct Progress {
 }
 
 impl Progress {
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         put_varint(&mut body, self.since);
@@ -148,7 +143,6 @@ pub struct Activity {
 }
 
 impl Activity {
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         put_varint(&mut body, self.seen_ms);
@@ -181,19 +175,16 @@ impl Pending {
     pub const COUNT_MAX: u64 = i64::MAX as u64;
 
     /// Whether the entry's consumer gave it back.
-    #[must_use]
     pub fn is_returned(&self) -> bool {
         self.consumer.is_empty() && self.delivered_ms == 0
     }
 
     /// The state after another delivery.
-    #[must_use]
     pub fn redelivered(&self, consumer: &Name, delivered_ms: u64) -> Pending {
         let count = self.count.saturating_add(1).min(Pending::COUNT_MAX);
         Pending { consumer: consumer.clone(), delivered_ms, count }
     }
 
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         put_bytes(&mut body, &self.consumer);
@@ -204,7 +195,6 @@ impl Pending {
 
     /// The consumer that a body names; `None` if it gave the entry back, or if the bytes are no
     /// pending entry.
-    #[must_use]
     pub fn consumer_in(body: &[u8]) -> Option<&[u8]> {
         let mut reader = Reader::new(body);
         let (consumer, delivered_ms) = (reader.bytes().ok()?, reader.varint().ok()?);
@@ -239,7 +229,6 @@ impl Default for TokenSettings {
 }
 
 impl TokenSettings {
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         for number in [self.duration_s, self.max, self.added, self.duplicates] {

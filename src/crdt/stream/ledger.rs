@@ -49,7 +49,6 @@ pub(super) struct Ledgers {
 }
 
 impl Ledger {
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         NodeLedger { ledger: *self, ..NodeLedger::default() }.to_body()
     }
@@ -63,7 +62,6 @@ impl Ledger {
 
 impl NodeLedger {
     /// What a replica finds in the part of its node, to continue with.
-    #[must_use]
     pub fn continued_by(part: &StreamPart, me: Replica) -> NodeLedger {
         let latest = NodeLedger::of_body(part.body()).unwrap_or_default();
         if part.tag().replica == me {
@@ -74,7 +72,6 @@ impl NodeLedger {
         NodeLedger { added: own.added, ..latest }
     }
 
-    #[must_use]
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::with_capacity(BODY_BYTES);
         put_id(&mut body, self.ledger.last);
@@ -145,7 +142,6 @@ impl Stream {
     }
 
     /// What all nodes have deleted. Each entry counts once.
-    #[must_use]
     pub fn ledger(&self) -> Ledger {
         let Ledgers { joined, added, .. } = self.ledgers();
         let deleted =
@@ -154,19 +150,16 @@ impl Stream {
     }
 
     /// The highest id that any entry has had.
-    #[must_use]
     pub fn last_id(&self) -> EntryId {
         self.series().top().unwrap_or_default().max(self.ledgers().joined.last)
     }
 
     /// Number of entries that were ever added.
-    #[must_use]
     pub fn added(&self) -> u64 {
         self.ledger().deleted.wrapping_add(self.length() as u64)
     }
 
     /// Number of the entries in the stream that a replica has added.
-    #[must_use]
     pub fn length_of(&self, writer: Replica) -> u64 {
         self.index().writers().get(writer).map_or(0, |added| added.live)
     }
@@ -177,7 +170,6 @@ impl Stream {
     }
 
     /// Whether a node has added an entry without knowing all earlier ones, or this node lacks some.
-    #[must_use]
     pub fn has_concurrent_additions(&self) -> bool {
         let Ledgers { added, total, is_concurrent, .. } = self.ledgers();
         *is_concurrent || !added.is_empty() && *total != self.added()

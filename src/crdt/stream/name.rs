@@ -35,7 +35,6 @@ pub enum PartName<'n> {
 }
 
 impl<'n> PartName<'n> {
-    #[must_use]
     pub fn kind(&self) -> PartKind {
         match self {
             PartName::Entry(_) => PartKind::Entry,
@@ -50,7 +49,6 @@ impl<'n> PartName<'n> {
     }
 
     /// The name as the collection holds it.
-    #[must_use]
     pub fn to_name(&self) -> Name {
         let mut name = Vec::with_capacity(NAME_BYTES);
         name.push(self.kind() as u8);
@@ -80,7 +78,6 @@ impl<'n> PartName<'n> {
     }
 
     /// Reads a name. Returns `None` if this release does not know the kind.
-    #[must_use]
     pub fn of(name: &'n [u8]) -> Option<PartName<'n>> {
         let (kind, rest) = name.split_first()?;
         let mut reader = Reader::new(rest);
@@ -103,7 +100,6 @@ impl<'n> PartName<'n> {
     }
 
     /// What the names of all parts of a kind begin with, or of those that belong to one group.
-    #[must_use]
     pub fn prefix(kind: PartKind, group: Option<&[u8]>) -> Vec<u8> {
         let mut prefix = vec![kind as u8];
         group.into_iter().for_each(|group| put_bytes(&mut prefix, group));

@@ -71,7 +71,6 @@ impl StreamOrder {
     }
 
     /// The idempotency tokens.
-    #[must_use]
     pub fn tokens(&self) -> &TokenIndex {
         &self.tokens
     }
@@ -101,7 +100,6 @@ impl StreamOrder {
     }
 
     /// Whether any entry is known to have arrived later than one with a higher id.
-    #[must_use]
     pub fn has_late(&self) -> bool {
         !self.arrivals.is_empty()
     }

@@ -25,18 +25,15 @@ struct Written {
 }
 
 impl StreamPart {
-    #[must_use]
     pub fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
         StreamPart { writes: SmallVec::from_buf([Written { tag, body }]) }
     }
 
     /// The write that the contents come from.
-    #[must_use]
     pub fn tag(&self) -> Tag {
         self.writes.first().map_or(Tag::NEVER, |latest| latest.tag)
     }
 
-    #[must_use]
     pub fn body(&self) -> &[u8] {
         self.writes.first().map_or(&[], |latest| &latest.body)
     }

@@ -8,7 +8,6 @@ pub type PlainPart = (Vec<u8>, Vec<u8>, Option<u64>);
 
 impl Stream {
     /// The plain form, in the order of the names.
-    #[must_use]
     pub fn plain_parts(&self) -> Vec<PlainPart> {
         let ledger = PartName::Ledger { node: 0 };
         let is_kept = |name: &&[u8]| name.first() != Some(&(PartKind::Ledger as u8));
@@ -30,7 +29,6 @@ impl Stream {
     }
 
     /// What a part contains in the plain form; `None` if that has no such part.
-    #[must_use]
     pub fn plain_part(&self, name: PartName<'_>) -> Option<Vec<u8>> {
         match name {
             PartName::Ledger { node: 0 } => Some(self.ledger().to_body()),
@@ -53,7 +51,6 @@ impl Stream {
 
 impl Progress {
     /// The progress of a group that continues behind an entry.
-    #[must_use]
     pub fn behind(last: EntryId, read: Option<u64>) -> Progress {
         let delivered = Delivered { floor: last, ..Delivered::default() };
         Progress { delivered, read, ..Progress::default() }

@@ -17,7 +17,6 @@ use std::ops::RangeInclusive;
 const GAP_EPOCHS: u32 = 60;
 
 impl Stream {
-    #[must_use]
     pub fn find_part(&self, name: PartName<'_>) -> Option<StreamPart> {
         self.get(&name.to_name())
     }
@@ -29,13 +28,11 @@ impl Stream {
     }
 
     /// Number of entries.
-    #[must_use]
     pub fn length(&self) -> usize {
         self.series().len()
     }
 
     /// The entries within a range of ids.
-    #[must_use]
     pub fn entries_in(&self, range: RangeInclusive<EntryId>) -> Range<'_> {
         self.series().range(range)
     }
@@ -46,7 +43,6 @@ impl Stream {
     }
 
     /// The first entry and the last one.
-    #[must_use]
     pub fn ends(&self) -> Option<[Entry<'_>; 2]> {
         let mut all = self.entries_in(EntryId::MIN..=EntryId::MAX);
         let first = all.next()?;
@@ -59,12 +55,10 @@ impl Stream {
     }
 
     /// The position of a client that has seen every entry that is there.
-    #[must_use]
     pub fn last_arrival(&self) -> EntryId {
         self.index().last_arrival(self.last_id())
     }
 
-    #[must_use]
     pub fn token_settings(&self) -> Option<TokenSettings> {
         TokenSettings::of_body(self.find_part(PartName::Settings)?.body()).ok()
     }
@@ -88,29 +82,24 @@ impl Stream {
     }
 
     /// Number of groups.
-    #[must_use]
     pub fn group_count(&self) -> usize {
         self.index().with_prefix(&[PartKind::Group as u8]).len()
     }
 
-    #[must_use]
     pub fn has_group(&self, name: &[u8]) -> bool {
         self.contains(&PartName::Group { group: name }.to_name())
     }
 
     /// When a consumer was last active; `None` if there is no such consumer.
-    #[must_use]
     pub fn consumer(&self, group: &[u8], consumer: &[u8]) -> Option<Activity> {
         Activity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body()).ok()
     }
 
     /// Whether entries have arrived although earlier ones of their writer are missing.
-    #[must_use]
     pub fn has_gaps(&self) -> bool {
         self.gaps_since(GcEpoch(0)).next().is_some()
     }
 
-    #[must_use]
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<GroupView<'s>> {
         let mut progress =
             Progress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
@@ -145,7 +134,6 @@ impl Stream {
 
     /// Estimates how many entries there ever were up to `id`; `None` if deletions have made that
     /// uncertain. The rules are those of Redis.
-    #[must_use]
     pub fn added_upto(&self, id: EntryId) -> Option<u64> {
         let (length, ledger) = (self.length() as u64, self.ledger());
         let added = ledger.deleted.wrapping_add(length);
@@ -213,7 +201,6 @@ impl<'s> GroupView<'s> {
 
     /// Number of entries that follow the last one that was delivered; `None` if deletions have made
     /// that uncertain.
-    #[must_use]
     pub fn lag(&self) -> Option<u64> {
         if self.progress.is_concurrent {
             return Some(self.count_undelivered());
@@ -234,7 +221,6 @@ impl<'s> GroupView<'s> {
 
     /// Number of entries that the group has read or skipped; `None` if deletions have made that
     /// uncertain.
-    #[must_use]
     pub fn entries_read(&self) -> Option<u64> {
         match self.progress.is_concurrent {
             true => Some(self.stream.added().saturating_sub(self.count_undelivered())),
@@ -296,7 +282,6 @@ impl<'s> GroupView<'s> {
     }
 
     /// Number of entries that wait for acknowledgement.
-    #[must_use]
     pub fn pending_count(&self) -> usize {
         self.pending_names(EntryId::MIN..=EntryId::MAX).len()
     }
@@ -318,7 +303,6 @@ impl<'s> GroupView<'s> {
     }
 
     /// Number of entries that a consumer has to acknowledge.
-    #[must_use]
     pub fn pending_count_of(&self, consumer: &[u8]) -> usize {
         self.stream.index().pending().of_consumer(self.name, consumer).map_or(0, BTreeSet::len)
     }
@@ -332,14 +316,12 @@ impl<'s> GroupView<'s> {
     }
 
     /// Who has an entry that waits for acknowledgement.
-    #[must_use]
     pub fn pending_entry(&self, id: EntryId) -> Option<Pending> {
         let name = PartName::Pending { group: self.name, id }.to_name();
         Pending::of_body(self.stream.get(&name)?.body()).ok()
     }
 
     /// Number of consumers.
-    #[must_use]
     pub fn consumer_count(&self) -> usize {
         self.consumer_names().len()
     }

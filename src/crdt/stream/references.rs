@@ -39,14 +39,12 @@ impl Stream {
     }
 
     /// The id after which no entry has been read by all groups.
-    #[must_use]
     pub fn last_read_by_all(&self) -> EntryId {
         self.read_by_all().last
     }
 
     /// Whether a group has not read or not acknowledged an entry. As in Redis, that does not depend
     /// on whether the entry exists.
-    #[must_use]
     pub fn is_needed(&self, id: EntryId) -> bool {
         let ReadByAll { delivered, last } = self.read_by_all();
         let upto = self.series().find(id).map_or(*last, |it| delivered.upto(it.tag().replica));

@@ -39,13 +39,11 @@ impl TokenIndex {
     }
 
     /// Number of producers that have tokens.
-    #[must_use]
     pub fn producer_count(&self) -> usize {
         self.producers
     }
 
     /// Number of the tokens of all producers.
-    #[must_use]
     pub fn token_count(&self) -> usize {
         self.tokens.len()
     }

@@ -54,7 +54,6 @@ impl<W: Write> ArchiveWriter<W> {
     }
 
     /// Returns the number of bytes written so far.
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -106,19 +105,16 @@ impl<R: Read> ArchiveReader<R> {
         })
     }
 
-    #[must_use]
     pub fn header(&self) -> Header {
         self.header
     }
 
     /// Returns the number of bytes read so far.
-    #[must_use]
     pub fn offset(&self) -> u64 {
         self.offset
     }
 
     /// Returns how many blocks and entries were read so far.
-    #[must_use]
     pub fn totals(&self) -> Totals {
         self.read.totals
     }

@@ -53,7 +53,6 @@ pub(super) enum Head {
 impl Block {
     /// Encodes entries as a block. The block is stored uncompressed if compression does not make it
     /// smaller. Returns `None` if `raw` is longer than [`BLOCK_BYTES_MAX`] or `kind` is 255.
-    #[must_use]
     pub fn seal(kind: u8, entries: u32, raw: Vec<u8>, compression: Compression) -> Option<Block> {
         if raw.len() > BLOCK_BYTES_MAX || kind == FOOTER {
             return None;

@@ -41,13 +41,11 @@ impl StoredBlock {
     }
 
     /// Returns the block as it is stored, to be copied to another file.
-    #[must_use]
     pub fn sealed(&self) -> &Block {
         &self.block
     }
 
     /// Returns the length of the block in the file, including its head.
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         (HEAD_BYTES + self.block.stored.len()) as u64
     }
@@ -73,25 +71,21 @@ impl<R: ReadAt> SnapshotReader<R> {
         })
     }
 
-    #[must_use]
     pub fn header(&self) -> Header {
         self.header
     }
 
     /// Returns the reader's position in the file.
-    #[must_use]
     pub fn offset(&self) -> u64 {
         self.window.position()
     }
 
     /// Returns the number of bytes after the reader's position.
-    #[must_use]
     pub fn rest(&self) -> u64 {
         self.window.rest()
     }
 
     /// Returns how many blocks and entries were read so far.
-    #[must_use]
     pub fn totals(&self) -> Totals {
         self.read.totals
     }

@@ -72,7 +72,6 @@ impl<S: Storage> SnapshotWriter<S> {
     }
 
     /// Returns the number of bytes written so far.
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -60,7 +60,6 @@ impl Board {
     }
 
     /// Looks for problems, and describes the cluster. The caller must hold no key.
-    #[must_use]
     pub fn overview(&self, node: &Node) -> Overview {
         let (facts, problems) = self.refresh(node, Duration::ZERO);
         Overview::of(&facts, problems)
@@ -80,14 +79,12 @@ impl Board {
     }
 
     /// The problems that were found last.
-    #[must_use]
     pub fn problems(&self) -> Problems {
         self.0.lock().problems.clone()
     }
 
     /// The errors that clients got, by code: how many, and when the last one was noticed. The
     /// latest come first.
-    #[must_use]
     pub fn errors(&self) -> Vec<Value> {
         let state = self.0.lock();
         let last_ms = |series: Option<Series>| series.map_or(0, |series| series.last_ms);

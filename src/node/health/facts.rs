@@ -104,7 +104,6 @@ pub struct Facts {
 
 impl Facts {
     /// Measures a node.
-    #[must_use]
     pub fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
         let config = node.config();
         let disk = node.disk();
@@ -159,7 +158,6 @@ impl Facts {
 
     /// Returns the age of the oldest write that a node has not confirmed, among the writes of this
     /// node and of the peers that answer.
-    #[must_use]
     pub fn lag_ms(&self, node: u32) -> u64 {
         let peers = || self.cluster.iter().flat_map(|status| &status.peers);
         let answering = peers().filter(|peer| !is_away(peer));
@@ -170,7 +168,6 @@ impl Facts {
     }
 
     /// The policy by which keys are evicted. Cluster nodes evict nothing.
-    #[must_use]
     pub fn policy(&self) -> MaxmemoryPolicy {
         match self.config.cluster_port {
             0 => self.config.maxmemory_policy,
@@ -243,7 +240,6 @@ fn busy_script(node: &Node) -> Option<(ScriptKind, Duration)> {
 }
 
 /// Free space for this process in a folder's file system.
-#[must_use]
 pub fn free_bytes(folder: &Path) -> Option<u64> {
     let system = rustix::fs::statvfs(folder).ok()?;
     Some(system.f_bavail.saturating_mul(system.f_frsize))

@@ -144,7 +144,6 @@ impl Tracker {
 impl Move {
     /// Returns how many keys the moves have copied, and how many they have in all; `None` if that
     /// is not known of each.
-    #[must_use]
     pub fn sum(moves: &[Move]) -> Option<(u64, u64)> {
         let mut copying = moves.iter().filter(|it| it.phase != MovePhase::Cancelling);
         copying.try_fold((0_u64, 0_u64), |(copied, keys), it| {
@@ -154,7 +153,6 @@ impl Move {
     }
 
     /// Returns the share of keys that is copied. It is below 100, because the hand-over follows.
-    #[must_use]
     pub fn percent_of(copied: u64, keys: u64) -> u64 {
         copied.saturating_mul(100).checked_div(keys).unwrap_or(100).min(99)
     }

@@ -149,7 +149,6 @@ impl Overview {
 
     /// Whether there are no problems but hints, and all nodes are up. A node that has just failed
     /// is not a problem yet, because its connections may come back at once.
-    #[must_use]
     pub fn is_well(&self) -> bool {
         self.problems.status == Verdict::Ok && self.totals.nodes_up == self.totals.nodes
     }
@@ -245,7 +244,6 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
 impl GroupState {
     /// Derives the state of a group from the nodes of the cluster. `has_slots` includes slots that
     /// are arriving.
-    #[must_use]
     pub fn of(group: &str, has_slots: bool, nodes: &[NodeView]) -> GroupState {
         let members = nodes.iter().filter(|node| node.group == group);
         let states: Vec<NodeState> = members.map(|node| node.state).collect();
@@ -264,7 +262,6 @@ impl GroupState {
 
 impl Totals {
     /// Adds up what is known of the groups and nodes.
-    #[must_use]
     pub fn of(groups: &[GroupView], nodes: &[NodeView]) -> Totals {
         let sum = |of: fn(&NodeView) -> Option<u64>| {
             nodes.iter().filter_map(of).fold(0, u64::saturating_add)

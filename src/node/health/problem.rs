@@ -43,7 +43,6 @@ pub struct Problem {
 
 impl Problem {
     /// Creates a problem that begins when it is first noticed.
-    #[must_use]
     pub fn new(severity: Severity, kind: &'static str, title: impl Into<String>) -> Problem {
         Problem {
             kind: kind.into(),

@@ -58,7 +58,6 @@ impl<K: Ord> Rises<K> {
     }
 
     /// Returns the current series if an event has happened in the last `within_ms`.
-    #[must_use]
     pub fn recent(&self, event: K, within_ms: u64, now_ms: u64) -> Option<Series> {
         let (_, series) = self.0.get(&event)?;
         series.filter(|series| now_ms.saturating_sub(series.last_ms) <= within_ms)

@@ -3,7 +3,6 @@
 use crate::replication::PeerStatus;
 
 /// Formats a size in the units of 1,024 bytes that directives use.
-#[must_use]
 pub fn size(bytes: u64) -> String {
     const UNITS: [(u32, &str); 4] = [(40, "TB"), (30, "GB"), (20, "MB"), (10, "kB")];
     match UNITS.iter().find(|(bits, _)| bytes >> bits > 0) {
@@ -19,7 +18,6 @@ pub fn size(bytes: u64) -> String {
 }
 
 /// Formats a time with the precision that operators need.
-#[must_use]
 pub fn time(ms: u64) -> String {
     match ms / 1000 {
         0..2 => format!("{ms} ms"),
@@ -31,7 +29,6 @@ pub fn time(ms: u64) -> String {
 }
 
 /// Formats a number with commas between the thousands.
-#[must_use]
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();

@@ -105,19 +105,16 @@ impl PubSub {
     }
 
     /// Whether there are any subscriptions. This costs one relaxed load.
-    #[must_use]
     pub fn any(&self) -> bool {
         self.clients.load(Relaxed) != 0
     }
 
     /// Number of clients that have any subscription.
-    #[must_use]
     pub fn clients(&self) -> usize {
         self.clients.load(Relaxed)
     }
 
     /// Number of names in `space` that have subscribers.
-    #[must_use]
     pub fn count(&self, space: Space) -> usize {
         match space {
             Space::Channels => self.channels.len(),
@@ -127,7 +124,6 @@ impl PubSub {
     }
 
     /// The channels, or shard channels, that have subscribers.
-    #[must_use]
     pub fn names(&self, space: Space) -> Vec<Arc<[u8]>> {
         match space {
             Space::ShardChannels => self.shard_channels.names(),
@@ -136,7 +132,6 @@ impl PubSub {
     }
 
     /// Number of clients that have subscribed to a channel, or shard channel, by its name.
-    #[must_use]
     pub fn subscribers(&self, space: Space, name: &[u8]) -> usize {
         let channels = match space {
             Space::ShardChannels => &self.shard_channels,

@@ -55,25 +55,21 @@ impl Subscriptions {
     }
 
     /// All names in `space`, the latest first.
-    #[must_use]
     pub fn names(&self, space: Space) -> Vec<Arc<[u8]>> {
         self.names.lock()[space as usize].iter().rev().cloned().collect()
     }
 
     /// Number of names in `space`.
-    #[must_use]
     pub fn count(&self, space: Space) -> usize {
         self.counts[space as usize].load(Relaxed)
     }
 
     /// Whether the client has no subscriptions.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         Space::ALL.iter().all(|space| self.count(*space) == 0)
     }
 
     /// Memory of the subscriptions, in bytes.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
     }

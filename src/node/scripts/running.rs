@@ -95,7 +95,6 @@ impl Running {
     }
 
     /// Marks a script, or `function` if given, as running until the result is dropped.
-    #[must_use]
     pub fn begin(&self, config: &Config, function: Option<Started>) -> Run<'_> {
         let limit_ms = u64::try_from(config.busy_reply_threshold_ms).ok().filter(|ms| *ms > 0);
         let limit = limit_ms.map(Duration::from_millis);
@@ -104,7 +103,6 @@ impl Running {
 
     /// Marks a library as being loaded until the result is dropped. Loading is aborted after
     /// `LOAD_LIMIT`.
-    #[must_use]
     pub fn begin_load(&self) -> Run<'_> {
         let (started, limit) = (Instant::now(), Some(LOAD_LIMIT));
         self.start(None, Execution { started, limit, function: None })
@@ -125,13 +123,11 @@ impl Running {
     }
 
     /// Whether a script or a function runs.
-    #[must_use]
     pub fn kind(&self) -> Kind {
         self.current.lock().as_ref().map_or(Kind::Script, Execution::kind)
     }
 
     /// The running function, and the time since it began.
-    #[must_use]
     pub fn function(&self) -> Option<(Started, Duration)> {
         let execution = self.current.lock();
         let execution = execution.as_ref()?;
@@ -139,14 +135,12 @@ impl Running {
     }
 
     /// Called before the script writes. Returns false if it was killed.
-    #[must_use]
     pub fn writes(&self) -> bool {
         let wrote = self.stage.compare_exchange(stage::READS, stage::WROTE, AcqRel, Acquire);
         !matches!(wrote, Err(stage::KILLED))
     }
 
     /// Time for which a script has run, if it is so long that other clients get BUSY errors.
-    #[must_use]
     pub fn busy_for(&self) -> Option<Duration> {
         let execution = self.current.lock();
         let execution = execution.as_ref().filter(|_| self.overrun.is_raised())?;
@@ -154,7 +148,6 @@ impl Running {
     }
 
     /// Whether the running script has written.
-    #[must_use]
     pub fn has_written(&self) -> bool {
         self.stage.load(Acquire) == stage::WROTE
     }
@@ -184,7 +177,6 @@ impl Running {
 
     /// Whether the running code was killed or has exceeded its limit. The interpreter calls this
     /// regularly, and aborts the code if so.
-    #[must_use]
     pub fn must_end(&self) -> bool {
         self.check_time_limit();
         let is_late = |it: &Execution| it.limit.is_some_and(|limit| it.started.elapsed() >= limit);

@@ -34,7 +34,6 @@ pub struct Tracking {
 }
 
 impl Tracking {
-    #[must_use]
     pub fn new(config: Arc<ConfigCell>, clients: Arc<Clients>) -> Tracking {
         Tracking {
             config,
@@ -217,25 +216,21 @@ impl Tracking {
     }
 
     /// The prefixes that a client has registered in BCAST mode, sorted.
-    #[must_use]
     pub fn prefixes(&self, client: &ClientHandle) -> Vec<Box<[u8]>> {
         self.prefixes.of(client.id)
     }
 
     /// The first of the `given` prefixes that the client may not add, because it overlaps.
-    #[must_use]
     pub fn overlap(&self, client: &ClientHandle, given: &[&[u8]]) -> Option<Overlap> {
         self.prefixes.overlap(given, client.id)
     }
 
     /// Number of clients with tracking on.
-    #[must_use]
     pub fn clients(&self) -> usize {
         *self.count.lock()
     }
 
     /// Figures for INFO: tracked keys, pairs of keys and their readers, and prefixes.
-    #[must_use]
     pub fn totals(&self) -> [usize; 3] {
         [self.read.keys(), self.read.items(), self.prefixes.len()]
     }

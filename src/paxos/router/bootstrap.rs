@@ -26,7 +26,6 @@ pub struct BootstrapConfig {
 impl BootstrapConfig {
     /// The hash that nodes compare; see
     /// [`Hello::bootstrap_config`](crate::paxos::envelope::Hello::bootstrap_config).
-    #[must_use]
     pub fn hash(&self) -> u64 {
         let voters: Vec<&[u8]> = self.voters.iter().map(|it| &**it).collect();
         xxh3_64(format!("{voters:?} {} {}", self.read, self.write).as_bytes())

@@ -97,7 +97,6 @@ pub struct RouterCounts {
 }
 
 impl Router {
-    #[must_use]
     pub fn new(
         me: Identity,
         bootstrap_config: BootstrapConfig,
@@ -228,7 +227,6 @@ impl Router {
     }
 
     /// Maximum time in milliseconds until the driver must call [`tick`](Router::tick).
-    #[must_use]
     pub fn tick_in_ms(&self, now: Now) -> u64 {
         let is_idle = self.request_batches.operations() == 0
             && self.forwards.len() == 0
@@ -278,18 +276,15 @@ impl Router {
         std::mem::take(&mut self.effects)
     }
 
-    #[must_use]
     pub fn engine(&self) -> Option<&Engine> {
         self.engine.as_ref()
     }
 
-    #[must_use]
     pub fn counts(&self) -> RouterCounts {
         self.counts
     }
 
     /// Number of batches that were forwarded and are unanswered.
-    #[must_use]
     pub fn forwards(&self) -> usize {
         self.forwards.len()
     }
@@ -305,14 +300,12 @@ impl Router {
     }
 
     /// The node that proposes for a range, if known.
-    #[must_use]
     pub fn proposer(&self, range: Range) -> Option<NodeId> {
         let ballot = self.engine.as_ref()?.ballot(range);
         (ballot != Ballot::NONE).then_some(ballot.process.node)
     }
 
     /// The connection to a node; `None` for this node and for unknown ones.
-    #[must_use]
     pub fn peer(&self, node: NodeId) -> Option<PeerId> {
         self.peers.find(node)
     }

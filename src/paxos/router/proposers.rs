@@ -24,7 +24,6 @@ pub struct RangeProposer {
 
 impl Router {
     /// The proposer of each range; `None` if no ballot is known for it.
-    #[must_use]
     pub fn proposers(&self, now: Now) -> Vec<Option<RangeProposer>> {
         let Some(engine) = &self.engine else { return Vec::new() };
         let proposer = |range| {

@@ -150,7 +150,6 @@ impl Router {
     }
 
     /// The voters of a configuration, with their current addresses.
-    #[must_use]
     pub fn voters(&self, configuration: &Configuration, now: Now) -> Vec<Voter> {
         let role = |node| match &configuration.next {
             Some(next) if !next.voters().contains(&node) => Role::Leaves,

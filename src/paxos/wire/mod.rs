@@ -16,7 +16,6 @@ use std::sync::Arc;
 /// Version of the encoding.
 const VERSION: u8 = 1;
 
-#[must_use]
 pub fn encode_message(message: &Message) -> Vec<u8> {
     encode(message)
 }
@@ -29,7 +28,6 @@ pub fn decode_message(bytes: &[u8]) -> Result<Message, Malformed> {
     decode(bytes)
 }
 
-#[must_use]
 pub fn encode_envelope(envelope: &Envelope) -> Vec<u8> {
     encode(envelope)
 }
@@ -43,7 +41,6 @@ pub fn decode_envelope(bytes: &[u8]) -> Result<Envelope, Malformed> {
 }
 
 /// Encodes a record. The log stores its length.
-#[must_use]
 pub fn encode_record(record: &Record) -> Vec<u8> {
     encode(record)
 }
@@ -57,7 +54,6 @@ pub fn decode_record(bytes: &[u8]) -> Result<Record, Malformed> {
 }
 
 /// Encodes a configuration as a value of the register of voters.
-#[must_use]
 pub fn encode_configuration(configuration: &Configuration) -> Vec<u8> {
     encode(configuration)
 }

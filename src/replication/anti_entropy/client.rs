@@ -76,7 +76,6 @@ struct Differing {
 
 impl SyncClient {
     /// Begins a round. The returned frame has to be sent to the peer.
-    #[must_use]
     pub fn begin(round: u64, holds: VersionVector, now_ms: u64) -> (SyncClient, SealedFrame) {
         let sync_client = SyncClient {
             round,
@@ -92,12 +91,10 @@ impl SyncClient {
         (sync_client, frame)
     }
 
-    #[must_use]
     pub fn round(&self) -> u64 {
         self.round
     }
 
-    #[must_use]
     pub fn stepped_ms(&self) -> u64 {
         self.stepped_ms
     }
@@ -107,19 +104,16 @@ impl SyncClient {
         self.stepped_ms = now_ms;
     }
 
-    #[must_use]
     pub fn began_ms(&self) -> u64 {
         self.began_ms
     }
 
     /// Whether the round pulls the whole state.
-    #[must_use]
     pub fn pulls_all(&self) -> bool {
         self.pulls_all
     }
 
     /// What the peer held when the round began, once the round is over.
-    #[must_use]
     pub fn finished(&self) -> Option<&VersionVector> {
         matches!(self.phase, Phase::Done).then_some(&self.held)
     }

@@ -72,7 +72,6 @@ impl Companions {
 
     /// Returns the keys of which a peer may lack something that holds `held` and has already been
     /// sent all keys up to merge number `sent`.
-    #[must_use]
     pub fn lacked_by(&self, held: &VersionVector, sent: u64) -> Lacked<'_> {
         let first = self.last - self.merged.len() as u64 + 1;
         let new = self.merged.iter().skip(sent.saturating_sub(first - 1) as usize);

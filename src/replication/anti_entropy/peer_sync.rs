@@ -57,13 +57,11 @@ pub struct FinishedRound {
 
 impl PeerSync {
     /// Whether a round is under way in which this node pulls from the peer.
-    #[must_use]
     pub fn is_pulling(&self) -> bool {
         self.client.is_some()
     }
 
     /// When the last completed round began (monotonic ms).
-    #[must_use]
     pub fn compared_ms(&self) -> Option<u64> {
         self.compared_ms
     }
@@ -80,7 +78,6 @@ impl PeerSync {
     }
 
     /// The peer's turn for a round; `None` if no round is due.
-    #[must_use]
     pub fn turn(&self, now: Now) -> Option<Turn> {
         let is_due = self.is_urgent || self.next_round_ms <= now.mono_ms;
         is_due.then_some(Turn { can_wait: !self.is_urgent, due_ms: self.next_round_ms })
@@ -178,7 +175,6 @@ impl PeerSync {
     }
 
     /// Whether the whole state of any key is still queued or requested.
-    #[must_use]
     pub fn is_fetching(&self) -> bool {
         !self.misfits.is_empty() || !self.requested.is_empty()
     }

@@ -84,7 +84,6 @@ impl FoundStates {
     /// the frame behind all batches that were drained when the states were read. Otherwise a peer
     /// could learn of only one of the keys that a command wrote, and if this node died then, no
     /// peer would ever learn of the others.
-    #[must_use]
     pub fn seal(self, round: u64, may: &VersionVector) -> SealedFrame {
         let FoundStates { deltas, of } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
@@ -95,7 +94,6 @@ impl FoundStates {
 impl SyncServer {
     /// Whether this is the first question about tombstones in the current round. Its answer is
     /// taken from the collector, so the current GC epoch has to be closed first.
-    #[must_use]
     pub fn wants_tombstones(&self, ask: &Ask) -> bool {
         ask.round == self.round && matches!(ask.what, Question::Tombstones { from: 0 })
     }

@@ -105,14 +105,12 @@ impl Engine {
     }
 
     /// How the peers are that have lately said so.
-    #[must_use]
     pub fn vitals(&self, now: Now) -> BTreeMap<u32, Vitals> {
         self.peers.vitals(now)
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// lately.
-    #[must_use]
     pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
         self.peers.median_clock(now)
     }
@@ -143,7 +141,6 @@ impl Engine {
 /// Reports.
 impl Engine {
     /// The status of replication.
-    #[must_use]
     pub fn status(&self, keyspace: &Keyspace, now: Now) -> Status {
         Status {
             keys_waiting: keyspace.keys_dirty(),
@@ -153,7 +150,6 @@ impl Engine {
     }
 
     /// The status of replication without the figures that need the locks of keys.
-    #[must_use]
     pub fn status_without_keys(&self, now: Now) -> Status {
         let Settings { node, epoch, incarnation, ref address, .. } = *self.settings();
         let (notice, stream) = (self.notices.latest(), self.outbound.stream());
@@ -196,14 +192,12 @@ impl Engine {
     }
 
     /// Number of other members.
-    #[must_use]
     pub fn peer_count(&self) -> usize {
         self.view.others().count()
     }
 
     /// The report of COUNTER.INFO on a key, or on a field of a hash; `None` if it does not exist or
     /// is not a counter.
-    #[must_use]
     pub fn counter_report(
         &self,
         keyspace: &Keyspace,
@@ -238,7 +232,6 @@ impl Engine {
     }
 
     /// For each other member, the milliseconds since it was last heard.
-    #[must_use]
     pub fn heard_ms(&self, now: Now) -> Vec<(u32, Option<u64>)> {
         self.other_members().map(|(node, peer)| (node, peer.silence_ms(now))).collect()
     }

@@ -22,13 +22,11 @@ impl Engine {
     }
 
     /// Whether so much waits to be written that nothing more may be received.
-    #[must_use]
     pub fn is_clogged(&self) -> bool {
         self.journal.as_ref().is_some_and(Journal::is_full)
     }
 
     /// Bytes that wait to be written to disk.
-    #[must_use]
     pub fn journal_bytes(&self) -> usize {
         self.journal.as_ref().map_or(0, Journal::bytes)
     }
@@ -82,7 +80,6 @@ impl Engine {
     }
 
     /// Whether a batch is on its way to the disk and may not be sent to peers before it is there.
-    #[must_use]
     pub fn holds_back(&self) -> bool {
         self.outbound.stream().last() > self.last_sendable()
             && self.peers.links_out().next().is_some()
@@ -107,7 +104,6 @@ impl Engine {
     }
 
     /// Whether peers are waiting for records of this node to become durable.
-    #[must_use]
     pub fn wants_sync(&self) -> bool {
         self.identity.is_open() && !self.is_announced()
             || self.peers.links_out().any(|(node, _)| !self.may_send_to(node))
@@ -118,7 +114,6 @@ impl Engine {
 impl Engine {
     /// The current [`ReplicaState`], for a snapshot of everything that was taken so far. To be
     /// called right after [`Engine::take_group`].
-    #[must_use]
     pub fn replica_state_record(&self) -> Record {
         self.replica_state().record()
     }
@@ -139,7 +134,6 @@ impl Engine {
     }
 
     /// Whether a start would read everything that is logged.
-    #[must_use]
     pub fn logs_all(&self) -> bool {
         self.journal.as_ref().is_some_and(Journal::is_whole)
     }
@@ -186,7 +180,6 @@ impl Engine {
 /// Starts with data from the disk.
 impl Engine {
     /// Describes the state that the store has now. To be called after a drain.
-    #[must_use]
     pub fn replica_state(&self) -> ReplicaState {
         let Settings { node, incarnation, .. } = *self.settings();
         ReplicaState {
@@ -216,7 +209,6 @@ impl Engine {
 
     /// Starts a node with the state that `replica_state` describes. The node keeps its incarnation,
     /// and writes in the epoch of `settings` or in one of its own of which no other node has more.
-    #[must_use]
     pub fn restore(settings: Settings, replica_state: ReplicaState, seed: u64, now: Now) -> Engine {
         let mut engine = Engine::restored(settings, replica_state, seed, now);
         // The state lacks recent writes at most, as after a network partition.

@@ -26,7 +26,6 @@ pub(super) enum Cause {
 
 impl Engine {
     /// Returns the replica id that the store is to use.
-    #[must_use]
     pub fn writes_as(&self) -> Replica {
         self.identity.writes_as()
     }

@@ -176,7 +176,6 @@ impl Engine {
 
     /// Whether this node can reach one of its group that answers clients, and has not compared
     /// itself with it. That node may have what the others lack: they may have just started, too.
-    #[must_use]
     pub fn awaits_comparison(&self) -> bool {
         let mut peers = self.peers.iter().filter(|(_, peer)| peer.is_up());
         peers.any(|(node, peer)| {

@@ -36,7 +36,6 @@ impl Engine {
     }
 
     /// Whether this node may greet the peer at an address. That can change while it is dialled.
-    #[must_use]
     pub fn may_dial(&self, address: &str, now: Now) -> bool {
         self.identity.may_dial(address, now)
     }
@@ -177,7 +176,6 @@ impl Engine {
     }
 
     /// The connections on which this node sends, each with the node id of its peer.
-    #[must_use]
     pub fn links_to(&self) -> Vec<(u32, LinkId)> {
         self.peers.links_out().collect()
     }

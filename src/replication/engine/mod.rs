@@ -103,7 +103,6 @@ enum Departure {
 impl Engine {
     /// Creates the engine of a node that starts without data. `seed` determines all of its
     /// randomness.
-    #[must_use]
     pub fn new(settings: Settings, seed: u64, now: Now) -> Engine {
         let mut rng = SmallRng::seed_from_u64(seed);
         let (detector_seed, mark) = (rng.random(), rng.random());
@@ -139,37 +138,31 @@ impl Engine {
         engine
     }
 
-    #[must_use]
     pub fn settings(&self) -> &Settings {
         self.identity.settings()
     }
 
     /// Returns the progress that WAIT reads without locking the engine.
-    #[must_use]
     pub fn progress(&self) -> Arc<Progress> {
         self.progress.clone()
     }
 
     /// Returns the record of collected garbage that DUMP and RESTORE consult.
-    #[must_use]
     pub fn collected(&self) -> Arc<Collected> {
         self.collector.record().clone()
     }
 
     /// Returns a handle by which commands learn which data types all peers know.
-    #[must_use]
     pub fn known_types(&self) -> Arc<KnownTypes> {
         self.peers.known_types()
     }
 
     /// Returns a handle by which commands learn which slots this node answers for.
-    #[must_use]
     pub fn slot_table(&self) -> Arc<SlotTable> {
         self.slot_table.clone()
     }
 
     /// Returns a handle by which other threads learn whether clients are answered.
-    #[must_use]
     pub fn readiness(&self) -> Arc<Readiness> {
         self.gate.published()
     }
@@ -216,7 +209,6 @@ impl Engine {
     }
 
     /// Returns the monotonic time at which to call [`Engine::tick`] next.
-    #[must_use]
     pub fn next_wake_ms(&self) -> u64 {
         self.ticks.last_ms() + self.settings().tick_ms
     }
@@ -239,7 +231,6 @@ impl Engine {
     }
 
     /// The replica as which this node writes.
-    #[must_use]
     pub fn me(&self) -> Replica {
         self.identity.replica()
     }

@@ -50,7 +50,6 @@ struct Step {
 
 impl Engine {
     /// Which group has which keys.
-    #[must_use]
     pub fn slot_map(&self) -> &SlotMap {
         self.view.slot_map()
     }
@@ -101,7 +100,6 @@ impl Engine {
 
     /// Whether a peer runs a release that executes the requests of other groups. These came with
     /// the same release as limits.
-    #[must_use]
     pub fn knows_groups(&self, node: u32) -> bool {
         let types = self.peers.get(&node).and_then(|peer| peer.types);
         types.is_none_or(|types| types > Kind::Limit as u8)

@@ -19,7 +19,6 @@ pub struct Ticks {
 }
 
 impl Ticks {
-    #[must_use]
     pub fn new(now: Now) -> Ticks {
         Ticks { last_ms: now.mono_ms, woke_ms: now.mono_ms, housekept_ms: now.mono_ms }
     }
@@ -34,13 +33,11 @@ impl Ticks {
         is_late
     }
 
-    #[must_use]
     pub fn last_ms(&self) -> u64 {
         self.last_ms
     }
 
     /// When this node was last held up. What its peers had sent by then was still unread.
-    #[must_use]
     pub fn woke_ms(&self) -> u64 {
         self.woke_ms
     }

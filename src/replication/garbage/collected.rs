@@ -68,7 +68,6 @@ impl Inner {
 
 impl Collected {
     /// Whether this node's group has lost its data since the payload was written.
-    #[must_use]
     pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
         self.0.lock().survivors.have_lost(payload, loss)
     }
@@ -76,7 +75,6 @@ impl Collected {
     /// Returns the replica ids under which the connected members write. What these have counted has
     /// been sent to this node; a payload may be the only source of what another replica has
     /// counted. `has_lost` is the result of [`Collected::has_lost`].
-    #[must_use]
     pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
         self.0.lock().survivors.writers(has_lost)
     }

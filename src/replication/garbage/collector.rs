@@ -93,7 +93,6 @@ pub struct Collector {
 
 impl Collector {
     /// The record of what was collected, which commands share.
-    #[must_use]
     pub fn record(&self) -> &Arc<Collected> {
         &self.record
     }
@@ -111,7 +110,6 @@ impl Collector {
     }
 
     /// Whether any GC epoch waits to be collected.
-    #[must_use]
     pub fn has_garbage(&self) -> bool {
         !self.gc_epochs.is_empty()
     }
@@ -231,7 +229,6 @@ impl Collector {
 
     /// Returns what to announce to peers: every incarnation that the vector covers and that had
     /// expired by the wall clock time is sealed.
-    #[must_use]
     pub fn sealed(&self) -> (&VersionVector, u64) {
         (&self.sealed, self.swept_ms)
     }

@@ -36,7 +36,6 @@ pub struct Survivors {
 impl Survivors {
     /// Whether this node's group has lost its data since the payload was written. It has not, no
     /// matter what the sender says, if one of its nodes was a member then.
-    #[must_use]
     pub fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
         let was_member =
             |it: &LiveNode| payload.origin.met.contains(&(it.writer.node, it.incarnation));
@@ -47,7 +46,6 @@ impl Survivors {
 
     /// The replicas whose counts have all been sent to this node. A group that has lost its data
     /// has also lost what the other groups had counted before they handed their slots over.
-    #[must_use]
     pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
         let nodes = self.nodes.iter().filter(|node| node.is_in_my_group || !has_lost);
         nodes.map(|node| node.writer).collect()

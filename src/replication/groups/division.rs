@@ -16,7 +16,6 @@ pub struct Division {
 
 impl Division {
     /// The division for the nodes of a group; `None` if all nodes keep all keys.
-    #[must_use]
     pub fn of(map: &SlotMap, group: &str) -> Option<Division> {
         let is_abroad =
             |home: &Home| home.to() != group || home.phase() != Phase::Done && home.from() != group;
@@ -27,14 +26,12 @@ impl Division {
     }
 
     /// The slots that this node holds or fetches.
-    #[must_use]
     pub fn kept(&self) -> &SlotSet {
         &self.kept
     }
 
     /// Whether nodes of other groups need what is written to a key. All nodes keep function
     /// libraries and the tokens of ONCE.
-    #[must_use]
     pub fn is_abroad(&self, db: u16, name: &[u8]) -> bool {
         is_hidden(db) || self.abroad.contains(key_slot(name))
     }

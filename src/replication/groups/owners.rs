@@ -102,7 +102,6 @@ impl Owners {
     }
 
     /// Where the requests of this sender for a slot are executed.
-    #[must_use]
     pub fn of(&self, slot: u16, sender: Sender) -> Owner {
         let run = self.runs.get(self.runs.partition_point(|run| run.last < slot));
         run.map_or(Owner::ThisNode, |run| match sender {
@@ -112,13 +111,11 @@ impl Owners {
     }
 
     /// The name of the group with this index.
-    #[must_use]
     pub fn name(&self, group: usize) -> &str {
         self.groups.get(group).map_or("", String::as_str)
     }
 
     /// Whether commands on any slot have to wait.
-    #[must_use]
     pub fn is_any_settling(&self) -> bool {
         self.runs.iter().any(|run| run.for_clients == Owner::Settling)
     }

@@ -56,43 +56,36 @@ static NEVER_MOVED: LazyLock<Home> = LazyLock::new(|| Home {
 });
 
 impl Home {
-    #[must_use]
     pub fn phase(&self) -> Phase {
         self.phase
     }
 
     /// The group that the slot leaves.
-    #[must_use]
     pub fn from(&self) -> &str {
         &self.from
     }
 
     /// The group that has the slot, or gets it.
-    #[must_use]
     pub fn to(&self) -> &str {
         &self.to
     }
 
     /// The time of the latest request to move the slot, and the node that has taken it.
-    #[must_use]
     pub fn requested(&self) -> (Stamp, Replica) {
         self.requested
     }
 
     /// The group that answers clients.
-    #[must_use]
     pub fn owner(&self) -> &str {
         if self.phase == Phase::Copying { &self.from } else { &self.to }
     }
 
     /// Whether the nodes of a group hold the keys of the slot, or fetch them.
-    #[must_use]
     pub fn is_kept_by(&self, group: &str) -> bool {
         self.to == group || self.phase != Phase::Done && self.from == group
     }
 
     /// Whether the slot is on its way to another group.
-    #[must_use]
     pub fn is_moving(&self) -> bool {
         self.phase != Phase::Done
     }
@@ -137,13 +130,11 @@ pub struct SlotMap {
 
 impl SlotMap {
     /// Whether there is more than one group, or ever was.
-    #[must_use]
     pub fn is_divided(&self) -> bool {
         self.hash != 0
     }
 
     /// Hash of the map; 0 while there is only the first group.
-    #[must_use]
     pub fn hash(&self) -> u64 {
         self.hash
     }
@@ -163,12 +154,10 @@ impl SlotMap {
     }
 
     /// The group of a node.
-    #[must_use]
     pub fn group_of(&self, node: u32) -> &str {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
     }
 
-    #[must_use]
     pub fn home(&self, slot: u16) -> &Home {
         self.homes.range(..=slot).next_back().map_or(&*NEVER_MOVED, |(_, home)| home)
     }
@@ -183,25 +172,21 @@ impl SlotMap {
     }
 
     /// The groups that answer for any slot.
-    #[must_use]
     pub fn owners(&self) -> BTreeSet<String> {
         self.runs().map(|run| run.home.owner().to_owned()).collect()
     }
 
     /// Whether any slot is moving.
-    #[must_use]
     pub fn is_moving(&self) -> bool {
         self.homes.values().any(Home::is_moving)
     }
 
     /// The slots whose homes meet a condition.
-    #[must_use]
     pub fn slots(&self, is_met: impl Fn(&Home) -> bool) -> SlotSet {
         self.runs().filter(|run| is_met(run.home)).map(|run| run.first..=run.last).collect()
     }
 
     /// The slots that the nodes of both groups keep.
-    #[must_use]
     pub fn shared(&self, one: &str, other: &str) -> SlotSet {
         self.slots(|home| home.is_kept_by(one) && home.is_kept_by(other))
     }
@@ -286,38 +271,32 @@ impl SlotMap {
     }
 
     /// The stamp of the latest request.
-    #[must_use]
     pub fn latest(&self) -> Stamp {
         self.homes.values().map(|home| home.requested.0).max().unwrap_or_default()
     }
 
     /// Encodes the map as a frame for peers.
-    #[must_use]
     pub fn seal(&self) -> SealedFrame {
         Message::Gossip([&MARK[..], &self.to_bytes()].concat()).seal()
     }
 
     /// Whether a packet is a slot map.
-    #[must_use]
     pub fn is_in(packet: &[u8]) -> bool {
         packet.starts_with(&MARK)
     }
 
     /// Reads the map in a packet; `None` if the packet is another one.
-    #[must_use]
     pub fn of_packet(packet: &[u8]) -> Option<SlotMap> {
         SlotMap::read(packet.strip_prefix(&MARK)?)
     }
 
     /// Encodes the map.
-    #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         // Serialising plain structures into memory cannot fail.
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
     /// Decodes a map; `None` if the bytes are not one. Later releases may append fields.
-    #[must_use]
     pub fn read(bytes: &[u8]) -> Option<SlotMap> {
         let (mut map, _) = postcard::take_from_bytes::<SlotMap>(bytes).ok()?;
         map.homes.retain(|slot, _| usize::from(*slot) < KEY_SLOTS);

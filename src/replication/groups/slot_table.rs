@@ -60,14 +60,12 @@ impl Default for SlotTable {
 
 impl SlotTable {
     /// Whether the node answers for some slots only.
-    #[must_use]
     #[inline]
     pub fn is_partial(&self) -> bool {
         self.is_partial.load(Ordering::Acquire)
     }
 
     /// Whether the node answers requests of this sender for a slot.
-    #[must_use]
     pub fn answers(&self, slot: u16, sender: Sender) -> bool {
         match sender {
             Sender::Client => self.for_clients.has(slot),
@@ -76,13 +74,11 @@ impl SlotTable {
     }
 
     /// Which group has which keys.
-    #[must_use]
     pub fn slot_map(&self) -> Arc<SlotMap> {
         self.published.read().slot_map.clone()
     }
 
     /// The present owners of all slots.
-    #[must_use]
     pub fn owners(&self) -> Arc<Owners> {
         self.published.read().owners.clone()
     }

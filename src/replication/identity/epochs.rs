@@ -42,13 +42,11 @@ impl Epoch {
 
 impl Epochs {
     /// Creates the epochs of a new node incarnation, which begins by writing in `epoch`.
-    #[must_use]
     pub fn begin(epoch: u32, is_open: bool, starts: u64) -> Epochs {
         Epochs { known: vec![Epoch::new(epoch, is_open)], starts }
     }
 
     /// Whether `other` allows the same epochs to be written again.
-    #[must_use]
     pub fn are_like(&self, other: &Epochs) -> bool {
         let but_shared = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
         let (mine, others) =
@@ -57,13 +55,11 @@ impl Epochs {
     }
 
     /// Returns these epochs as the next run of the incarnation has them.
-    #[must_use]
     pub fn started_again(self) -> Epochs {
         Epochs { starts: self.starts + 1, ..self }
     }
 
     /// Returns the epoch that was written last, if no other node can have received anything of it.
-    #[must_use]
     pub fn unheard(&self) -> Option<u32> {
         self.known.last().filter(|last| !last.is_open).map(|last| last.epoch)
     }
@@ -92,7 +88,6 @@ impl Epochs {
     }
 
     /// Whether an epoch is open, so peers may have batches of it that this node lacks.
-    #[must_use]
     pub fn is_open(&self, epoch: u32) -> bool {
         self.known.iter().any(|known| known.epoch == epoch && known.is_open)
     }
@@ -113,7 +108,6 @@ impl Epochs {
     }
 
     /// Number of epochs.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.known.len()
     }
@@ -125,7 +119,6 @@ impl Epochs {
     }
 
     /// Returns how much of an epoch's stream all members had at some time.
-    #[must_use]
     pub fn shared(&self, epoch: u32) -> SharedPrefix {
         let known = self.known.iter().find(|known| known.epoch == epoch);
         known.map(|known| known.shared).unwrap_or_default()
@@ -138,7 +131,6 @@ impl Epochs {
     }
 
     /// Returns the latest stamp up to which all members had this node's writes, as far as is known.
-    #[must_use]
     pub fn latest_shared(&self) -> Stamp {
         let shared = self.known.iter().map(|known| known.shared.upto(u64::MAX));
         shared.max().unwrap_or(Stamp::NEVER)

@@ -72,7 +72,6 @@ pub enum Decision {
 
 impl Identity {
     /// The identity of a node that starts without data. `mark` is a random number.
-    #[must_use]
     pub fn new(settings: Settings, mark: u64) -> Identity {
         let run = Run { start: 1, mark };
         Identity {
@@ -87,7 +86,6 @@ impl Identity {
         }
     }
 
-    #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -104,32 +102,27 @@ impl Identity {
     }
 
     /// The replica as which this node writes.
-    #[must_use]
     pub fn replica(&self) -> Replica {
         Replica { node: self.settings.node, epoch: self.settings.epoch }
     }
 
     /// The replica id that the store is to use. While the members are asked whether an epoch may be
     /// written again, the node writes nothing and presents itself under the fresh epoch.
-    #[must_use]
     pub fn writes_as(&self) -> Replica {
         let fresh = self.proposal.map(|proposal| proposal.fresh);
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
     }
 
-    #[must_use]
     pub fn run(&self) -> Run {
         self.run
     }
 
     /// Number of record groups that this incarnation had logged when the run began.
-    #[must_use]
     pub fn groups_at_start(&self) -> u64 {
         self.groups_at_start
     }
 
     /// This node's entry in the membership view.
-    #[must_use]
     pub fn entry(&self) -> Entry {
         let Settings { node, incarnation, address, .. } = &self.settings;
         Entry { run: self.run, ..Entry::member(*node, *incarnation, address) }
@@ -157,7 +150,6 @@ impl Identity {
     }
 
     /// Whether this node has greeted any other.
-    #[must_use]
     pub fn has_greeted(&self) -> bool {
         self.connections > 0
     }
@@ -170,13 +162,11 @@ impl Identity {
 
 /// The choice of the epoch.
 impl Identity {
-    #[must_use]
     pub fn epochs(&self) -> &Epochs {
         &self.epochs
     }
 
     /// How much of this node's present stream all members had in earlier runs.
-    #[must_use]
     pub fn shared(&self) -> SharedPrefix {
         self.epochs.shared(self.settings.epoch)
     }
@@ -229,7 +219,6 @@ impl Identity {
 
     /// Whether the node writes nothing yet, because it asks the members whether it may write in its
     /// epoch.
-    #[must_use]
     pub fn is_asking(&self) -> bool {
         self.proposal.is_some()
     }
@@ -262,7 +251,6 @@ impl Identity {
 
     /// The streams that this incarnation has written in earlier runs, unless it is not certain yet
     /// in which epoch it writes now.
-    #[must_use]
     pub fn earlier_streams(&self) -> Vec<Replica> {
         if self.proposal.is_some() || self.is_outdated {
             return Vec::new();
@@ -283,7 +271,6 @@ impl Identity {
     }
 
     /// Whether others may have more of the present epoch than this node would have after a crash.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.epochs.is_open(self.settings.epoch)
     }
@@ -305,7 +292,6 @@ impl Identity {
     }
 
     /// Whether the peer at this address has said that this node is outdated.
-    #[must_use]
     pub fn is_witness(&self, address: &str) -> bool {
         self.witness.as_ref().is_some_and(|(witness, _)| witness == address)
     }
@@ -313,14 +299,12 @@ impl Identity {
     /// Whether this node may dial an address. An outdated node first turns to the peer that has
     /// later data. Other peers may run on old copies, too: if they forgot this node, they would
     /// refuse the members that have joined since, and these would drop their data.
-    #[must_use]
     pub fn may_dial(&self, address: &str, now: Now) -> bool {
         let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
         witness.is_none_or(|(witness, _)| witness == address)
     }
 
     /// Whether this incarnation asks the members to forget it.
-    #[must_use]
     pub fn is_outdated(&self) -> bool {
         self.is_outdated
     }

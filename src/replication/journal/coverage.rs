@@ -27,13 +27,11 @@ pub enum Coverage {
 
 impl Coverage {
     /// Whether states of keys are logged.
-    #[must_use]
     pub fn has_states(self) -> bool {
         !matches!(self, Coverage::Suspended { .. })
     }
 
     /// Returns the last group whose states a start would read.
-    #[must_use]
     pub fn survives(self) -> u64 {
         match self {
             Coverage::Whole => u64::MAX,
@@ -47,7 +45,6 @@ pub fn suspended(at_ms: u64) -> Record {
 }
 
 /// Removes the states of keys from records whose snapshot has failed, as they count only with it.
-#[must_use]
 pub fn without_states(records: impl IntoIterator<Item = Record>, at_ms: u64) -> Vec<Record> {
     let mut rest: Vec<Record> = Vec::new();
     for record in records {

@@ -88,7 +88,6 @@ pub struct Record {
 
 /// Whether records of this kind concern single keys. Such records only count on top of a state that
 /// has the other keys.
-#[must_use]
 pub fn has_states(kind: u8) -> bool {
     let kind = kind & !(COMPRESSED | OWN);
     !matches!(
@@ -126,7 +125,6 @@ type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
 
 impl ExpiredIncarnations {
     /// The expired incarnations of `keys`; `None` if there are none.
-    #[must_use]
     pub fn of(keys: &[KeyTombstones], at_ms: u64) -> Option<ExpiredIncarnations> {
         let with_incarnations = keys.iter().filter(|key| !key.ended().is_empty());
         let tags =
@@ -142,7 +140,6 @@ impl ExpiredIncarnations {
     }
 
     /// The incarnations in the form that the store takes.
-    #[must_use]
     pub fn keys(self) -> Vec<KeyTombstones> {
         let key_tombstones = |(db, name, tags): OfKey| {
             let tags = tags.into_iter().map(|(stamp, replica)| Tag::new(stamp, replica));
@@ -278,19 +275,16 @@ impl Journal {
         self.records.push(Record { kind, payload });
     }
 
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.bytes >= FULL_BYTES
     }
 
     /// Size of the records that wait to be written.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// What may be announced as sealed, because it is durable (see [`Collector::sealed`]).
-    #[must_use]
     pub fn sealed(&self) -> (&VersionVector, u64) {
         (&self.sealed.0, self.sealed.1)
     }
@@ -301,14 +295,12 @@ impl Journal {
         claims.chain([&mut self.sealed]).for_each(|sealed| *sealed = (VersionVector::new(), 0));
     }
 
-    #[must_use]
     pub fn reserved(&self) -> Stamp {
         self.reserved
     }
 
     /// Whether it is durably recorded that all incarnations are sealed that `may` covers and that
     /// had expired by the wall clock time `swept_ms`.
-    #[must_use]
     pub fn has_sealed(&self, may: &VersionVector, swept_ms: u64) -> bool {
         let (sealed, upto_ms) = &self.sealed;
         *upto_ms >= swept_ms && covers(sealed, may)
@@ -326,46 +318,39 @@ impl Journal {
     }
 
     /// How many of the groups that were taken count, and how many of the durable ones.
-    #[must_use]
     pub fn counted(&self) -> (u64, u64) {
         (self.count.of(self.total_taken), self.count.of(self.total_kept))
     }
 
     /// The number, over all runs, of the group that will have all present records.
-    #[must_use]
     pub fn next_group(&self) -> u64 {
         self.total_taken + u64::from(!self.records.is_empty())
     }
 
     /// Number of groups that were taken, over all runs.
-    #[must_use]
     pub fn total_taken(&self) -> u64 {
         self.total_taken
     }
 
     /// Number of groups that are durable, over all runs.
-    #[must_use]
     pub fn total_kept(&self) -> u64 {
         self.total_kept
     }
 
     /// Whether it is durably recorded that this node connects with peers as this replica and
     /// incarnation.
-    #[must_use]
     pub fn is_announced(&self, me: Replica, incarnation: u64) -> bool {
         self.announced.me == Some((me, incarnation))
     }
 
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all
     /// recorded members how much they have of its stream.
-    #[must_use]
     pub fn is_known(&self, node: u32) -> bool {
         self.announced.members.contains(&node)
     }
 
     /// The last batch of `me` that is on disk, and so may be sent. Where not everything is logged,
     /// no batch waits for the disk.
-    #[must_use]
     pub fn last_sendable(&self, me: Replica) -> u64 {
         match self.coverage {
             Coverage::Whole => self.logged_holds.get(&me).copied().unwrap_or(0),
@@ -385,19 +370,16 @@ impl Journal {
     }
 
     /// Whether states of keys are logged.
-    #[must_use]
     pub fn has_states(&self) -> bool {
         self.coverage.has_states()
     }
 
     /// Whether a start would read everything that is logged.
-    #[must_use]
     pub fn is_whole(&self) -> bool {
         self.coverage == Coverage::Whole
     }
 
     /// Whether there are no records, and everything of `replica_state` that needs to be logged is.
-    #[must_use]
     pub fn is_idle(&self, replica_state: &ReplicaState) -> bool {
         let is_written = |written: &ReplicaState| match self.coverage.has_states() {
             true => written == replica_state,

@@ -77,7 +77,6 @@ pub enum Change {
 }
 
 impl RecordStates<'_> {
-    #[must_use]
     pub fn states(&self) -> States<'_> {
         States { bytes: self.payload.get(self.start..).unwrap_or_default(), count: self.count }
     }

@@ -64,13 +64,11 @@ pub enum CannotResume {
 
 impl ReplicaState {
     /// The node's id.
-    #[must_use]
     pub fn node(&self) -> u32 {
         self.node
     }
 
     /// The record with which a start continues from this state.
-    #[must_use]
     pub(in crate::replication) fn record(&self) -> Record {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
@@ -82,7 +80,6 @@ impl ReplicaState {
     }
 
     /// Like [`ReplicaState::record`], for a log whose last record of a state is that of `before`.
-    #[must_use]
     pub(in crate::replication) fn record_after(&self, before: Option<&ReplicaState>) -> Record {
         let has_same_groups = |before: &ReplicaState| {
             before.slot_map == self.slot_map && before.keepers == self.keepers
@@ -104,7 +101,6 @@ impl ReplicaState {
 
     /// Completes the state from a record of this `kind` by what the record leaves out, because it
     /// is the same as `before`.
-    #[must_use]
     pub(in crate::replication) fn completed(
         mut self,
         kind: u8,
@@ -124,7 +120,6 @@ impl ReplicaState {
     }
 
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
-    #[must_use]
     pub(in crate::replication) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
         let ((state, keepers), slot_map): ((ReplicaState, Keepers), _) =
             postcard::take_from_bytes(payload).ok()?;
@@ -132,13 +127,11 @@ impl ReplicaState {
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
-    #[must_use]
     pub fn stale_since_ms(&self) -> Option<u64> {
         self.stale_since_ms
     }
 
     /// Whether `later` has the same identity of the node, and the same members.
-    #[must_use]
     pub(in crate::replication) fn has_identity_of(&self, later: &ReplicaState) -> bool {
         (self.node, self.incarnation) == (later.node, later.incarnation)
             && self.view == later.view
@@ -204,13 +197,11 @@ impl ReplicaState {
     }
 
     /// The same state, if writes of the node may be missing from it since `since_ms` (Unix ms).
-    #[must_use]
     pub(in crate::replication) fn stale_since(self, since_ms: Option<u64>) -> ReplicaState {
         ReplicaState { stale_since_ms: since_ms, ..self }
     }
 
     /// The replica as which the node continues to write if it has no cluster port.
-    #[must_use]
     pub fn goes_on_as(&self) -> Option<Replica> {
         self.epochs.unheard().map(|epoch| Replica { node: self.node, epoch })
     }
@@ -222,7 +213,6 @@ impl ReplicaState {
 /// The last run reserved stamps for [`RESERVED_MS`] ahead of its clock. Unless the clock has gone
 /// back by more than that, it is later than all that the last run had stamped. Continuing from
 /// `reserved` then would let this node's writes win over later writes of other nodes.
-#[must_use]
 pub fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
     #[cfg(debug_assertions)]
     if planted::is(planted::Bug::ReservedStampsUsed) {

@@ -12,7 +12,6 @@ use crate::store::{KeyTombstones, Keyspace};
 pub const SIZES: u8 = 8;
 
 /// The record that precedes the states of a snapshot, so that a start can make room for them.
-#[must_use]
 pub fn sizes(keyspace: &Keyspace) -> Record {
     let databases = keyspace.databases_in_use().into_iter();
     let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.entries(db))).collect();
@@ -52,7 +51,6 @@ pub struct Saving {
 impl Saving {
     /// Begins a snapshot. `base` should be close to the stamps in the states, which makes these
     /// shorter.
-    #[must_use]
     pub fn new(base: Stamp) -> Saving {
         Saving { base, deltas: Deltas::new(base), sealed: Vec::new() }
     }
@@ -70,7 +68,6 @@ impl Saving {
     }
 
     /// Size of the states since the last block.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.deltas.bytes()
     }
@@ -82,7 +79,6 @@ impl Saving {
     }
 
     /// The record that follows the last block: the sealed incarnations, if there are any.
-    #[must_use]
     pub fn finish(self) -> Option<Record> {
         // All incarnations had expired when they were sealed, whatever the clock says when this is
         // read.

@@ -84,7 +84,6 @@ pub type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
 impl FailureDetector {
     /// Creates the failure detector of the node with these settings. `seed` determines its
     /// randomness.
-    #[must_use]
     pub fn new(settings: &Settings, seed: u64) -> FailureDetector {
         let Settings { node, incarnation, ref address, .. } = *settings;
         let me = Id { node, incarnation, rejoin: 0, address: address.clone() };
@@ -139,7 +138,6 @@ impl FailureDetector {
     }
 
     /// The failure detector's opinion of a node; `None` if the node is unknown.
-    #[must_use]
     pub fn health(&self, node: u32) -> Option<Health> {
         let member = self.foca.iter_membership_state().find(|member| member.id().node == node)?;
         Some(match member.state() {

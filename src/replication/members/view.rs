@@ -38,7 +38,6 @@ pub type Keepers = Option<Vec<(u32, u64)>>;
 
 impl View {
     /// The view of a node that knows only itself, and is in this group.
-    #[must_use]
     pub fn new(me: Entry, group: &str) -> View {
         let mut slot_map = SlotMap::default();
         slot_map.join_group(me.node, me.incarnation, group);
@@ -46,13 +45,11 @@ impl View {
     }
 
     /// This node's id.
-    #[must_use]
     pub fn me(&self) -> u32 {
         self.me
     }
 
     /// Which group has which keys.
-    #[must_use]
     pub fn slot_map(&self) -> &SlotMap {
         &self.slot_map
     }
@@ -63,17 +60,14 @@ impl View {
     }
 
     /// Whether a node is in the same group as this one, so that both keep the same keys.
-    #[must_use]
     pub fn is_in_my_group(&self, node: u32) -> bool {
         self.are_in_one_group(node, self.me)
     }
 
-    #[must_use]
     pub fn are_in_one_group(&self, one: u32, other: u32) -> bool {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
 
-    #[must_use]
     pub fn keepers(&self) -> &Keepers {
         &self.keepers
     }
@@ -84,7 +78,6 @@ impl View {
     }
 
     /// Whether this incarnation of another node is known to have the keys of this node's group.
-    #[must_use]
     pub fn is_keeper(&self, entry: &Entry) -> bool {
         let it = (entry.node, entry.incarnation);
         match &self.keepers {
@@ -138,13 +131,11 @@ impl View {
     }
 
     /// The members that last agreed on the view.
-    #[must_use]
     pub fn quorum(&self) -> &[u32] {
         &self.quorum
     }
 
     /// Whether the present members are those that last agreed on the view.
-    #[must_use]
     pub fn is_quorum(&self) -> bool {
         self.members().map(|entry| &entry.node).eq(&self.quorum)
     }
@@ -255,13 +246,11 @@ impl View {
         }
     }
 
-    #[must_use]
     pub fn get(&self, node: u32) -> Option<&Entry> {
         self.nodes.get(&node)
     }
 
     /// Whether a node is a member.
-    #[must_use]
     pub fn is_member(&self, node: u32) -> bool {
         self.get(node).is_some_and(Entry::is_member)
     }
@@ -277,12 +266,10 @@ impl View {
     }
 
     /// Number of known nodes, including this one and those that have been removed.
-    #[must_use]
     pub fn count_known(&self) -> usize {
         self.nodes.len()
     }
 
-    #[must_use]
     pub fn entries(&self) -> Vec<Entry> {
         self.nodes.values().cloned().collect()
     }
@@ -297,7 +284,6 @@ impl View {
 
     /// All members, and at most `others_max` of the other nodes, which are those with the latest
     /// incarnations, without their addresses.
-    #[must_use]
     pub fn brief(&self, others_max: usize) -> Vec<Entry> {
         let (mut brief, mut others): (Vec<Entry>, Vec<Entry>) =
             self.nodes.values().cloned().partition(Entry::is_member);
@@ -309,13 +295,11 @@ impl View {
 
     /// Hash of the membership and the slot map. It leaves out addresses and runs, which do not
     /// matter for confirmations.
-    #[must_use]
     pub fn hash(&self) -> u64 {
         self.hash_of_members() ^ self.slot_map.hash()
     }
 
     /// Hash of the membership alone.
-    #[must_use]
     pub fn hash_of_members(&self) -> u64 {
         let mut bytes = Vec::new();
         for entry in self.nodes.values() {

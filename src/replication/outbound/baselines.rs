@@ -46,7 +46,6 @@ impl Baselines {
     }
 
     /// Number of keys.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
@@ -58,7 +57,6 @@ impl Baselines {
     }
 
     /// Approximate heap bytes.
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         let others = self.others.iter();
         let others = others.map(|own| size_of::<LocalContribution>() + own.members_bytes());

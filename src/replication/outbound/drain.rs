@@ -207,7 +207,6 @@ impl Outbound {
     }
 
     /// Memory that is kept for encoding batches.
-    #[must_use]
     pub fn buffer_bytes(&self) -> usize {
         self.buffers.bytes()
     }

@@ -36,7 +36,6 @@ pub struct Outbound {
 
 impl Outbound {
     /// The batches that are kept.
-    #[must_use]
     pub fn stream(&self) -> &Stream {
         &self.stream
     }

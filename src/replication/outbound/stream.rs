@@ -61,19 +61,16 @@ pub struct SharedPrefix {
 impl SharedPrefix {
     /// Timestamp such that a peer that has acknowledged batch `held` has every write made before
     /// it, as far as is known.
-    #[must_use]
     pub fn upto(&self, held: u64) -> Stamp {
         if self.is_within(held) { self.upto } else { Stamp::NEVER }
     }
 
     /// The last batch of this prefix.
-    #[must_use]
     pub fn last(&self) -> u64 {
         self.seq
     }
 
     /// Whether a peer that has acknowledged batch `held` has all of this prefix.
-    #[must_use]
     pub fn is_within(&self, held: u64) -> bool {
         held >= self.seq
     }
@@ -119,19 +116,16 @@ pub struct Stream {
 
 impl Stream {
     /// A stream that continues after batch `last` of an earlier run.
-    #[must_use]
     pub fn after_batch(last: u64, shared: SharedPrefix) -> Stream {
         Stream { before: last, last, shared, ..Stream::default() }
     }
 
     /// Number of the last batch.
-    #[must_use]
     pub fn last(&self) -> u64 {
         self.last
     }
 
     /// The last batch of which any other node may have something.
-    #[must_use]
     pub fn sent(&self) -> u64 {
         self.sent
     }
@@ -142,18 +136,15 @@ impl Stream {
     }
 
     /// The first batch that can still be sent.
-    #[must_use]
     pub fn first_kept(&self) -> u64 {
         self.kept.front().map_or(self.last + 1, |kept| kept.seq)
     }
 
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// How much of this stream all members had at some time.
-    #[must_use]
     pub fn shared(&self) -> SharedPrefix {
         self.shared
     }
@@ -176,7 +167,6 @@ impl Stream {
     }
 
     /// Number of the last drain that has finished.
-    #[must_use]
     pub fn finished(&self) -> u64 {
         self.finished
     }
@@ -229,7 +219,6 @@ impl Stream {
     }
 
     /// This node's contribution to a key as of batch `seq`.
-    #[must_use]
     pub fn as_of(&self, db: u16, name: &[u8], seq: u64) -> AsOf {
         let key = (db, Name::from_slice(name));
         if seq < self.before {
@@ -251,7 +240,6 @@ impl Stream {
     /// This node's contribution to a field of a hash as of batch `seq`; `own` is the contribution
     /// now. The first later batch that changes the key need not change the field, so later
     /// baselines are searched too.
-    #[must_use]
     pub fn field_as_of(
         &self,
         key: &DbKey,
@@ -275,7 +263,6 @@ impl Stream {
 
     /// The keys that batches after `seq` change, each with the first of those batches and the
     /// baseline before it.
-    #[must_use]
     pub fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
         let noted = self.overflow.all_after(seq);
         let mut baselines: BTreeMap<DbKey, (u64, Baseline)> =
@@ -293,13 +280,11 @@ impl Stream {
 
     /// The batch from which on the result of [`Stream::baselines_after`] may lack keys, or name a
     /// later batch than the first one; `None` if the result is complete.
-    #[must_use]
     pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
         self.overflow.incomplete_from(seq)
     }
 
     /// The part of the stream that a peer has not confirmed that has it up to batch `seq`.
-    #[must_use]
     pub fn unconfirmed(&self, seq: u64) -> Unconfirmed {
         Unconfirmed {
             batches: self.last.saturating_sub(seq),
@@ -309,7 +294,6 @@ impl Stream {
     }
 
     /// The last drain whose writes are all in the batches up to `seq`.
-    #[must_use]
     pub fn drain_of(&self, seq: u64) -> u64 {
         if seq >= self.last {
             return self.finished;
@@ -318,7 +302,6 @@ impl Stream {
     }
 
     /// The last batch of an earlier run. No baselines are known of it and the batches before it.
-    #[must_use]
     pub fn before(&self) -> u64 {
         self.before
     }

@@ -74,7 +74,6 @@ impl Together {
     }
 
     /// Whether some member may lack what was written to this key together with others.
-    #[must_use]
     pub fn concerns(&self, db: u16, name: &[u8]) -> bool {
         !self.keys.is_empty() && self.keys.contains_key(&(db, Name::from_slice(name)))
     }

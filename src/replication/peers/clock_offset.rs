@@ -65,7 +65,6 @@ impl ClockOffset {
 
     /// Returns what the next ack to the peer repeats of the peer's last one: the peer's wall clock
     /// in it, and how long ago it arrived.
-    #[must_use]
     pub fn echo(&self, now: Now) -> (u64, u64) {
         let age_ms = |at: Now| now.mono_ms.saturating_sub(at.mono_ms);
         self.last.map_or((0, 0), |(wall_ms, at)| (wall_ms, age_ms(at)))
@@ -73,7 +72,6 @@ impl ClockOffset {
 
     /// Returns the peer's present wall clock, computed from its acks and this node's monotonic
     /// clock. Returns `None` if the last ack arrived too long ago.
-    #[must_use]
     pub fn peer_ms(&self, now: Now) -> Option<u64> {
         let (_, heard) = self.last?;
         let (wall_ms, at_ms) = self.measured?;
@@ -82,14 +80,12 @@ impl ClockOffset {
     }
 
     /// Returns the peer's wall clock minus this node's, in milliseconds.
-    #[must_use]
     pub fn offset_ms(&self) -> Option<i64> {
         self.best().map(|(_, offset_ms)| offset_ms)
     }
 
     /// Returns the minimum by which the peer's clock is off: the offset less half of the round
     /// trip.
-    #[must_use]
     pub fn surely_off_ms(&self) -> Option<u64> {
         let (round_trip_ms, offset_ms) = self.best()?;
         Some(offset_ms.unsigned_abs().saturating_sub(round_trip_ms / 2))

@@ -52,7 +52,6 @@ impl Peers {
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// lately.
-    #[must_use]
     pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
         MedianClock::of(self.clocks_ms(now).chain([now.wall_ms]).collect())
     }

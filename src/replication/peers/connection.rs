@@ -73,7 +73,6 @@ enum Kind {
 }
 
 impl Incoming {
-    #[must_use]
     pub fn new(link: LinkId, replica: Replica, now: Now) -> Incoming {
         let since_ms = now.mono_ms;
         Incoming {
@@ -87,24 +86,20 @@ impl Incoming {
         }
     }
 
-    #[must_use]
     pub fn link(&self) -> LinkId {
         self.link
     }
 
     /// The replica that the peer writes as on this connection.
-    #[must_use]
     pub fn replica(&self) -> Replica {
         self.replica
     }
 
-    #[must_use]
     pub fn since_ms(&self) -> u64 {
         self.since_ms
     }
 
     /// Whether a frame has arrived, so the peer knows that it was admitted.
-    #[must_use]
     pub fn is_used(&self) -> bool {
         self.is_used
     }
@@ -140,7 +135,6 @@ impl Incoming {
 }
 
 impl Outgoing {
-    #[must_use]
     pub fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> Outgoing {
         Outgoing {
             link,
@@ -155,24 +149,20 @@ impl Outgoing {
         }
     }
 
-    #[must_use]
     pub fn link(&self) -> LinkId {
         self.link
     }
 
-    #[must_use]
     pub fn since_ms(&self) -> u64 {
         self.since_ms
     }
 
     /// Ends the connection, and returns the address that was dialled.
-    #[must_use]
     pub fn into_address(self) -> String {
         self.address
     }
 
     /// Number of the last batch that was sent, 0 for none.
-    #[must_use]
     pub fn sent(&self) -> u64 {
         self.sent
     }
@@ -231,7 +221,6 @@ impl Outgoing {
     }
 
     /// Whether an acknowledgement is due.
-    #[must_use]
     pub fn is_ack_due(&self, now: Now) -> bool {
         self.ack_due || now.mono_ms >= self.acked_ms + HEARTBEAT_MS
     }

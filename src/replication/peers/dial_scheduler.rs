@@ -88,7 +88,6 @@ impl DialScheduler {
     }
 
     /// Whether there are no addresses to dial.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.targets.is_empty()
     }

@@ -27,7 +27,6 @@ impl Peers {
     }
 
     /// Whether there is any address to dial.
-    #[must_use]
     pub fn has_addresses(&self) -> bool {
         !self.dials.is_empty()
     }

@@ -19,7 +19,6 @@ impl Default for KnownTypes {
 
 impl KnownTypes {
     /// Returns the node id of a peer that does not know a data type.
-    #[must_use]
     pub fn lacking(&self, kind: Kind) -> Option<u32> {
         let fewest = self.fewest.load(Ordering::Relaxed);
         (fewest >> 32 <= kind as u64).then_some(fewest as u32)

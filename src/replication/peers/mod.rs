@@ -54,7 +54,6 @@ pub struct Counts {
 }
 
 impl Peers {
-    #[must_use]
     pub fn get(&self, node: &u32) -> Option<&Peer> {
         self.of_nodes.get(node)
     }
@@ -85,7 +84,6 @@ impl Peers {
     }
 
     /// The node ids of all peers.
-    #[must_use]
     pub fn nodes(&self) -> Vec<u32> {
         self.of_nodes.keys().copied().collect()
     }
@@ -96,14 +94,12 @@ impl Peers {
     }
 
     /// The peers that have a connection to this node, each with the random mark of its run.
-    #[must_use]
     pub fn met(&self) -> Vec<(u32, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
         connected.map(|(node, peer)| (*node, peer.run().mark)).collect()
     }
 
     /// The `members` that have no connection to this node.
-    #[must_use]
     pub fn parted<'a>(&self, members: impl Iterator<Item = &'a Entry>) -> Vec<Parted> {
         let parted = members.filter_map(|entry| {
             let peer = self.get(&entry.node)?;
@@ -115,13 +111,11 @@ impl Peers {
     }
 
     /// Whether this node has dialled a connection with a peer that still stands.
-    #[must_use]
     pub fn is_dialled(&self, node: u32) -> bool {
         self.get(&node).is_some_and(|peer| peer.link_out().is_some())
     }
 
     /// A handle by which commands learn which data types all peers know.
-    #[must_use]
     pub fn known_types(&self) -> Arc<KnownTypes> {
         self.known_types.clone()
     }
@@ -140,14 +134,12 @@ impl Peers {
     }
 
     /// How the peers are that have lately said so.
-    #[must_use]
     pub fn vitals(&self, now: Now) -> BTreeMap<u32, Vitals> {
         let vitals = |(node, peer): (&u32, &Peer)| Some((*node, peer.vitals(now)?.clone()));
         self.iter().filter_map(vitals).collect()
     }
 
     /// Whether an anti-entropy round with any peer is under way.
-    #[must_use]
     pub fn are_syncing(&self) -> bool {
         self.values().any(|peer| peer.sync.is_pulling())
     }
@@ -172,7 +164,6 @@ impl Peers {
         self.values_mut().for_each(|peer| peer.sync.request_round());
     }
 
-    #[must_use]
     pub fn counts(&self) -> Counts {
         self.counts
     }

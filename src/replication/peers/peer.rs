@@ -73,49 +73,41 @@ pub struct ArrivedReport {
 
 /// Identity and connections.
 impl Peer {
-    #[must_use]
     pub fn new(address: &str, now: Now) -> Peer {
         Peer { address: address.to_owned(), known_ms: now.mono_ms, ..Peer::default() }
     }
 
-    #[must_use]
     pub fn address(&self) -> &str {
         &self.address
     }
 
     /// The replica that the peer writes as; `None` until the peer was met.
-    #[must_use]
     pub fn replica(&self) -> Option<Replica> {
         self.replica
     }
 
     /// The run of the peer's program that was met.
-    #[must_use]
     pub fn run(&self) -> Run {
         self.run
     }
 
     /// The connection that this node has dialled, and on which it sends.
-    #[must_use]
     pub fn link_out(&self) -> Option<LinkId> {
         self.out.as_ref().map(Outgoing::link)
     }
 
     /// The connection that the peer has dialled, and on which it sends.
-    #[must_use]
     pub fn link_in(&self) -> Option<LinkId> {
         self.incoming.as_ref().map(Incoming::link)
     }
 
     /// Whether any connection with the peer stands.
-    #[must_use]
     pub fn is_connected(&self) -> bool {
         self.out.is_some() || self.incoming.is_some()
     }
 
     /// Whether both connections stand and the peer knows it. Before that, the peer cannot answer
     /// questions.
-    #[must_use]
     pub fn is_up(&self) -> bool {
         self.out.is_some() && self.has_sent_frame()
     }
@@ -145,26 +137,22 @@ impl Peer {
     }
 
     /// Whether the run that was met began with an older state of the peer's disk than `run`.
-    #[must_use]
     pub fn is_outdated_by(&self, run: Run) -> bool {
         self.replica.is_some() && self.run.is_outdated_by(run)
     }
 
     /// Whether an earlier run of the peer had reported more durable records than the greeting's run
     /// began with.
-    #[must_use]
     pub fn had_more_than(&self, greeting: &Greeting) -> bool {
         self.run != greeting.run && self.kept > greeting.kept
     }
 
     /// Number of the latest connection that a run of the peer has dialled, 0 for none.
-    #[must_use]
     pub fn connection_of(&self, run: Run) -> u64 {
         if self.run == run { self.connection } else { 0 }
     }
 
     /// Whether the peer has dialled a later connection than the one of this greeting.
-    #[must_use]
     pub fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
         self.replica == Some(greeting.replica())
             && self.run == greeting.run
@@ -337,26 +325,22 @@ impl Peer {
     }
 
     /// How the peer is; `None` if it has not lately said so.
-    #[must_use]
     pub fn vitals(&self, now: Now) -> Option<&Vitals> {
         let (vitals, at_ms) = self.vitals.as_ref()?;
         (now.mono_ms.saturating_sub(*at_ms) < VITALS_MS).then_some(vitals)
     }
 
     /// Whether the peer has reported what it had collected before it needed this node's consent.
-    #[must_use]
     pub fn has_reported_collected(&self) -> bool {
         self.has_reported_collected
     }
 
     /// The latest version report; `None` if the present run of the peer has sent none yet.
-    #[must_use]
     pub fn version_report(&self) -> Option<&ArrivedReport> {
         self.version_report.as_ref()
     }
 
     /// Whether the peer announces whether it answers clients, as releases before that do not.
-    #[must_use]
     pub fn announces_service(&self) -> bool {
         self.service.is_some()
     }
@@ -383,7 +367,6 @@ impl Peer {
     }
 
     /// How long the peer was not heard.
-    #[must_use]
     pub fn away_ms(&self, now: Now) -> u64 {
         now.mono_ms.saturating_sub(self.last_sign_ms())
     }
@@ -394,7 +377,6 @@ impl Peer {
     }
 
     /// When the peer was last heard (monotonic ms).
-    #[must_use]
     pub fn heard_ms(&self) -> Option<u64> {
         self.heard_ms
     }
@@ -442,7 +424,6 @@ impl Peer {
     }
 
     /// Number of the last batch that was sent on the present connection, 0 for none.
-    #[must_use]
     pub fn last_sent(&self) -> u64 {
         self.out.as_ref().map_or(0, Outgoing::sent)
     }
@@ -452,7 +433,6 @@ impl Peer {
         self.out.iter_mut().for_each(Outgoing::ack_soon);
     }
 
-    #[must_use]
     pub fn is_ack_due(&self, now: Now) -> bool {
         self.out.as_ref().is_some_and(|out| out.is_ack_due(now))
     }
@@ -476,20 +456,17 @@ impl Peer {
     }
 
     /// The last batch of this node's stream `me` that the peer is known to hold durably.
-    #[must_use]
     pub fn holds(&self, me: Replica) -> u64 {
         let arrived = self.version_report.as_ref();
         arrived.and_then(|arrived| arrived.report.holds.get(&me)).copied().unwrap_or(0)
     }
 
     /// The batch up to which the peer has all of this node's stream `me`, at least in memory.
-    #[must_use]
     pub fn has(&self, me: Replica) -> u64 {
         self.copy.has(self.holds(me))
     }
 
     /// The ranges in which the peer's copy of this node's stream `me` may end.
-    #[must_use]
     pub fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
         self.copy.possible_ends(self.holds(me))
     }

@@ -63,14 +63,12 @@ impl StreamCopy {
 
     /// The batch up to which the peer has the whole stream, at least in memory. `held` is the same
     /// by its latest version report.
-    #[must_use]
     pub fn has(&self, held: u64) -> u64 {
         self.has.max(held)
     }
 
     /// The ranges in which the peer's copy may end. A version report lags behind what was
     /// delivered, so the copy may end at either. `held` is where it ends by the latest report.
-    #[must_use]
     pub fn possible_ends(&self, held: u64) -> [RangeInclusive<u64>; 2] {
         [held..=held, self.delivered..=self.sent.max(self.delivered)]
     }

@@ -58,7 +58,6 @@ pub struct Fetched<'a> {
 
 impl Rejoining {
     /// The rejoining that an earlier run of `node` has begun. `holds` is what that run had.
-    #[must_use]
     pub fn restored(unreplicated: UnreplicatedKeys, node: u32, holds: &VersionVector) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
@@ -67,26 +66,22 @@ impl Rejoining {
     }
 
     /// The writes that the members may lack.
-    #[must_use]
     pub fn unreplicated(&self) -> &UnreplicatedKeys {
         &self.unreplicated
     }
 
     /// Number of keys whose writes were not sent yet.
-    #[must_use]
     pub fn waiting(&self) -> usize {
         self.waiting
     }
 
     /// Whether a member that has the present stream `me` up to batch `seq` has the writes from
     /// before this node was removed.
-    #[must_use]
     pub fn is_delivered_by(&self, me: Replica, seq: u64) -> bool {
         self.waiting == 0 && self.sent.get(&me).is_none_or(|sent| seq >= *sent)
     }
 
     /// The members that have to be back before this node, which is removed, can rejoin.
-    #[must_use]
     pub fn awaited(&self) -> &[u32] {
         &self.awaited
     }

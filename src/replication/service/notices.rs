@@ -12,14 +12,12 @@ pub struct Notices {
 
 impl Notices {
     /// The present notice.
-    #[must_use]
     pub fn latest(&self) -> &Notice {
         &self.notice
     }
 
     /// The same notice, for an engine that has no connections yet. Each new connection begins with
     /// the notice in any case.
-    #[must_use]
     pub fn unconnected(self) -> Notices {
         Notices { is_due: false, ..self }
     }

@@ -25,7 +25,6 @@ pub struct Readiness {
 
 impl Readiness {
     /// Whether clients are answered. If not, the state still has to be fetched from peers.
-    #[must_use]
     pub fn is_ready(&self) -> bool {
         // Relaxed ordering suffices: the locks of the shards make earlier merges visible.
         self.is_ready.load(Ordering::Relaxed)
@@ -48,13 +47,11 @@ pub struct Gate {
 
 impl Gate {
     /// A handle by which other threads learn whether clients are answered.
-    #[must_use]
     pub fn published(&self) -> Arc<Readiness> {
         self.published.clone()
     }
 
     /// The gate of a node that has just started.
-    #[must_use]
     pub fn closed(now: Now) -> Gate {
         Gate {
             published: Arc::default(),
@@ -66,7 +63,6 @@ impl Gate {
     }
 
     /// Whether clients are answered.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.closed_ms.is_none()
     }

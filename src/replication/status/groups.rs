@@ -20,7 +20,6 @@ pub struct GroupStatus<'s> {
 
 impl Status {
     /// All groups: those with slots in the order of their first one, then the others by name.
-    #[must_use]
     pub fn groups(&self) -> Vec<GroupStatus<'_>> {
         let nodes = || self.peers.iter().map(|peer| &*peer.group).chain([&*self.group]);
         let owners = self.slot_map.runs().map(|run| run.home.owner());
@@ -41,7 +40,6 @@ impl Status {
     }
 
     /// The groups that have slots but no node that this node can reach.
-    #[must_use]
     pub fn groups_down(&self) -> Vec<GroupStatus<'_>> {
         let is_reached = |name: &str| {
             self.group == name || self.peers.iter().any(|peer| peer.group == name && peer.out_up())
@@ -53,7 +51,6 @@ impl Status {
 
     /// The groups that answer for their slots although they have lost the keys. A node that is
     /// still loading may yet get them from another node of its group.
-    #[must_use]
     pub fn groups_lost(&self) -> Vec<GroupStatus<'_>> {
         let reached = self.peers.iter().filter(|peer| peer.is_reached());
         let nodes = reached.map(|peer| (&*peer.group, peer.service));
@@ -67,7 +64,6 @@ impl Status {
     }
 
     /// Number of slots that are moving to another group.
-    #[must_use]
     pub fn slots_moving(&self) -> usize {
         self.count_slots(Home::is_moving)
     }

@@ -56,20 +56,17 @@ pub struct PeerStatus {
 
 impl PeerStatus {
     /// Whether this node's connection to the peer stands.
-    #[must_use]
     pub fn out_up(&self) -> bool {
         self.out_age_ms.is_some()
     }
 
     /// Whether the peer's connection to this node stands.
-    #[must_use]
     pub fn in_up(&self) -> bool {
         self.in_age_ms.is_some()
     }
 
     /// Whether the peer is alive and both connections are open. A process that has ended closes its
     /// connections long before the failure detector marks it down.
-    #[must_use]
     pub fn is_reached(&self) -> bool {
         self.health == Health::Alive && self.in_up() && self.out_up()
     }

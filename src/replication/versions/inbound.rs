@@ -18,13 +18,11 @@ impl Default for Inbound {
 }
 
 impl Inbound {
-    #[must_use]
     pub fn delivered(&self) -> u64 {
         self.delivered
     }
 
     /// Whether batch `seq` was not merged before.
-    #[must_use]
     pub fn is_news(&self, seq: u64) -> bool {
         seq > self.delivered
     }
@@ -45,7 +43,6 @@ impl Inbound {
 
     /// The batch up to which the whole stream is here. `held` is the batch up to which that was
     /// known before.
-    #[must_use]
     pub fn held(&self, held: u64) -> u64 {
         if held.saturating_add(1) >= self.run_from { held.max(self.delivered) } else { held }
     }

@@ -30,7 +30,6 @@ pub struct Versions {
 
 impl Versions {
     /// The versions of a state that was read from the disk, which is durable for that reason.
-    #[must_use]
     pub fn restored(
         holds: VersionVector,
         may: VersionVector,
@@ -41,49 +40,41 @@ impl Versions {
     }
 
     /// What this node has in memory.
-    #[must_use]
     pub fn holds(&self) -> &VersionVector {
         &self.holds
     }
 
     /// The batch up to which this node has all of a stream in memory.
-    #[must_use]
     pub fn held(&self, stream: Replica) -> u64 {
         self.holds.get(&stream).copied().unwrap_or(0)
     }
 
     /// What this node holds, and would still hold after a crash if its state `survives` one.
-    #[must_use]
     pub fn certain(&self, survives: bool) -> &VersionVector {
         if survives { &self.durable } else { &self.holds }
     }
 
     /// Upper bound of this node's state.
-    #[must_use]
     pub fn may(&self) -> &VersionVector {
         &self.may
     }
 
     /// The last batch of a stream of which this node may have something.
-    #[must_use]
     pub fn last_of(&self, stream: Replica) -> u64 {
         self.may.get(&stream).max(self.holds.get(&stream)).copied().unwrap_or(0)
     }
 
     /// How the streams of the peers have arrived.
-    #[must_use]
     pub fn inbound(&self) -> &BTreeMap<Replica, Inbound> {
         &self.inbound
     }
 
     /// The last batch of a peer's stream that was merged.
-    #[must_use]
     pub fn delivered(&self, stream: Replica) -> u64 {
         self.inbound.get(&stream).map_or(0, Inbound::delivered)
     }
 
     /// How far this node held the streams of former members when they ended.
-    #[must_use]
     pub fn ends(&self) -> &VersionVector {
         &self.ends
     }
@@ -102,7 +93,6 @@ impl Versions {
     /// Whether this node has all that `node` has of its own streams, by its version report. The
     /// report follows the batches that it covers, so otherwise some of these were dropped from the
     /// window of `node` and do not come any more.
-    #[must_use]
     pub fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
         let mut own = reported.iter().filter(|(stream, _)| stream.node == node);
         own.all(|(stream, seq)| self.held(*stream) >= *seq)

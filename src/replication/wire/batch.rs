@@ -58,7 +58,6 @@ pub struct Received {
 
 impl Received {
     /// The database, and the name of the key.
-    #[must_use]
     pub fn key(&self) -> DbKey {
         (self.db, self.name.clone())
     }
@@ -79,7 +78,6 @@ pub struct Deltas {
 
 impl Deltas {
     /// Starts a frame. Stamps close to `stamp` take fewer bytes.
-    #[must_use]
     pub fn new(stamp: Stamp) -> Deltas {
         Deltas { encoder: Encoder::new(stamp), count: 0 }
     }
@@ -128,19 +126,16 @@ impl Deltas {
         Ok(())
     }
 
-    #[must_use]
     pub fn count(&self) -> u32 {
         self.count
     }
 
     /// Returns the encoded length so far.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.encoder.len()
     }
 
     /// Returns the payload of the frame: `head` and the states.
-    #[must_use]
     pub fn finish(self, head: &impl Serialize) -> Vec<u8> {
         // Serialising plain structures into memory cannot fail.
         let head = postcard::to_stdvec(head).unwrap_or_default();
@@ -176,7 +171,6 @@ impl BatchBuffers {
     }
 
     /// Memory that is kept for the next batch.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.states.capacity() + self.compressed.capacity()
     }

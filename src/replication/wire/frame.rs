@@ -43,7 +43,6 @@ pub struct SealedFrame {
 impl SealedFrame {
     /// Encodes a message, and compresses a large payload if that makes it smaller. `payload` has to
     /// be shorter than 4 GiB and within the reader's limit, or the reader closes the connection.
-    #[must_use]
     pub fn new(kind: u8, payload: Vec<u8>) -> SealedFrame {
         match compress(&payload, &mut Vec::new()) {
             Some(compressed) => SealedFrame::seal(kind, LZ4, Bytes::copy_from_slice(compressed)),
@@ -66,24 +65,20 @@ impl SealedFrame {
         SealedFrame { kind, flags, payload, checksum }
     }
 
-    #[must_use]
     pub fn kind(&self) -> u8 {
         self.kind
     }
 
     /// Returns the length of the payload, in memory and on the wire.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.payload.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.payload.is_empty()
     }
 
     /// Returns the header to send when this is frame `number` of its connection.
-    #[must_use]
     pub fn header(&self, number: u32) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         let (front, checksum) = header.split_at_mut(12);
@@ -93,19 +88,16 @@ impl SealedFrame {
     }
 
     /// Whether the payload is compressed.
-    #[must_use]
     pub fn is_compressed(&self) -> bool {
         self.flags & LZ4 != 0
     }
 
     /// Returns the payload as it is sent after the header.
-    #[must_use]
     pub fn payload(&self) -> &Bytes {
         &self.payload
     }
 
     /// Returns the header and the payload in one buffer.
-    #[must_use]
     pub fn encode(&self, number: u32) -> Vec<u8> {
         [&self.header(number)[..], &self.payload].concat()
     }
@@ -184,7 +176,6 @@ struct Header {
 
 impl FrameReader {
     /// Creates a reader for payloads of up to `limit_bytes`.
-    #[must_use]
     pub fn new(limit_bytes: usize) -> FrameReader {
         FrameReader { buffer: BytesMut::new(), limit_bytes, expected: 0, error: None }
     }

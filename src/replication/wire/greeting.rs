@@ -35,7 +35,6 @@ pub struct Greeting {
 }
 
 impl Greeting {
-    #[must_use]
     pub fn replica(&self) -> Replica {
         Replica { node: self.node, epoch: self.epoch }
     }
@@ -56,7 +55,6 @@ pub struct ClientAddress {
 
 impl ClientAddress {
     /// The port for clients with TLS or without.
-    #[must_use]
     pub fn port_for(&self, uses_tls: bool) -> u16 {
         if uses_tls { self.tls_port } else { self.port }
     }

@@ -134,13 +134,11 @@ pub struct Proven {
 
 impl<P: Purpose> HandshakeClient<P> {
     /// Starts a handshake as the dialler. `nonce` has to be random and used for nothing else.
-    #[must_use]
     pub fn new(secret: &[u8], nonce: Nonce, purpose: P) -> HandshakeClient<P> {
         HandshakeClient { secret: secret.to_vec(), nonce, purpose }
     }
 
     /// Returns the first frame to send.
-    #[must_use]
     pub fn hello(&self) -> SealedFrame {
         opening(kind::HELLO, self.nonce)
     }
@@ -189,7 +187,6 @@ impl Challenged {
 
 impl Acceptor {
     /// Starts a handshake as the acceptor. `nonce` has to be random and used for nothing else.
-    #[must_use]
     pub fn new(secret: &[u8], nonce: Nonce) -> Acceptor {
         Acceptor { secret: secret.to_vec(), nonce }
     }
@@ -216,7 +213,6 @@ impl Acceptor {
 
 impl Greeted {
     /// Whether the dialler wants to forward commands.
-    #[must_use]
     pub fn is_forwarder(frame: &Frame) -> bool {
         matches!(frame.kind, kind::LINK | kind::SESSION)
     }
@@ -251,19 +247,16 @@ impl Greeted {
 
 impl Proven {
     /// Returns the greeting of the dialler.
-    #[must_use]
     pub fn peer(&self) -> &Greeting {
         &self.peer
     }
 
     /// Accepts the dialler, whose stream then continues after the batch that `resume` names.
-    #[must_use]
     pub fn welcome(&self, greeting: Greeting, resume: Resume) -> SealedFrame {
         self.exchange.prove(kind::WELCOME, &Welcome { greeting, resume })
     }
 
     /// Refuses the dialler.
-    #[must_use]
     pub fn refusal(&self, refusal: &Refusal) -> SealedFrame {
         self.exchange.prove(kind::REFUSAL, refusal)
     }
@@ -327,7 +320,6 @@ impl Exchange {
 
 /// Whether a `cluster-secret` is short enough to be found by brute force from one intercepted
 /// proof.
-#[must_use]
 pub fn is_short(secret: &str) -> bool {
     secret.len() < SECRET_BYTES_MIN
 }

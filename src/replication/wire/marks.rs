@@ -63,7 +63,6 @@ impl Marks {
     }
 
     /// Reads marks; `None` if the packet has none. Later releases may append fields.
-    #[must_use]
     pub fn read(packet: &[u8]) -> Option<Marks> {
         let (marks, rest) = postcard::take_from_bytes(packet.strip_prefix(&MARK)?).ok()?;
         let hops = postcard::take_from_bytes(rest).map(|(hops, _)| hops).unwrap_or_default();
@@ -71,7 +70,6 @@ impl Marks {
     }
 
     /// Whether these are the marks of batch `seq`.
-    #[must_use]
     pub fn are_of(&self, seq: u64) -> bool {
         self.seq == seq
     }

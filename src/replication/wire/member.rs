@@ -19,7 +19,6 @@ pub struct Run {
 impl Run {
     /// Whether this run started from an older state of the disk than `known`, a run of the same
     /// incarnation, has left there.
-    #[must_use]
     pub fn is_outdated_by(&self, known: Run) -> bool {
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::RunNotAsked) {
@@ -54,7 +53,6 @@ pub struct Entry {
 }
 
 impl Entry {
-    #[must_use]
     pub fn member(node: u32, incarnation: u64, address: &str) -> Entry {
         Entry {
             node,
@@ -66,19 +64,16 @@ impl Entry {
         }
     }
 
-    #[must_use]
     pub fn is_member(&self) -> bool {
         self.standing == Standing::Member
     }
 
     /// Whether a member has had a connection with this incarnation, rather than only refused it.
-    #[must_use]
     pub fn was_connected(&self) -> bool {
         self.run != Run::default()
     }
 
     /// The entry with its present incarnation forgotten.
-    #[must_use]
     pub fn forgotten(self) -> Entry {
         Entry { standing: Standing::Forgotten, forgotten: self.incarnation, ..self }
     }

@@ -111,7 +111,6 @@ pub enum Finding {
 
 impl EmptyStart {
     /// Combines what two nodes of a group know: the earlier start counts, with its latest finding.
-    #[must_use]
     pub fn join(self, other: EmptyStart) -> EmptyStart {
         std::cmp::max_by_key(self, other, |start| (Reverse(start.at_ms), start.finding))
     }
@@ -197,14 +196,12 @@ pub enum Reply {
 
 impl Message {
     /// Encodes the message as a frame.
-    #[must_use]
     pub fn seal(&self) -> SealedFrame {
         // Serialising a message into memory cannot fail: it contains no map whose keys could.
         SealedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
     }
 
     /// Decodes a message; `None` if the payload is not one.
-    #[must_use]
     pub fn read(payload: &[u8]) -> Option<Message> {
         postcard::from_bytes(payload).ok()
     }

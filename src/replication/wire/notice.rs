@@ -41,7 +41,6 @@ pub struct Notice {
 }
 
 impl Notice {
-    #[must_use]
     pub fn seal(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
         let notice = (self, self.clients.tls_port, TYPES);
@@ -51,7 +50,6 @@ impl Notice {
 
     /// Reads a notice; `None` if the packet is one of the failure detector. The first releases do
     /// not send the port for TLS, and later ones may append fields.
-    #[must_use]
     pub fn read(packet: &[u8]) -> Option<Notice> {
         let notice = packet.strip_prefix(&MARK)?;
         let (mut notice, appended) = postcard::take_from_bytes::<Notice>(notice).ok()?;
@@ -60,7 +58,6 @@ impl Notice {
     }
 
     /// Reads from a notice how many data types its sender knows.
-    #[must_use]
     pub fn types(packet: &[u8]) -> u8 {
         let notice = packet.strip_prefix(&MARK).unwrap_or_default();
         let notice = postcard::take_from_bytes::<(Notice, u16, u8)>(notice);

@@ -49,7 +49,6 @@ pub enum PayloadError {
 
 impl Payload {
     /// Encodes the payload.
-    #[must_use]
     pub fn seal(&self) -> Vec<u8> {
         let mut encoder = Encoder::new(Stamp::at_ms(self.read_ms));
         for streams in [&self.origin.holds, &self.origin.may] {

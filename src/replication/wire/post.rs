@@ -46,7 +46,6 @@ impl<'a> Post<'a> {
     }
 
     /// Maximum size of the encoded message.
-    #[must_use]
     pub fn len_max(&self) -> usize {
         const LENGTHS: usize = 1 + 2 * 10;
         LENGTHS + self.channel.len() + self.payload.len()

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 pub type VersionVector = BTreeMap<Replica, u64>;
 
 /// Whether `have` is at or past `need` in every stream.
-#[must_use]
 pub fn covers(have: &VersionVector, need: &VersionVector) -> bool {
     need.iter().all(|(stream, seq)| *seq == 0 || have.get(stream).is_some_and(|had| had >= seq))
 }
@@ -20,7 +19,6 @@ pub fn join(into: &mut VersionVector, other: &VersionVector) {
 }
 
 /// The entries of `vector` that are beyond `held`.
-#[must_use]
 pub fn beyond(vector: &VersionVector, held: &VersionVector) -> VersionVector {
     let lacks = |(stream, seq): &(&Replica, &u64)| held.get(stream).is_none_or(|had| had < seq);
     vector.iter().filter(lacks).map(|(stream, seq)| (*stream, *seq)).collect()

@@ -79,7 +79,6 @@ pub struct Worst {
 
 impl Vitals {
     /// Encodes the vitals as a frame.
-    #[must_use]
     pub fn seal(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
         let vitals = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
@@ -87,7 +86,6 @@ impl Vitals {
     }
 
     /// Reads vitals; `None` if the packet is another one. Later releases may append fields.
-    #[must_use]
     pub fn read(packet: &[u8]) -> Option<Vitals> {
         let vitals = packet.strip_prefix(&MARK)?;
         let (vitals, appended) = postcard::take_from_bytes(vitals).ok()?;

@@ -149,7 +149,6 @@ impl Keys<'_> {
     }
 
     /// Whether bits and registers are replicated one by one, because other nodes may have the data.
-    #[must_use]
     pub fn replicates_cells(&self) -> bool {
         self.keyspace.keeps_history() && !self.keyspace.is_unshared()
     }

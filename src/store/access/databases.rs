@@ -38,13 +38,11 @@ pub struct ScanPage {
 impl Keys<'_> {
     /// Number of keys in a database. As in Redis, it includes expired keys that are not reclaimed
     /// yet.
-    #[must_use]
     pub fn len(&self, db: u16) -> usize {
         self.keyspace.locks_of(db).map(|lock| self.with_shard(lock, Shard::visible)).sum()
     }
 
     /// Whether a database holds no keys.
-    #[must_use]
     pub fn is_empty(&self, db: u16) -> bool {
         self.len(db) == 0
     }
@@ -137,7 +135,6 @@ impl Keys<'_> {
     }
 
     /// A visible key, chosen almost uniformly; `None` if there is none.
-    #[must_use]
     pub fn random_name(&self, db: u16) -> Option<Vec<u8>> {
         let locks: Vec<u32> = self.keyspace.locks_of(db).collect();
         // Shards are drawn independently: continuing from the first one would favour keys behind

@@ -26,7 +26,6 @@ const TYPE_LIMIT: u32 = 64;
 
 impl Keys<'_> {
     /// The digest of all databases. The scope must hold the whole keyspace.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut all = Digest::default();
         for db in 0..self.keyspace.databases() {
@@ -41,7 +40,6 @@ impl Keys<'_> {
     }
 
     /// DEBUG DIGEST-VALUE: the digest of one key's value; all zeros if there is no such key.
-    #[must_use]
     pub fn digest_value(&self, key: KeyRef<'_>) -> Digest {
         let mut digest = Digest::default();
         self.with_shard(self.keyspace.lock_of(key), |shard| {

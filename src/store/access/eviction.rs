@@ -89,7 +89,6 @@ impl Keyspace {
 
     /// Whether memory use is above `maxmemory`, and the last attempt to evict a key has found none.
     /// In contrast to [`Keyspace::make_room`], this takes no locks, and evicts nothing.
-    #[must_use]
     pub fn is_exhausted(&self, config: &Config, uncounted_bytes: u64) -> bool {
         let exhausted_at = self.eviction.exhausted_at.load(Ordering::Relaxed);
         let has_failed =

@@ -183,7 +183,6 @@ pub enum Written {
 
 impl Keys<'_> {
     /// Whether anything that the guest has written is visible.
-    #[must_use]
     pub fn has_guest(&self, key: KeyRef<'_>, node: u32) -> bool {
         let look = |key: &Key| key.has_guest(node, self.now_ms);
         self.whole_or_text(key, look, |writer| writer.node == node).unwrap_or_default()

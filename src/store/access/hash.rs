@@ -60,7 +60,6 @@ impl Entry {
 
 impl HashView<'_> {
     /// The value of a field.
-    #[must_use]
     pub fn get(&self, name: &[u8]) -> Option<Text<'_>> {
         match self.either() {
             Left(hash) => Some(Visible::of_packed(hash.value(name)?).into()),

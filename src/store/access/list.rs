@@ -123,12 +123,10 @@ fn run<'e, R>(
 }
 
 impl ListEdit<'_> {
-    #[must_use]
     pub fn len(&self) -> usize {
         self.view().len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -212,7 +210,6 @@ impl ListEdit<'_> {
     }
 
     /// The list in its current state.
-    #[must_use]
     pub fn view(&self) -> ListView<'_> {
         let now_ms = self.writer.write().now_ms;
         match &self.target {

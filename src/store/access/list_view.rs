@@ -46,7 +46,6 @@ impl<'a> ListView<'a> {
         }
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         match self {
             ListView::One(list) => list.len(),
@@ -56,13 +55,11 @@ impl<'a> ListView<'a> {
         }
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// The element at an index, counted from the left.
-    #[must_use]
     pub fn get(&self, index: usize) -> Option<&[u8]> {
         match self {
             ListView::One(list) => list.text(index),
@@ -72,13 +69,11 @@ impl<'a> ListView<'a> {
         }
     }
 
-    #[must_use]
     pub fn iter(&self) -> Elements<'_> {
         self.range(0..self.len())
     }
 
     /// The elements at these indexes, as far as they exist.
-    #[must_use]
     pub fn range(&self, indexes: Range<usize>) -> Elements<'_> {
         match self {
             ListView::One(list) => Elements::List(list.texts(indexes)),

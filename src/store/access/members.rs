@@ -184,36 +184,30 @@ impl<'a, V: Value> View<'a, V> {
         }
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         either!(self.either(), members => members.len())
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    #[must_use]
     pub fn contains(&self, member: &[u8]) -> bool {
         either!(self.either(), members => members.contains(member))
     }
 
     /// The value of a member; `None` if there is no such member.
-    #[must_use]
     pub fn value(&self, member: &[u8]) -> Option<V> {
         either!(self.either(), members => members.get(member))
     }
 
     /// Whether the collection has a member that this replica has added.
-    #[must_use]
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
         either!(self.either(), members => members.has_added(member, by))
     }
 
     /// The deadline of a member: `None` if there is no such member, `Some(None)` if it does not
     /// expire.
-    #[must_use]
     pub fn deadline(&self, member: &[u8]) -> Option<Option<u64>> {
         either!(self.either(), members => members.deadline_ms(member))
     }
@@ -232,13 +226,11 @@ impl<V: Value<Series = ()>> View<'_, V> {
 
     /// The members have numbers below this, by which they can be drawn at random. Not all numbers
     /// have a member, and any change may assign them anew.
-    #[must_use]
     pub fn numbers(&self) -> usize {
         self.either().either(Packed::len, Collection::numbers)
     }
 
     /// The member with a number.
-    #[must_use]
     pub fn numbered(&self, number: usize) -> Option<&[u8]> {
         self.either().either(|packed| packed.at(number), |members| members.numbered(number))
     }
@@ -250,7 +242,6 @@ impl<V: Value<Series = ()>> View<'_, V> {
     /// member into the gap, so a member that was not returned yet only ever moves further down. If
     /// the collection has left or taken this form since the last call, the cursor is a place near
     /// the beginning of the scan, and members may be returned twice.
-    #[must_use]
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         let packed = match self.either() {
             Left(packed) => packed,
@@ -326,7 +317,6 @@ impl<V: Value> Edit<'_, V> {
     }
 
     /// The collection in its current state.
-    #[must_use]
     pub fn view(&self) -> View<'_, V> {
         match &self.target {
             Target::Members(members) => View::of(members),

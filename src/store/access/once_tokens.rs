@@ -18,33 +18,28 @@ use crate::store::key::{KeyRef, REPEATS, TOKENS};
 const OF_USERS: &[u8] = b"\0tokens of users\0";
 
 /// Whether a token would have the name of a hash.
-#[must_use]
 pub fn is_reserved(token: &[u8]) -> bool {
     token.starts_with(OF_USERS)
 }
 
 /// The key of the record that all users share.
-#[must_use]
 pub fn shared(token: &[u8]) -> KeyRef<'_> {
     KeyRef::new(TOKENS, token)
 }
 
 /// The name of the hash with the records of single users.
-#[must_use]
 pub fn name_of_users(token: &[u8]) -> Vec<u8> {
     [OF_USERS, token].concat()
 }
 
 /// The keys to lock for a token. The second locks the hash with the records of single users:
 /// it has the hash value of that name, which is all that a lock needs.
-#[must_use]
 pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
     let of_users = KeyRef { hash: hash_name(&name_of_users(token)), ..shared(token) };
     [shared(token), of_users]
 }
 
 /// Whether nodes derive this key from the notes of tokens.
-#[must_use]
 pub fn is_derived(db: u16, name: &[u8]) -> bool {
     (db, name) == (TOKENS, REPEATS)
 }

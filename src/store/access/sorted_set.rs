@@ -87,7 +87,6 @@ impl Entry {
 
 impl SortedView<'_> {
     /// The score of a member; `None` if there is no such member.
-    #[must_use]
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match self.either() {
             Left(set) => set.value(member).map(Score::of_packed),
@@ -96,7 +95,6 @@ impl SortedView<'_> {
     }
 
     /// The rank and the score of a member.
-    #[must_use]
     pub fn rank(&self, member: &[u8]) -> Option<(usize, f64)> {
         let score = self.score(member)?;
         Some((self.all().index().rank(score, member), score))
@@ -126,7 +124,6 @@ impl SortedView<'_> {
 }
 
 impl AnySet<'_> {
-    #[must_use]
     pub fn len(&self) -> usize {
         match self {
             AnySet::Set(set) => set.len(),
@@ -134,13 +131,11 @@ impl AnySet<'_> {
         }
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// The score of a member; `None` if there is no such member.
-    #[must_use]
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match self {
             AnySet::Set(set) => set.contains(member).then_some(1.0),
@@ -161,7 +156,6 @@ impl AnySet<'_> {
 
 impl SortedEdit<'_> {
     /// The score of a member; `None` if there is no such member.
-    #[must_use]
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match &self.target {
             Target::Members(set) => View::of(set).score(member),

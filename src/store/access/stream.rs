@@ -36,13 +36,11 @@ impl Keys<'_> {
     }
 
     /// The present GC epoch, by which consumer groups know how long they have waited for a gap.
-    #[must_use]
     pub fn gc_epoch(&self) -> GcEpoch {
         self.keyspace.gc_epoch()
     }
 
     /// How this node chooses the ids of entries.
-    #[must_use]
     pub fn entry_ids(&self) -> EntryIds {
         let has_others =
             self.keyspace.has_peers() || self.keyspace.has_guests.load(Ordering::Relaxed);
@@ -59,7 +57,6 @@ pub struct EntryIds {
 
 impl EntryIds {
     /// The next id at `now_ms`, but beyond `last`; `None` if there is none left.
-    #[must_use]
     pub fn next(self, last: EntryId, now_ms: u64) -> Option<EntryId> {
         let ms = now_ms.max(last.ms);
         match self.number_after((ms == last.ms).then_some(last.seq)) {
@@ -69,7 +66,6 @@ impl EntryIds {
     }
 
     /// The lowest number beyond `last`.
-    #[must_use]
     pub fn number_after(self, last: Option<u64>) -> Option<u64> {
         let next = last.map_or(Some(0), |last| last.checked_add(1))?;
         self.node.map_or(Some(next), |node| EntryId::number_of_node(node, next))
@@ -78,7 +74,6 @@ impl EntryIds {
 
 impl StreamView<'_> {
     /// The highest id that any entry has had.
-    #[must_use]
     pub fn last_id(&self) -> EntryId {
         match self.either() {
             Right(full) => full.last_id(),
@@ -118,7 +113,6 @@ impl StreamView<'_> {
     }
 
     /// Number of entries.
-    #[must_use]
     pub fn length(&self) -> usize {
         match self.either() {
             Right(full) => full.length(),
@@ -224,7 +218,6 @@ impl StreamEdit<'_> {
     }
 
     /// The ids of the entries within a range.
-    #[must_use]
     pub fn ids(&self, range: RangeInclusive<EntryId>) -> Vec<EntryId> {
         self.view().all().entries_in(range).map(|entry| entry.id()).collect()
     }

@@ -86,7 +86,6 @@ impl StreamBuilder {
         self.parts.push((name.to_name().to_vec(), body, at_ms));
     }
 
-    #[must_use]
     pub fn finish(self) -> Value {
         Value::Stream(self.parts)
     }

@@ -185,7 +185,6 @@ impl ValueSnapshot {
 impl Value {
     /// Copies the value that a state outside of the store showed at `read_ms`. Returns `None` if it
     /// had expired.
-    #[must_use]
     pub fn of_state(name: &[u8], mut state: Key, read_ms: u64) -> Option<Value> {
         state.purge_expired(read_ms, Tombstones::KEEP);
         let mut entry = Entry::empty(name);

@@ -114,7 +114,6 @@ impl Keys<'_> {
 
     /// The databases and names of all keys, including those that have only tombstones. The scope
     /// must hold all shards.
-    #[must_use]
     pub fn all_names(&self) -> Vec<(u16, Name)> {
         let mut names = Vec::new();
         for lock in self.guards.locks().collect::<Vec<_>>() {

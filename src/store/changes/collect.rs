@@ -25,19 +25,16 @@ pub struct KeyTombstones {
 
 impl KeyTombstones {
     /// A record of a key and the deadlines of its expired incarnations.
-    #[must_use]
     pub fn new(db: u16, name: Name, ended: impl IntoIterator<Item = Tag>) -> KeyTombstones {
         KeyTombstones { db, name, ended: ended.into_iter().collect() }
     }
 
     /// The deadlines of the key's expired incarnations.
-    #[must_use]
     pub fn ended(&self) -> &[Tag] {
         &self.ended
     }
 
     /// Merges two lists: each key appears once, with the expired incarnations of both.
-    #[must_use]
     pub fn join(older: &[KeyTombstones], newer: &[KeyTombstones]) -> Vec<KeyTombstones> {
         let mut all: BTreeMap<(u16, &Name), SmallVec<[Tag; 1]>> = BTreeMap::new();
         for KeyTombstones { db, name, ended } in older.iter().chain(newer) {
@@ -103,14 +100,12 @@ impl Keyspace {
     }
 
     /// Number of keys that hold tombstones.
-    #[must_use]
     pub fn tombstones_waiting(&self) -> usize {
         self.locks_in_use().map(|lock| self.shard(lock).read().key_tombstones()).sum()
     }
 
     /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
     /// Returns the keys with expired incarnations, which must be sealed first.
-    #[must_use]
     pub fn collect(
         &self,
         keys: &[KeyTombstones],
@@ -210,7 +205,6 @@ impl Keyspace {
 
     /// Number of changes that garbage collection has made for peers to receive. Their keys are
     /// dropped only once these changes are on disk, too.
-    #[must_use]
     pub fn gc_changes(&self) -> u64 {
         self.gc_changes.load(Ordering::Relaxed)
     }

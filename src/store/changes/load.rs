@@ -33,13 +33,11 @@ impl Part {
 
 impl Keyspace {
     /// Whether a key belongs to this part.
-    #[must_use]
     pub fn is_in(&self, part: Part, key: KeyRef<'_>) -> bool {
         part.of <= 1 || self.lock_of(key) % part.of == part.nth
     }
 
     /// Number of keys in a database, including hidden ones.
-    #[must_use]
     pub fn entries(&self, db: u16) -> u64 {
         self.shards_in_use(db).iter().map(|shard| shard.read().len() as u64).sum()
     }

@@ -54,7 +54,6 @@ impl Keyspace {
     /// Makes all states that the caller merges before it drops the result appear at once to
     /// commands on several keys and to transactions. Commands on one key do not wait. The caller
     /// blocks scripts and holds no key.
-    #[must_use]
     pub fn merge_together(&self) -> MultiKeyBlocked<'_> {
         MultiKeyBlocked { _no_command: self.locks.block_multi_key() }
     }
@@ -196,7 +195,6 @@ impl Keyspace {
     /// The whole state of a key, including changes not drained yet; `None` if nothing is known of
     /// it. Sealed incarnations are left out, because other members may have collected them and
     /// begun them anew.
-    #[must_use]
     pub fn state(&self, db: u16, name: &[u8]) -> Option<Key> {
         self.for_peers(db, name, Entry::to_key)
     }
@@ -228,13 +226,11 @@ impl Keyspace {
     }
 
     /// The present state of what `delta`, which another node has sent, has changed in a key.
-    #[must_use]
     pub fn part(&self, db: u16, name: &[u8], delta: &Key) -> Option<Key> {
         self.for_peers(db, name, |entry, me| entry.part(delta, me))
     }
 
     /// Only the tombstones of a key, for a peer that has the rest.
-    #[must_use]
     pub fn tombstones_of(&self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
         // Digests have left out what had expired before the clock was set back.
         let now_ms = now_ms.max(self.ever_noted_ms.load(Ordering::Relaxed));
@@ -267,7 +263,6 @@ fn without_sealed(
 
 impl Keys<'_> {
     /// As [`Keyspace::state`], for a key that the scope holds.
-    #[must_use]
     pub fn unsealed_state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         let state_of = |entry: &Entry| entry.to_key(me);
@@ -276,7 +271,6 @@ impl Keys<'_> {
 
     /// The whole state of a key, sealed incarnations included, for COUNTER.INFO; `None` if nothing
     /// is known of it.
-    #[must_use]
     pub fn state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         self.with_shard(self.keyspace.lock_of(key), |shard| {

@@ -12,7 +12,6 @@ const MEMBERS_AT_ONCE: usize = 512;
 
 impl Keyspace {
     /// The number of parts in which [`Keyspace::save`] reads a database.
-    #[must_use]
     pub fn parts(&self) -> u32 {
         SHARDS as u32
     }

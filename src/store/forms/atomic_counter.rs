@@ -25,25 +25,21 @@ pub struct AtomicCounter {
 }
 
 impl AtomicCounter {
-    #[must_use]
     pub fn new(value: i64, subtracted: u64) -> AtomicCounter {
         AtomicCounter { value: AtomicI64::new(value), subtracted: AtomicU64::new(subtracted) }
     }
 
     /// The visible value.
-    #[must_use]
     pub fn value(&self) -> i64 {
         self.value.load(Ordering::Relaxed)
     }
 
     /// All that was taken away since this counter began. Exact only under an exclusive lock.
-    #[must_use]
     pub fn subtracted(&self) -> u64 {
         self.subtracted.load(Ordering::Relaxed)
     }
 
     /// All that was added since this counter began at `start`. Exact only under an exclusive lock.
-    #[must_use]
     pub fn added(&self, start: i64) -> u128 {
         let grown = i128::from(self.value()) - i128::from(start);
         (grown + i128::from(self.subtracted())).unsigned_abs()
@@ -81,7 +77,6 @@ impl AtomicCounter {
     }
 
     /// The PN-Counter slot that holds what was counted since this counter began at `start`.
-    #[must_use]
     pub fn to_slot(&self, created: Stamp, start: i64) -> Slot {
         let mut slot = Slot::new(created);
         slot.add(self.added(start) as i128);

@@ -20,7 +20,6 @@ pub struct Digits {
 impl<'a> Text<'a> {
     /// The part that `window` selects, given the length in bytes; empty if the range is out of
     /// bounds.
-    #[must_use]
     pub fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> Text<'a> {
         let range = window(self.len());
         match self {
@@ -31,7 +30,6 @@ impl<'a> Text<'a> {
 }
 
 impl Text<'_> {
-    #[must_use]
     pub fn of_integer(value: i64) -> Text<'static> {
         let mut buffer = itoa::Buffer::new();
         let text = buffer.format(value).as_bytes();
@@ -41,7 +39,6 @@ impl Text<'_> {
     }
 
     /// The value, if it is stored as a number rather than as a text that could be parsed.
-    #[must_use]
     pub fn held_integer(&self) -> Option<i64> {
         match self {
             Text::Integer(value, _) => Some(*value),

@@ -107,20 +107,17 @@ impl LockManager {
     /// Whether a script has exceeded `busy-reply-threshold`, so that clients get an error instead
     /// of waiting.
     #[inline]
-    #[must_use]
     pub fn is_held_up(&self) -> bool {
         self.overrun.is_raised()
     }
 
     /// Identifies the script that has exceeded `busy-reply-threshold`; `None` if there is none.
     #[inline]
-    #[must_use]
     pub fn held_up_by(&self) -> Option<u64> {
         self.overrun.raised_by()
     }
 
     /// The timer of running scripts, which the thread that runs them starts and stops.
-    #[must_use]
     pub fn overrun(&self) -> Arc<Overrun> {
         self.overrun.clone()
     }

@@ -40,20 +40,17 @@ impl Overrun {
 
     /// Whether the limit had been exceeded when a thread last checked the clock.
     #[inline]
-    #[must_use]
     pub fn is_raised(&self) -> bool {
         self.due.load(Ordering::Relaxed) & RAISED != 0
     }
 
     /// Identifies the script that has exceeded its limit; `None` if there is none.
     #[inline]
-    #[must_use]
     pub fn raised_by(&self) -> Option<u64> {
         Some(self.due.load(Ordering::Acquire)).filter(|due| due & RAISED != 0)
     }
 
     /// Checks the clock, and returns whether the limit is exceeded.
-    #[must_use]
     pub fn look(&self) -> bool {
         let due = self.due.load(Ordering::Acquire);
         if due == 0 || due & RAISED != 0 {

@@ -21,7 +21,6 @@ impl Keys<'_> {
 
     /// Whether any events are reported. Callers check this before they compute what an event needs.
     #[inline]
-    #[must_use]
     pub fn reports_events(&self) -> bool {
         self.keyspace.observed.reports_events()
     }

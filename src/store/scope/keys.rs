@@ -93,33 +93,28 @@ impl<'k> Keys<'k> {
     }
 
     /// Unix milliseconds at which this scope sees the keyspace.
-    #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
 
     /// Whether the scope must not be used yet: see [`Keyspace::try_open_once`].
-    #[must_use]
     #[inline]
     pub fn is_behind(&self) -> bool {
         self.is_behind
     }
 
     /// Whether all shards of the scope are locked exclusively.
-    #[must_use]
     pub fn are_exclusive(&self) -> bool {
         self.guards.are_exclusive()
     }
 
     /// Numbers of key lookups that succeeded and failed (keyspace_hits, keyspace_misses) since the
     /// last call; one scope may serve many commands.
-    #[must_use]
     pub fn take_lookups(&self) -> (u32, u32) {
         (self.hits.take(), self.misses.take())
     }
 
     /// Whether anything that users see has changed since the last call.
-    #[must_use]
     pub fn take_changed(&self) -> bool {
         self.has_changed.take()
     }
@@ -178,7 +173,6 @@ impl<'k> Keys<'k> {
     }
 
     /// Whether the scope has removed large values, which are freed when it ends.
-    #[must_use]
     pub fn has_garbage(&self) -> bool {
         !self.trash.is_empty()
     }

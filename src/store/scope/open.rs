@@ -235,7 +235,6 @@ fn is_one_key(keys: &[KeyRef<'_>]) -> bool {
 
 impl Keys<'_> {
     /// Whether this is the scope of a script, which may lock keys as it touches them.
-    #[must_use]
     pub fn is_of_script(&self) -> bool {
         matches!(self.script_guard, Some(ScriptLockGuard::Exclusive { .. }))
     }

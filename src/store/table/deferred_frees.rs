@@ -45,13 +45,11 @@ impl DeferredFrees {
     }
 
     /// Number of removals by UNLINK and asynchronous flushes that wait to be freed.
-    #[must_use]
     pub fn waiting(&self) -> usize {
         self.waiting.len()
     }
 
     /// Number of queued removals that were freed since the start or [`DeferredFrees::reset`].
-    #[must_use]
     pub fn freed(&self) -> u64 {
         self.freed.load(Ordering::Relaxed)
     }

@@ -20,7 +20,6 @@ impl Keyspace {
     }
 
     /// Whether users see any key of these slots.
-    #[must_use]
     pub fn has_keys_in(&self, slots: &SlotSet) -> bool {
         self.databases_in_use()
             .into_iter()

@@ -65,7 +65,6 @@ impl Keyspace {
 
     /// Reclaims all data that has expired at `now_ms`, for a caller that blocks scripts already.
     /// Returns false if nothing was reclaimed because expiry is paused.
-    #[must_use]
     pub fn expire_all(&self, now_ms: u64) -> bool {
         let is_paused = self.sweep.is_paused(now_ms);
         if !is_paused {
@@ -93,7 +92,6 @@ impl Keyspace {
     }
 
     /// Bytes of heap that the expiry queues of all shards hold.
-    #[must_use]
     pub fn expiry_queue_bytes(&self) -> usize {
         self.locks_in_use().map(|lock| self.shard(lock).read().expiry_queue_bytes()).sum()
     }
@@ -174,7 +172,6 @@ impl Keyspace {
     }
 
     /// Whether expired members of a key wait to be purged.
-    #[must_use]
     pub fn has_due_members(&self, key: KeyRef<'_>, now_ms: u64) -> bool {
         let shard = self.shard(self.lock_of(key)).read();
         shard.next_due_ms().is_some_and(|due_ms| due_ms <= now_ms)

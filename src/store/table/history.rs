@@ -22,7 +22,6 @@ const LOGGED: u8 = ChangeHistory::Logged as u8;
 
 impl Keyspace {
     /// The history that this node keeps.
-    #[must_use]
     pub fn history(&self) -> ChangeHistory {
         match self.history.load(Ordering::Relaxed) {
             NONE => ChangeHistory::None,
@@ -39,7 +38,6 @@ impl Keyspace {
 
     /// Whether there are, or may be, peers.
     #[inline]
-    #[must_use]
     pub fn has_peers(&self) -> bool {
         self.history.load(Ordering::Relaxed) > LOGGED
     }

@@ -104,7 +104,6 @@ pub struct Keyspace {
 impl Keyspace {
     /// Creates `databases` empty databases, written as replica `me`. `now_ms` is in Unix
     /// milliseconds.
-    #[must_use]
     pub fn new(databases: u16, me: Replica, history: ChangeHistory, now_ms: u64) -> Keyspace {
         Keyspace {
             databases: (0..databases).map(|_| OnceLock::new()).collect(),
@@ -137,19 +136,16 @@ impl Keyspace {
         }
     }
 
-    #[must_use]
     pub fn databases(&self) -> u16 {
         self.databases.len() as u16
     }
 
     /// Whether a database of that number exists, hidden ones included.
-    #[must_use]
     pub fn has_database(&self, db: u16) -> bool {
         db < self.databases() || is_hidden(db)
     }
 
     /// The replica id under which this node writes.
-    #[must_use]
     pub fn me(&self) -> Replica {
         let packed = self.me.load(Ordering::Relaxed);
         Replica { node: (packed >> 32) as u32, epoch: packed as u32 }
@@ -171,7 +167,6 @@ impl Keyspace {
     }
 
     /// The wall clock, capped by [`Keyspace::limit_stamps`].
-    #[must_use]
     pub fn stamp_ms(&self, now_ms: u64) -> u64 {
         self.clock.followed(now_ms)
     }
@@ -182,7 +177,6 @@ impl Keyspace {
     }
 
     /// The latest stamp that was issued or observed.
-    #[must_use]
     pub fn last_stamp(&self) -> Stamp {
         self.clock.last()
     }
@@ -207,7 +201,6 @@ impl Keyspace {
     }
 
     /// Figures for INFO. Visits every shard, but only a sample of the keys.
-    #[must_use]
     pub fn stats(&self, now_ms: u64) -> KeyspaceStats {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let databases = (0..self.databases()).map(|db| self.database_stats(db, now_ms));
@@ -220,25 +213,21 @@ impl Keyspace {
     }
 
     /// Number of keys that users see in a database. Visits every shard, but no key.
-    #[must_use]
     pub fn visible_keys(&self, db: u16) -> u64 {
         self.shards_in_use(db).iter().map(|shard| shard.read().visible() as u64).sum()
     }
 
     /// Number of keys that were evicted. Takes no locks.
-    #[must_use]
     pub fn evicted_keys(&self) -> u64 {
         self.counts.evicted_keys.load(Ordering::Relaxed)
     }
 
     /// Whether a database was ever written to.
-    #[must_use]
     pub fn is_in_use(&self, db: u16) -> bool {
         self.database(usize::from(db)).is_some()
     }
 
     /// A number that changes whenever a function library does, whichever client or peer changed it.
-    #[must_use]
     pub fn functions_version(&self) -> u64 {
         self.functions_version.load(Ordering::Acquire)
     }
@@ -250,7 +239,6 @@ impl Keyspace {
 
     /// Number of idempotency tokens that ONCE has stored. Visits every shard. The records of single
     /// users are in keys without a deadline, and repeat most tokens, so they are left out.
-    #[must_use]
     pub fn tokens(&self) -> u64 {
         self.shards_in_use(TOKENS).iter().map(|shard| shard.read().with_deadline() as u64).sum()
     }

@@ -48,7 +48,6 @@ pub fn is_record_field(name: &[u8]) -> bool {
 
 impl LargeReplies {
     /// The size of all records with large replies.
-    #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Relaxed)
     }

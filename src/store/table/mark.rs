@@ -164,13 +164,11 @@ impl Keyspace {
     }
 
     /// Whether any changes wait to be drained.
-    #[must_use]
     pub fn has_dirty(&self) -> bool {
         self.all_databases().any(|(_, database)| database.dirty.any())
     }
 
     /// Number of keys that wait to be drained.
-    #[must_use]
     pub fn keys_dirty(&self) -> u64 {
         let shards = self.all_databases().flat_map(|(_, database)| {
             database.dirty.iter().map(|shard| database.shards[shard].read().dirty_len())

@@ -51,7 +51,6 @@ pub struct Removals {
 
 impl Removals {
     /// Memory taken by the names of removed keys until their shards are drained.
-    #[must_use]
     pub fn unlogged_bytes(&self) -> u64 {
         self.unlogged_bytes.load(Ordering::Relaxed)
     }

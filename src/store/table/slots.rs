@@ -13,7 +13,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub struct SlotSet(Box<[u64]>);
 
 impl SlotSet {
-    #[must_use]
     pub fn contains(&self, slot: u16) -> bool {
         let word = self.0.get(usize::from(slot) / 64);
         word.is_some_and(|word| word >> (slot % 64) & 1 != 0)
@@ -29,13 +28,11 @@ impl SlotSet {
         self.0.iter().copied()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
     }
 
     /// The slots that are not in the set.
-    #[must_use]
     pub fn others(&self) -> SlotSet {
         SlotSet(self.0.iter().map(|word| !word).collect())
     }
@@ -159,7 +156,6 @@ impl Keyspace {
 
     /// The key slots that have live state, rising, each with its digest. Expired keys count until
     /// they are reclaimed, and changes count once they are drained.
-    #[must_use]
     pub fn slot_digests(&self, db: u16) -> Vec<(u16, u64)> {
         let database = self.database(usize::from(db));
         database.map(|database| database.digests.get().collect()).unwrap_or_default()
@@ -168,14 +164,12 @@ impl Keyspace {
     /// One digest over all slots of a database; 0 if nothing is live. Fingerprints cover the key's
     /// name, so their sum detects differences as well as a hash over the slots would, and is
     /// already at hand.
-    #[must_use]
     pub fn root(&self, db: u16) -> u64 {
         let database = self.database(usize::from(db));
         database.map_or(0, |database| database.digests.all.load(Ordering::Relaxed))
     }
 
     /// The databases that were ever written to.
-    #[must_use]
     pub fn databases_in_use(&self) -> Vec<u16> {
         self.all_databases().map(|(db, _)| db).collect()
     }

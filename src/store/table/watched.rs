@@ -84,13 +84,11 @@ impl Keyspace {
     }
 
     /// The keys whose blocked clients have to be served.
-    #[must_use]
     pub fn wakeups(&self) -> &Wakeups {
         &self.wakeups
     }
 
     /// The client that has waited longest for a key, among those that came after `last`.
-    #[must_use]
     pub fn next_waiter(&self, key: KeyRef<'_>, last: Option<&Waiter>) -> Option<Arc<Waiter>> {
         let shard = self.shard(self.lock_of(key)).read();
         shard.watched.as_ref()?.next_waiter(key, last.map_or(0, Waiter::number))

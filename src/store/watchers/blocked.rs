@@ -124,14 +124,12 @@ impl Waiter {
 
     /// When the client can claim an entry of a key at the earliest; `None` if it does not claim
     /// any.
-    #[must_use]
     pub fn claims_at(&self, key: KeyRef<'_>) -> Option<&AtomicU64> {
         let mut keys = self.keys().zip(&self.claims_at_ms);
         keys.find(|(known, _)| known.name == key.name).map(|(_, at_ms)| at_ms)
     }
 
     /// When the client can claim an entry of any key at the earliest.
-    #[must_use]
     pub fn claims_next_ms(&self) -> Option<u64> {
         self.claims_at_ms.iter().map(|at_ms| at_ms.load(Ordering::Relaxed)).min()
     }
@@ -205,7 +203,6 @@ struct Changed {
 impl Wakeups {
     /// Whether any key was added since the last [`Wakeups::take`]; costs one relaxed load.
     #[inline]
-    #[must_use]
     pub fn has_any(&self) -> bool {
         self.has_any.load(Ordering::Relaxed)
     }
@@ -221,7 +218,6 @@ impl Wakeups {
     }
 
     /// Takes the added keys, in the order in which they were added.
-    #[must_use]
     pub fn take(&self) -> Vec<(u16, Name)> {
         let mut changed = self.changed.lock();
         self.has_any.store(false, Ordering::Relaxed);

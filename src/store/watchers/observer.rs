@@ -63,7 +63,6 @@ impl Observed {
     }
 
     /// Whether any events are reported.
-    #[must_use]
     pub fn reports_events(&self) -> bool {
         self.wants(!CHANGES).is_some()
     }

@@ -24,7 +24,6 @@ pub struct Watch {
 }
 
 impl Watch {
-    #[must_use]
     pub fn has_changed(&self) -> bool {
         self.changed.load(Ordering::Relaxed)
     }
@@ -43,13 +42,11 @@ impl WatchedKey {
         WatchedKey { db: key.db, hash: key.hash, name: Name::from_slice(key.name) }
     }
 
-    #[must_use]
     pub fn key(&self) -> KeyRef<'_> {
         KeyRef { db: self.db, name: &self.name, hash: self.hash }
     }
 
     /// Bytes of memory that the record takes.
-    #[must_use]
     pub fn memory_bytes(&self) -> usize {
         size_of::<WatchedKey>() + self.name.len()
     }

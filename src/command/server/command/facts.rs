@@ -20,14 +20,12 @@ static FACTS: LazyLock<Facts> = LazyLock::new(|| {
 });
 
 /// Returns the subjects and values of all facts of a kind about a command.
-#[must_use]
 pub fn all(command: &str, kind: &str) -> Vec<(&'static str, &'static str)> {
     let facts: &HashMap<(&str, &str), _> = &FACTS;
     facts.get(&(command, kind)).cloned().unwrap_or_default()
 }
 
 /// Returns the value of a fact in the first of these scopes that has it: commands, tokens, or `*`.
-#[must_use]
 pub fn find(scopes: &[&str], kind: &str, subject: &str) -> Option<&'static str> {
     let facts: &HashMap<(&str, &str), Vec<_>> = &FACTS;
     let found = scopes.iter().filter_map(|scope| facts.get(&(*scope, kind))).flatten();

@@ -38,14 +38,12 @@ impl Report {
         self.field(&format!("{name}_human"), human(bytes));
     }
 
-    #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 }
 
 /// Formats a size in human-readable form, as Redis does.
-#[must_use]
 pub fn human(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["B", "K", "M", "G", "T", "P"];
     if bytes < 1024 {

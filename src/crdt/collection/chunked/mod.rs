@@ -72,7 +72,6 @@ impl<V: Value> Chunked<V> {
 
     /// Returns `None` if the collection has tombstones, or anything else for which there is no
     /// room.
-    #[must_use]
     pub fn of(full: &Collection<V>) -> Option<Chunked<V>> {
         let has_changes = full.tracking.as_ref().is_some_and(|known| !known.has_no_changes());
         if full.has_tombstones() || has_changes {
@@ -89,7 +88,6 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Returns `None` if a member was written by several replicas.
-    #[must_use]
     pub fn of_packed(packed: &Packed<V>) -> Option<Chunked<V>> {
         let mut all = Chunked::new(packed.created(), packed.tracking());
         for (name, member) in packed.members() {
@@ -100,7 +98,6 @@ impl<V: Value> Chunked<V> {
     }
 
     /// The same sequence in one block, once it is so short that it will stay there for a while.
-    #[must_use]
     pub fn to_packed(&self) -> Option<Packed<V>> {
         let is_short = self.len <= PACKED_AGAIN && {
             let blocks = self.runs.iter().flat_map(|run| &run.chunks);
@@ -121,7 +118,6 @@ impl<V: Value> Chunked<V> {
     }
 
     /// The same sequence in its full form.
-    #[must_use]
     pub fn to_collection(&self) -> Collection<V> {
         let mut full = Collection { created: self.created, ..Collection::default() };
         full.tracking.clone_from(&self.tracking);
@@ -134,25 +130,21 @@ impl<V: Value> Chunked<V> {
         full
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
     /// The name of the member at an index.
-    #[must_use]
     pub fn name_at(&self, index: usize) -> Option<Name> {
         let spot = self.spot(index)?;
         self.runs[spot.run].chunks[spot.chunk].members.name_at(spot.at)
     }
 
     /// The packed value of the member at an index.
-    #[must_use]
     pub fn value_at(&self, index: usize) -> Option<&[u8]> {
         let spot = self.spot(index)?;
         self.runs[spot.run].chunks[spot.chunk].members.value_at(spot.at)

@@ -16,7 +16,6 @@ pub struct ChunkedValues<'l, V> {
 
 impl<V: Value> Chunked<V> {
     /// The packed values at these indexes, as far as they exist.
-    #[must_use]
     pub fn values(&self, indexes: Range<usize>) -> ChunkedValues<'_, V> {
         let left = indexes.start.min(self.len)..indexes.end.min(self.len);
         ChunkedValues {

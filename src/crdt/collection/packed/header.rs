@@ -46,7 +46,6 @@ impl<V: Value> Packed<V> {
     }
 
     /// Stamp at which the key became a collection of this type.
-    #[must_use]
     pub fn created(&self) -> Stamp {
         let bytes = self.block.get(CREATED..).and_then(|bytes| bytes.first_chunk());
         Stamp(bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes)))

@@ -112,7 +112,6 @@ impl<V: Value> Packed<V> {
     }
 
     /// The same collection in its full form.
-    #[must_use]
     pub fn to_collection(&self) -> Collection<V> {
         let mut full = Collection { created: self.created(), ..Collection::default() };
         full.tracking = self.tracking();
@@ -163,23 +162,19 @@ impl<V: Value> Packed<V> {
     }
 
     /// Number of live members, expired ones included.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.byte_at(MEMBERS).into()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    #[must_use]
     pub fn contains(&self, name: &[u8]) -> bool {
         self.find(name).is_some()
     }
 
     /// As [`Collection::has_added`].
-    #[must_use]
     pub fn has_added(&self, name: &[u8], by: Replica) -> bool {
         let Some(index) = self.known_index_of(by) else { return false };
         let is_by =
@@ -193,12 +188,10 @@ impl<V: Value> Packed<V> {
     }
 
     /// The member at a position. Positions change with every removal.
-    #[must_use]
     pub fn at(&self, position: usize) -> Option<&[u8]> {
         self.records().nth(position).map(|record| record.name())
     }
 
-    #[must_use]
     pub fn get(&self, name: &[u8]) -> Option<V> {
         let record = self.find(name)?;
         Some(record.member(&self.header()).value)
@@ -209,19 +202,16 @@ impl<V: Value> Packed<V> {
         self.records().map(|record| (record.name(), record.value()))
     }
 
-    #[must_use]
     pub fn value(&self, name: &[u8]) -> Option<PackedValue<'_>> {
         self.find(name).map(|record| record.value())
     }
 
     /// The deadline of a member: `None` if it does not exist, `Some(None)` if it has no deadline.
-    #[must_use]
     pub fn deadline_ms(&self, name: &[u8]) -> Option<Option<u64>> {
         Some(self.deadline_of(self.find(name)?))
     }
 
     /// When the first member expires.
-    #[must_use]
     pub fn next_due_ms(&self) -> Option<u64> {
         if self.byte_at(FLAGS) & DEADLINES == 0 {
             return None;
@@ -230,14 +220,12 @@ impl<V: Value> Packed<V> {
     }
 
     /// Whether any member is alive at `now_ms`.
-    #[must_use]
     pub fn has_live_member(&self, now_ms: u64) -> bool {
         let mut deadlines = self.records().map(|record| self.deadline_of(record));
         deadlines.any(|at_ms| at_ms.is_none_or(|at_ms| at_ms > now_ms))
     }
 
     /// The sum of the digests of all members; 0 where tombstones are dropped.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         if !self.is_tracked() {
             return 0;
@@ -246,7 +234,6 @@ impl<V: Value> Packed<V> {
             .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
     }
 
-    #[must_use]
     pub fn max_stamp(&self) -> Stamp {
         let members = self.members().flat_map(|(_, member)| {
             let latest = member.dots().iter().map(|dot| dot.stamp).max();
@@ -264,7 +251,6 @@ impl<V: Value> Packed<V> {
             .filter_map(move |record| Some((record.name(), record.baseline::<V>(&header)?.own(me))))
     }
 
-    #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.block.len()
     }

@@ -11,7 +11,6 @@ use std::ops::Range;
 
 impl<V: Value> Packed<V> {
     /// The name of the member at an index.
-    #[must_use]
     pub fn name_at(&self, index: usize) -> Option<Name> {
         let record = self.records().nth(index)?;
         Some(Name::from_slice(&record.full_name::<V>(&self.header())))
@@ -24,7 +23,6 @@ impl<V: Value> Packed<V> {
     }
 
     /// The packed value of the member at an index.
-    #[must_use]
     pub fn value_at(&self, index: usize) -> Option<&[u8]> {
         self.records().nth(index).map(|record| record.value().bytes)
     }

@@ -41,7 +41,6 @@ impl<'p> Packer<'p> {
 
     /// The tag of the member's latest dot. Most values were written with it, so it need not be
     /// stored again.
-    #[must_use]
     pub fn latest(&self) -> Tag {
         self.latest
     }
@@ -90,18 +89,15 @@ impl<'p> Unpacker<'p> {
         Unpacker { value, latest, header }
     }
 
-    #[must_use]
     pub fn kind(&self) -> u8 {
         self.value.kind
     }
 
     /// The tag of the member's latest dot.
-    #[must_use]
     pub fn latest(&self) -> Tag {
         self.latest
     }
 
-    #[must_use]
     pub fn reader(&self) -> Reader<'p> {
         Reader::new(self.value.bytes)
     }
@@ -118,13 +114,11 @@ impl<'p> Unpacker<'p> {
 
 impl<'a> PackedValue<'a> {
     /// Whether replicas have counted in the value. The kinds 0 and 1 are those of written values.
-    #[must_use]
     pub fn is_counted(&self) -> bool {
         self.kind > 1
     }
 
     /// The rest of the value behind a tag.
-    #[must_use]
     pub fn after_tag(&self) -> Reader<'a> {
         let mut reader = Reader::new(self.bytes);
         PackedValue::skip_tag(&mut reader);
@@ -141,7 +135,6 @@ impl<'a> PackedValue<'a> {
     }
 
     /// Reads the number that is the last part of a value.
-    #[must_use]
     pub fn read_number(mut reader: Reader<'_>) -> f64 {
         match <[u8; 8]>::try_from(reader.rest()) {
             Ok(bytes) => f64::from_le_bytes(bytes),

@@ -19,7 +19,6 @@ use std::ops::Range;
 impl<V: Value> Packed<V> {
     /// Whether to try this write in place. [`Packed::change`] may still find that the member cannot
     /// be packed.
-    #[must_use]
     pub fn takes(&self, write: &Write) -> bool {
         let tracks = write.tombstones != Tombstones::Drop;
         self.block.is_empty() || self.is_tracked() == tracks && self.len() < V::PACKED_MAX

@@ -47,7 +47,6 @@ fn key_of(chunks: &BTreeMap<EntryId, Chunk>, id: EntryId) -> EntryId {
 
 impl Entries {
     /// The entries within a range of ids, from either end.
-    #[must_use]
     pub fn range(&self, ids: RangeInclusive<EntryId>) -> Range<'_> {
         Range::new(self, ids)
     }
@@ -80,7 +79,6 @@ impl Entries {
         })
     }
 
-    #[must_use]
     pub fn find(&self, id: EntryId) -> Option<Entry<'_>> {
         // Most commands look for recent entries.
         let (first, last) = self.chunks.last_key_value()?;
@@ -97,7 +95,6 @@ impl Entries {
     }
 
     /// Number of entries with higher ids than this one. The chunks are counted from the nearer end.
-    #[must_use]
     pub fn count_after(&self, id: EntryId) -> usize {
         let Some(from) = id.next() else { return 0 };
         let (mut earlier, mut later) = (self.chunks.range(..from), self.chunks.range(from..));
@@ -117,7 +114,6 @@ impl Entries {
     }
 
     /// The highest id of any entry.
-    #[must_use]
     pub fn top(&self) -> Option<EntryId> {
         self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
     }

@@ -17,13 +17,11 @@ pub struct Entry<'s> {
 }
 
 impl<'s> Entry<'s> {
-    #[must_use]
     pub fn id(&self) -> EntryId {
         self.record.id
     }
 
     /// The write that the entry comes from.
-    #[must_use]
     pub fn tag(&self) -> Tag {
         match self.apart() {
             Some(member) => member.value.tag(),
@@ -31,7 +29,6 @@ impl<'s> Entry<'s> {
         }
     }
 
-    #[must_use]
     pub fn part(&self) -> StreamPart {
         match (self.record.contents, self.apart()) {
             (_, Some(member)) => member.value.clone(),

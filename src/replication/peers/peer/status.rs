@@ -10,14 +10,12 @@ use crate::replication::wire::Service;
 impl Peer {
     /// Whether the peer answers clients, as far as is known. A peer of an older release counts as
     /// answering once it has sent a frame.
-    #[must_use]
     pub fn service(&self) -> Service {
         let assumed = if self.has_sent_frame() { Service::Since(0) } else { Service::Loading };
         self.service.unwrap_or(assumed)
     }
 
     /// The time since the peer was last heard; `None` if it never was.
-    #[must_use]
     pub fn silence_ms(&self, now: Now) -> Option<u64> {
         age_ms(self.heard_ms, now)
     }
@@ -25,12 +23,10 @@ impl Peer {
     /// Whether the peer was heard in the last `timeout_ms`. It is alive then, whatever the failure
     /// detector reports: after a network partition the detector may keep a suspicion that no node
     /// spreads any more, and that therefore none refutes.
-    #[must_use]
     pub fn is_heard(&self, timeout_ms: u64, now: Now) -> bool {
         self.is_up() && self.silence_ms(now).is_some_and(|ms| ms < timeout_ms)
     }
 
-    #[must_use]
     pub fn status(
         &self,
         (node, group): (u32, String),

@@ -57,7 +57,6 @@ impl Kind {
     }
 
     /// Returns the name that COMMAND DOCS uses for the type.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Kind::String => "string",
@@ -75,7 +74,6 @@ impl Kind {
 
 impl Argument {
     /// Returns the flags that are set, as COMMAND DOCS names them.
-    #[must_use]
     pub fn flags(&self) -> Vec<&'static str> {
         let all = [
             (self.optional, "optional"),
@@ -87,7 +85,6 @@ impl Argument {
 }
 
 /// Returns the arguments of a command, or those of a subcommand behind its name.
-#[must_use]
 pub fn arguments(entry: &Entry) -> Vec<Argument> {
     tree::read(entry)
 }
