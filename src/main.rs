@@ -1,17 +1,17 @@
 //! The `headcount` program: parses the command line and runs the requested subcommand.
 
-use headcount::base::Replica;
-use headcount::cli::{self, Invocation};
-use headcount::config::{Config, LogOutput, Process, Supervised};
-use headcount::disk::{self, DirectoryLock, Files};
-use headcount::import::{self, Importing, StartImport};
-use headcount::metrics::memory::Counting;
-use headcount::node::clock::unix_ms;
-use headcount::node::{Disk, Node};
-use headcount::remote::{self, RemoteError};
-use headcount::server::open_files;
-use headcount::store::{ChangeHistory, Keyspace};
-use headcount::{backup, command, consensus, migrate, peer, rebalance, scale, server, status};
+use headcount_base::Replica;
+use headcount_config::{Config, LogOutput, Process, Supervised};
+use headcount_disk::{DirectoryLock, Files};
+use headcount_node::clock::unix_ms;
+use headcount_node::{Disk, Node};
+use headcount_server::open_files;
+use headcount_store::allocator::Counting;
+use headcount_store::{ChangeHistory, Keyspace};
+use headcount_tools::cli::{self, Invocation};
+use headcount_tools::import::{self, Importing, StartImport};
+use headcount_tools::remote::{self, RemoteError};
+use headcount_tools::{backup, compare, dump, export, follow, rebalance, restore, scale, status};
 use mimalloc::MiMalloc;
 use std::error::Error;
 use std::fs::File;
@@ -55,12 +55,12 @@ fn run() -> Result<(), Box<dyn Error>> {
         }
         Invocation::Status(options) => Ok(status::run(&options)?.then_some(()).ok_or(NotWell)?),
         Invocation::Import(options) => Ok(import::run(&options)?),
-        Invocation::Follow(options) if options.back => Ok(migrate::back(&options)?),
-        Invocation::Follow(options) => Ok(migrate::follow(&options)?),
-        Invocation::Compare(options) => Ok(migrate::compare(&options)?),
-        Invocation::Export(options) => Ok(migrate::export(&options)?),
-        Invocation::Dump(login) => Ok(backup::dump(&login)?),
-        Invocation::Restore(options) => Ok(backup::restore(&options)?),
+        Invocation::Follow(options) if options.back => Ok(follow::back(&options)?),
+        Invocation::Follow(options) => Ok(follow::follow(&options)?),
+        Invocation::Compare(options) => Ok(compare::compare(&options)?),
+        Invocation::Export(options) => Ok(export::export(&options)?),
+        Invocation::Dump(login) => Ok(dump::dump(&login)?),
+        Invocation::Restore(options) => Ok(restore::restore(&options)?),
         Invocation::Rebalance(options) => Ok(rebalance::run(&options)?),
         Invocation::Scale(options) => Ok(scale::run(&options)?),
         // Unlike `println!`, this does not panic when the reader is gone (`headcount
@@ -80,17 +80,17 @@ fn run() -> Result<(), Box<dyn Error>> {
 /// `path` itself.
 fn check(path: &Path) -> Result<(), Box<dyn Error>> {
     path.metadata().map_err(|error| format!("Cannot check {}: {error}", path.display()))?;
-    let inner = path.join(consensus::FOLDER);
+    let inner = path.join(headcount_consensus::FOLDER);
     let mut is_sound = true;
     for folder in [path, &inner].into_iter().filter(|it| *it == path || it.is_dir()) {
-        let (text, starts) = disk::check_directory(folder)?;
+        let (text, starts) = headcount_disk::check_directory(folder)?;
         is_sound &= starts;
         if folder == inner {
             writeln!(io::stdout(), "{}:", inner.display())?;
         }
         write!(io::stdout(), "{text}")?;
-        if folder == inner || consensus::is_voters(folder) {
-            let checked = consensus::check_log(folder);
+        if folder == inner || headcount_consensus::is_voters(folder) {
+            let checked = headcount_consensus::check_log(folder);
             is_sound &= checked.is_ok();
             writeln!(io::stdout(), "{}", checked.unwrap_or_else(|error| error))?;
         }
@@ -107,27 +107,28 @@ fn check(path: &Path) -> Result<(), Box<dyn Error>> {
 /// because a voter must not be copied while it votes.
 fn repair(from: &Path, into: &Path) -> Result<(), Box<dyn Error>> {
     from.read_dir()?;
-    let inner = from.join(consensus::FOLDER);
-    let is_voters = consensus::is_voters(from);
+    let inner = from.join(headcount_consensus::FOLDER);
+    let is_voters = headcount_consensus::is_voters(from);
     let home = if is_voters { from.parent().unwrap_or(from) } else { from };
     let _lock =
         if is_voters || inner.is_dir() { DirectoryLock::take_if_unused(home)? } else { None };
     if is_voters {
-        return Ok(writeln!(io::stdout(), "{}", consensus::repair_log(from, into)?)?);
+        return Ok(writeln!(io::stdout(), "{}", headcount_consensus::repair_log(from, into)?)?);
     }
-    write!(io::stdout(), "{}", disk::repair_directory(from, into)?)?;
+    write!(io::stdout(), "{}", headcount_disk::repair_directory(from, into)?)?;
     if inner.is_dir() {
-        let text = consensus::repair_log(&inner, &into.join(consensus::FOLDER))?;
+        let text =
+            headcount_consensus::repair_log(&inner, &into.join(headcount_consensus::FOLDER))?;
         writeln!(io::stdout(), "{text}")?;
     }
     Ok(())
 }
 
 fn serve(mut config: Config, file: Option<PathBuf>) -> Result<(), Box<dyn Error>> {
-    command::registry::rename(&config.renamed_commands)?;
+    headcount_command::registry::rename(&config.renamed_commands)?;
     let started_in = std::env::current_dir()?;
     enter_folder(&mut config)?;
-    let change_log = server::logging::start(&config)?;
+    let change_log = headcount_server::logging::start(&config)?;
     let has_log_file = config.log.file.is_some();
     run_node(config, file, &started_in, change_log).inspect_err(|error| {
         // A daemon or service with a log file has no standard error that anybody reads.
@@ -146,10 +147,10 @@ fn run_node(
     open_files::raise_limit();
     open_files::fit_clients(&mut config, open_files::limit())?;
     let databases = u16::try_from(config.databases).unwrap_or(u16::MAX);
-    let files = disk::Files::open(&config)?;
+    let files = headcount_disk::Files::open(&config)?;
     let has_data = files.as_ref().is_some_and(Files::exist);
     let import = StartImport::find(&config, has_data, started_in)?;
-    let cluster = peer::make_cluster(&config, has_data)?;
+    let cluster = headcount_peer::make_cluster(&config, has_data)?;
     let keyspace = match &cluster {
         Some(cluster) => {
             let me = cluster.engine.lock().me();
@@ -163,7 +164,7 @@ fn run_node(
             Keyspace::new(databases, me, ChangeHistory::None, unix_ms())
         }
     };
-    let mut node = Node::new(config, keyspace, command::registry::all().len());
+    let mut node = Node::new(config, keyspace, headcount_command::registry::all().len());
     if let Some(cluster) = cluster.map(Arc::new) {
         if files.is_some() {
             node.set_disk(Arc::new(Disk::new(cluster.clone())));
@@ -171,16 +172,16 @@ fn run_node(
         // Without peers, only the disk uses the replication engine.
         node.cluster = (node.config().cluster_port != 0).then_some(cluster);
     }
-    node.consensus = consensus::make_consensus(&node.config())?;
+    node.consensus = headcount_server::make_consensus(&node.config())?;
     node.config_file = file;
-    node.save_rdb = Some(migrate::save_rdb);
-    command::users::load_at_start(&node)?;
+    node.save_rdb = Some(export::save_rdb);
+    headcount_command::users::load_at_start(&node)?;
     let node = Arc::new(node);
     detach(&node.config())?;
     let import = import.map(|import| import.begin(&node)).transpose()?;
-    let backups = backup::Schedule::start(&node)?;
-    let served = server::serve(&node, files, change_log);
-    backups.into_iter().for_each(backup::Schedule::stop);
+    let backups = dump::Schedule::start(&node)?;
+    let served = headcount_server::serve(&node, files, change_log);
+    backups.into_iter().for_each(dump::Schedule::stop);
     let imported = import.map_or(Ok(()), Importing::stop);
     served?;
     Ok(imported?)
@@ -196,7 +197,7 @@ fn detach(config: &Config) -> Result<(), Box<dyn Error>> {
         tracing::warn!("{warning}");
     }
     let Process { daemonize, supervised, .. } = config.process;
-    let is_supervised = server::Supervisor::find(supervised).is_some();
+    let is_supervised = headcount_server::Supervisor::find(supervised).is_some();
     if !is_supervised && matches!(supervised, Supervised::Systemd | Supervised::Upstart) {
         tracing::warn!(
             "`supervised {0}` has no effect: {0} did not start this process",

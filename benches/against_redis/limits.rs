@@ -5,7 +5,7 @@ use super::speed::{Effort, cost_us};
 use super::tools::load::{Load, Numbers, Request};
 use super::tools::server::Server;
 use super::tools::{median, short, spread, table};
-use headcount::client::Reply;
+use headcount_client::Reply;
 use std::io;
 
 const PIPELINE: usize = 16;

@@ -4,7 +4,7 @@ use super::sides::Sides;
 use super::tools::load::{Load, Numbers, Request};
 use super::tools::server::Server;
 use super::tools::{median, short, table};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;

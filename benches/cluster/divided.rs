@@ -6,7 +6,7 @@ use super::group::Group;
 use super::moves::give;
 use super::tools::load::{Load, Numbers, Request, numbered};
 use super::tools::{median, short, spread, table};
-use headcount::base::{KEY_SLOTS, key_slot};
+use headcount_base::{KEY_SLOTS, key_slot};
 use std::io;
 use std::ops::Range;
 use std::thread::sleep;

@@ -6,8 +6,8 @@ use super::group::Group;
 use super::moves::give;
 use super::tools::load::{CONNECTIONS, Load, Numbers, Request, numbered};
 use super::tools::{median, short, spread, table};
-use headcount::base::{KEY_SLOTS, key_slot};
-use headcount::client::Reply;
+use headcount_base::{KEY_SLOTS, key_slot};
+use headcount_client::Reply;
 use std::io;
 use std::ops::Range;
 

@@ -4,7 +4,7 @@ use super::poll::{PATIENCE, until};
 use super::proxy::Proxy;
 use super::tools::load::Load;
 use super::tools::server::{Server, free_port};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use super::poll::{PATIENCE, until};
 use super::proxy::Proxy;
 use super::tools::load::{Load, Numbers, Request};
 use super::tools::{short, spread, table};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::io;
 use std::thread::sleep;
 use std::time::{Duration, Instant};

@@ -5,7 +5,7 @@ use super::group::Group;
 use super::poll::until;
 use super::tools::pace::Pace;
 use super::tools::{short, table};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::io;

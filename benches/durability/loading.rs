@@ -5,7 +5,7 @@ use super::tools::load::{Load, Numbers, Request};
 use super::tools::server::{Program, Server};
 use super::tools::{median, process, short, spread, table};
 use super::{Extent, ratios};
-use headcount::client::Reply;
+use headcount_client::Reply;
 use std::fmt::Write;
 use std::io;
 use std::path::Path;
@@ -92,7 +92,7 @@ impl Side {
 
 /// Runs SAVE, which may take longer than the client's default timeout.
 fn save(server: &Server) -> io::Result<()> {
-    let mut client = headcount::client::Client::connect(server.address())?;
+    let mut client = headcount_client::Client::connect(server.address())?;
     client.set_timeout(Some(SAVE_TIMEOUT))?;
     match client.call(&["SAVE"])? {
         Reply::Simple(_) => Ok(()),

@@ -5,7 +5,7 @@ use super::tools::load::{Load, Numbers, Request};
 use super::tools::pace::Pace;
 use super::tools::server::{Program, Server};
 use super::tools::{median, short, spread, table};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::fmt::Write;
 use std::io;
 use std::time::{Duration, Instant};

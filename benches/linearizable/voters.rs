@@ -4,7 +4,7 @@ use super::clients;
 use super::compare::{Load, Side};
 use super::tally::Sum;
 use super::tools::server::{Server, free_port};
-use headcount::client::Reply;
+use headcount_client::Reply;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -7,13 +7,13 @@
 
 mod nowhere;
 
-use headcount::base::{Replica, Stamp};
-use headcount::log::{
+use headcount_base::{Replica, Stamp};
+use headcount_log::{
     Block, Compression, Directory, Identity, RecordKind, Recovered, Settings, SnapshotReader,
     SnapshotWriter, Storage, Writer, find, replay,
 };
-use headcount::replication::batch::Deltas;
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode};
+use headcount_replication::batch::Deltas;
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 use nowhere::Nowhere;
 use std::hint::black_box;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! A storage that discards everything, to measure the log's own processor time.
 
-use headcount::log::{Append, ReadAt, Storage};
+use headcount_log::{Append, ReadAt, Storage};
 use std::io;
 
 #[derive(Clone, Copy, Debug)]

@@ -8,7 +8,7 @@ mod protocol;
 mod support;
 mod tables;
 
-use headcount::metrics::memory::{Counting, used_bytes};
+use headcount_store::allocator::{Counting, used_bytes};
 use mimalloc::MiMalloc;
 use protocol::Protocol;
 use rand::rngs::SmallRng;

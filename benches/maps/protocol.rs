@@ -1,6 +1,6 @@
 //! Simulates the protocol work of a request: parsing it and writing the reply.
 
-use headcount::resp::{Limits, Protocol as Version, ReplyWriter, RequestParser, Span};
+use headcount_resp::{Limits, Protocol as Version, ReplyWriter, RequestParser, Span};
 use std::hint::black_box;
 
 /// Parses the same request and writes the same reply repeatedly.

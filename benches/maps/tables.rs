@@ -2,8 +2,8 @@
 
 use crossbeam::utils::CachePadded;
 use dashmap::DashMap;
-use headcount::base::hash::{NameHasher, hash_name};
-use headcount::base::name_table::{self, NameTable};
+use headcount_base::hash::{NameHasher, hash_name};
+use headcount_base::name_table::{self, NameTable};
 use parking_lot::RwLock;
 use smallvec::SmallVec;
 use std::borrow::Borrow;

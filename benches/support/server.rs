@@ -2,7 +2,7 @@
 //! flags that a benchmark adds.
 
 use super::process;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::env;
 use std::ffi::{OsStr, OsString};
 use std::io;

@@ -102,7 +102,7 @@ pub(super) mod tests {
     use super::*;
 
     /// A small catalog for tests.
-    pub(in crate::acl) fn catalog() -> Catalog {
+    pub(crate) fn catalog() -> Catalog {
         let commands = [
             ("get", vec!["read", "string", "fast"]),
             ("set", vec!["write", "string", "slow"]),

@@ -1,6 +1,6 @@
 //! The key and channel patterns that a selector allows.
 
-use crate::base::glob;
+use headcount_base::glob;
 
 /// Allows either everything or what matches one of the listed patterns.
 #[derive(Clone, Debug, PartialEq, Eq)]

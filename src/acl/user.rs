@@ -4,7 +4,7 @@ use super::password::Password;
 use super::patterns::Access;
 use super::rules::{RuleContext, RuleError, merge_selectors};
 use super::selector::Selector;
-use crate::config::split_words;
+use headcount_config::split_words;
 
 /// The properties of a user except for its name.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -75,7 +75,7 @@ impl fmt::Debug for Name {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::hash::{NameHasher, hash_name};
+    use crate::hash::{NameHasher, hash_name};
     use std::hash::BuildHasher;
 
     #[test]

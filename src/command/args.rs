@@ -1,6 +1,6 @@
 //! A request's arguments, borrowed from the connection's read buffer.
 
-use crate::resp::{Span, Words};
+use headcount_resp::{Span, Words};
 use std::ops::Index;
 
 /// The arguments of one request; `args[0]` is the command's name.
@@ -92,7 +92,7 @@ pub(super) fn refusal<T>(
 #[cfg(test)]
 pub(crate) mod tests {
     use super::Args;
-    use crate::resp::{Limits, RequestParser, Span};
+    use headcount_resp::{Limits, RequestParser, Span};
 
     /// A request as a client would send it.
     pub(crate) struct Request {

@@ -10,14 +10,14 @@ use super::shared::stream_keys;
 use super::sorted_set::pop;
 use super::stream;
 use super::{After, Args, Call, CommandError, ResolvedRequest};
-use crate::acl::Context;
-use crate::base::double::parse_f64;
-use crate::base::key_slot;
-use crate::node::clients::flag;
-use crate::node::{ClientHandle, Node, clock};
-use crate::replication::Sender;
-use crate::resp::{Protocol, ReplyWriter, Words};
-use crate::store::{
+use headcount_acl::Context;
+use headcount_base::double::parse_f64;
+use headcount_base::key_slot;
+use headcount_node::clients::flag;
+use headcount_node::{ClientHandle, Node, clock};
+use headcount_replication::Sender;
+use headcount_resp::{Protocol, ReplyWriter, Words};
+use headcount_store::{
     BlockedOperation, KeyRef, Keys, Kind, Mode, Requester, ScriptsBlocked, Served, Stage, Waiter,
 };
 

@@ -1,9 +1,9 @@
 //! The context in which a command function runs.
 
 use super::{Args, CommandError, Session};
-use crate::node::{Node, Recorder};
-use crate::resp::ReplyWriter;
-use crate::store::{KeyRef, Keys};
+use headcount_node::{Node, Recorder};
+use headcount_resp::ReplyWriter;
+use headcount_store::{KeyRef, Keys};
 
 /// One command being executed: its arguments, its locked keys, and where its reply goes.
 ///
@@ -74,6 +74,6 @@ impl<'c> Call<'c, '_> {
     /// Parses argument `index` as a 64-bit integer.
     pub fn integer(&self, index: usize) -> Result<i64, CommandError> {
         let text = self.args.get(index).ok_or(CommandError::SYNTAX)?;
-        crate::base::number::parse_i64(text).ok_or(CommandError::NOT_INTEGER)
+        headcount_base::number::parse_i64(text).ok_or(CommandError::NOT_INTEGER)
     }
 }

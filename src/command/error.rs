@@ -1,7 +1,7 @@
 //! The errors of commands.
 
-use crate::script::Failure;
-use crate::store::AccessError;
+use headcount_script::Failure;
+use headcount_store::AccessError;
 use std::borrow::Cow;
 
 /// Why a command did not write a reply.

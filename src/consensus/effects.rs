@@ -3,12 +3,12 @@
 //! disks, networks and clocks.
 
 use super::store::Store;
-use crate::log::Storage;
-use crate::paxos::Outcome;
-use crate::paxos::envelope::Envelope;
-use crate::paxos::message::Record;
-use crate::paxos::router::{BatchId, Effect, PeerId, Router};
-use crate::paxos::settings::Now;
+use headcount_log::Storage;
+use headcount_paxos::Outcome;
+use headcount_paxos::envelope::Envelope;
+use headcount_paxos::message::Record;
+use headcount_paxos::router::{BatchId, Effect, PeerId, Router};
+use headcount_paxos::settings::Now;
 
 /// The network, the clients and the clock. The server and the simulations each provide their own.
 pub trait Runtime {
@@ -56,7 +56,9 @@ pub fn run_effects<S: Storage + Clone>(
         match log.write(records) {
             Ok(()) => router.persisted(*position, runtime.now()),
             #[cfg(debug_assertions)]
-            Err(_) if crate::base::planted::is(crate::base::planted::Bug::VotesAfterFailure) => {
+            Err(_)
+                if headcount_base::planted::is(headcount_base::planted::Bug::VotesAfterFailure) =>
+            {
                 router.persisted(*position, runtime.now());
             }
             Err(error) => {

@@ -9,15 +9,14 @@ mod inspect;
 
 pub use inspect::{check_log, is_voters, repair_log};
 
-use crate::base::codec::{Malformed, Reader, put_bytes, put_varint};
-use crate::log;
-use crate::log::{
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
+use headcount_log::{
     Block, Compression, Directory, Fault, Identity, RecordKind, Settings, SnapshotReader,
     SnapshotWriter, Storage, Writer, ZeroFilled, find, remove_covered, remove_unfinished, replay,
 };
-use crate::paxos::message::Record;
-use crate::paxos::wire::{decode_record, encode_record};
-use crate::paxos::{Engine, Range};
+use headcount_paxos::message::Record;
+use headcount_paxos::wire::{decode_record, encode_record};
+use headcount_paxos::{Engine, Range};
 use std::path::Path;
 
 /// Limits on the size of the log and its files.
@@ -72,7 +71,7 @@ impl Stored {
 
     /// Refuses a log with missing records: a voter that has forgotten a promise must not vote under
     /// its old identity.
-    fn check_complete(&self, recovered: &log::Recovered) -> Result<(), String> {
+    fn check_complete(&self, recovered: &headcount_log::Recovered) -> Result<(), String> {
         if recovered.left_out > 0 {
             return Err(format!("{} records are missing since a repair", recovered.left_out));
         }
@@ -148,7 +147,7 @@ impl<S: Storage + Clone> Store<S> {
         stored.check_complete(&recovered)?;
         let snapshot_bytes = found.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes);
         if let Some(torn) = &recovered.torn_tail
-            && !log::is_zero_fill(&directory, torn).map_err(text)?
+            && !headcount_log::is_zero_fill(&directory, torn).map_err(text)?
         {
             tracing::warn!("{torn}");
         }
@@ -190,7 +189,7 @@ impl<S: Storage + Clone> Store<S> {
         }
         self.fsyncs += 1;
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::NotSynced) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::NotSynced) {
             return self.writer.write().map(drop).map_err(text);
         }
         self.writer.commit().map_err(text)?;
@@ -307,9 +306,9 @@ fn read_block(kind: u8, bytes: &[u8], stored: &mut Stored) -> Result<(), Malform
 /// Reads the latest snapshot and the log after it.
 fn read_all(
     directory: &impl Storage,
-    found: &log::Found,
+    found: &headcount_log::Found,
     stored: &mut Stored,
-) -> Result<log::Recovered, String> {
+) -> Result<headcount_log::Recovered, String> {
     if let Some(snapshot) = &found.snapshot {
         read_snapshot(directory, &snapshot.file, stored)?;
     }

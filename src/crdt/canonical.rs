@@ -2,8 +2,8 @@
 //! digests and fingerprints are hashes of these bytes.
 
 use super::{Counter, DeadlineRegister, FloatSlot, Kind, Slot};
-use crate::base::codec::{put_varint, put_varint_128};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::codec::{put_varint, put_varint_128};
+use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The live part of a state in canonical bytes. Forgotten contributions and tombstones are left

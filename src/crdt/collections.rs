@@ -2,11 +2,11 @@
 
 use super::collection::Value;
 use super::members::FullMembers;
-use super::types::for_collection_types;
 use super::wire::Decoder;
 use super::{Collection, Delivery, Kind, Members, Tombstones};
-use crate::base::Replica;
-use crate::base::codec::Malformed;
+use crate::for_collection_types;
+use headcount_base::Replica;
+use headcount_base::codec::Malformed;
 
 macro_rules! collections {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {

@@ -5,8 +5,8 @@ mod undelivered;
 mod wire;
 
 use super::{FloatSlot, LocalContribution, LocalFloat, Overlays, Register, ReplicaMap, Slot};
-use crate::base::decimal::Decimal;
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::decimal::Decimal;
+use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// A last-writer-wins register as the base, per replica a [`Slot`] of integers and a [`FloatSlot`],

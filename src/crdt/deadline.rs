@@ -1,6 +1,6 @@
 //! Deadlines of the incarnations of a key.
 
-use crate::base::Tag;
+use headcount_base::Tag;
 
 /// A last-writer-wins register of a deadline. EXPIRE, PERSIST and SET write it. A write that
 /// creates a removed key again forgets the deadline that it saw.

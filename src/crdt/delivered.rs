@@ -5,7 +5,7 @@
 //! See "Members that were away for too long" in docs/design/replication.md.
 
 use super::{Kind, LocalContribution};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// How much of one replica's writes to a key, or to a member of it, the members had received.
 #[derive(Clone, Copy, Debug)]

@@ -6,9 +6,9 @@ use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, MemberDeadline, Plain};
 use super::{Delivery, PlainSlot, Reading, Visible, Write};
-use crate::base::codec::Malformed;
-use crate::base::decimal::Decimal;
-use crate::base::{Name, Replica, Stamp, Tag};
+use headcount_base::codec::Malformed;
+use headcount_base::decimal::Decimal;
+use headcount_base::{Name, Replica, Stamp, Tag};
 
 /// No record has room for a longer value, so it is not copied into one only to find that out.
 const PACKED_BYTES_MAX: usize = 1 << 10;

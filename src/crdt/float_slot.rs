@@ -1,7 +1,7 @@
 //! Float slots: what one replica has added to a counter by INCRBYFLOAT.
 
-use crate::base::Stamp;
-use crate::base::decimal::Decimal;
+use headcount_base::Stamp;
+use headcount_base::decimal::Decimal;
 
 /// The sum of one replica's additions to a counter, their number `seq`, and how much of both is
 /// forgotten. Only the owning replica adds, so of two states the one with the higher `seq` wins.

@@ -3,7 +3,7 @@
 use super::{
     Collection, Collections, Counter, DeadlineRegister, GcEpoch, Kind, Set, Tombstones, Value,
 };
-use crate::base::{Stamp, Tag};
+use headcount_base::{Stamp, Tag};
 
 /// An incarnation of a key: a deadline, and a state for each type.
 ///

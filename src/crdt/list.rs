@@ -5,10 +5,10 @@ use super::collection::{Index, Packer, Unpacker, Value};
 use super::place::{self, Mark};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
-use crate::base::codec::Malformed;
-use crate::base::rank_tree::{RankTree, Ranks};
-use crate::base::{Name, Stamp, Tag};
 use either::Either;
+use headcount_base::codec::Malformed;
+use headcount_base::rank_tree::{RankTree, Ranks};
+use headcount_base::{Name, Stamp, Tag};
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -1,8 +1,8 @@
 //! Local contributions: what one replica has counted in a key, without the other replicas.
 
 use super::Kind;
-use crate::base::Stamp;
-use crate::base::decimal::Decimal;
+use headcount_base::Stamp;
+use headcount_base::decimal::Decimal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@ use super::wire::Encoder;
 use super::{
     Collection, Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, Tombstones,
 };
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// The operations of a [`Collection`] that do not depend on the type of its values.
 pub trait Members {

@@ -5,10 +5,10 @@ use super::{
     Compact, Counter, Field, FloatSlot, PackedValue, Packer, PlainSlot, Reading, Unpacker, Visible,
     Write,
 };
-use crate::base::codec::{Reader, put_varint};
-use crate::base::decimal::Decimal;
-use crate::base::{Stamp, Tag};
 use either::Either;
+use headcount_base::codec::{Reader, put_varint};
+use headcount_base::decimal::Decimal;
+use headcount_base::{Stamp, Tag};
 
 /// Kind of a text that was written with the field's latest dot.
 pub(super) const TEXT: u8 = 0;

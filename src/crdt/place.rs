@@ -11,7 +11,7 @@
 //! positions without them ([`shorten`]).
 
 use super::End;
-use crate::base::{Name, Tag};
+use headcount_base::{Name, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
@@ -217,7 +217,7 @@ fn inserted_at(name: Option<&[u8]>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Replica, Stamp};
+    use headcount_base::{Replica, Stamp};
     use proptest::prelude::*;
 
     fn mark(stamp: u64, node: u32, nth: u32) -> Mark {

@@ -1,7 +1,7 @@
 //! The most common shapes of a key, which can be read without building a [`Key`].
 
 use super::{Collections, Counter, DeadlineRegister, Key, Slot};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// A key with only its first incarnation and no collections, in which one replica has written a
 /// text, has counted, or both, and of which nothing is forgotten.

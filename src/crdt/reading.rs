@@ -1,11 +1,11 @@
 //! Combines the replicated state of a string or counter into the value that users see.
 
 use super::{Bits, Counter, Registers};
-use crate::base::Tag;
-use crate::base::decimal::Decimal;
-use crate::base::hll;
-use crate::base::long_double::LongDouble;
-use crate::base::number::parse_i64;
+use headcount_base::Tag;
+use headcount_base::decimal::Decimal;
+use headcount_base::hll;
+use headcount_base::long_double::LongDouble;
+use headcount_base::number::parse_i64;
 use smallvec::SmallVec;
 
 /// Length above which a HyperLogLog that is built from registers is dense. This is Redis's default

@@ -1,6 +1,6 @@
 //! A last-writer-wins register that can be forgotten.
 
-use crate::base::{Replica, Tag};
+use headcount_base::{Replica, Tag};
 
 /// The latest tag and its value, unless that value is forgotten. DEL forgets the value whose tag it
 /// saw, so a SET that it had not seen survives.

@@ -6,7 +6,7 @@
 //! merge by maximum. So any node may compute that slot, at any time and any number of times.
 
 use super::{Counter, Field, Score, Slot, Value};
-use crate::base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The repeated counts of one slot. Each is an amount and its position: how far the slot had

@@ -1,7 +1,7 @@
 //! A small map keyed by replica.
 
-use crate::base::Replica;
-use crate::base::codec::Malformed;
+use headcount_base::Replica;
+use headcount_base::codec::Malformed;
 
 /// A map keyed by replica. It is a sorted vector, because few keys are written by more than a
 /// handful of replicas.

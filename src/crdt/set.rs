@@ -3,7 +3,7 @@
 use super::collection::{Packer, Value};
 use super::wire::{Decoder, Encoder};
 use super::{Collection, MemberDeadline, Write};
-use crate::base::codec::Malformed;
+use headcount_base::codec::Malformed;
 
 /// An observed-remove set in which a concurrent addition wins over a removal.
 pub type Set = Collection<()>;

@@ -1,7 +1,7 @@
 //! The contribution of one replica to a counter.
 
 use super::PlainSlot;
-use crate::base::Stamp;
+use headcount_base::Stamp;
 
 /// `{opened, p, n, p_forgotten, n_forgotten}`: what one replica has added (`p`) and taken away
 /// (`n`) since the slot was opened, and how much of that DEL and SET have forgotten.
@@ -143,7 +143,7 @@ impl Slot {
     /// Merges as the planted defect does. Returns false if none is planted.
     #[cfg(debug_assertions)]
     fn merge_wrongly(&mut self, other: &Slot) -> bool {
-        use crate::base::planted::{self, Bug};
+        use headcount_base::planted::{self, Bug};
         if planted::is(Bug::LastWriteMerge) {
             *self = other.clone();
         } else if planted::is(Bug::OpeningIgnored) {

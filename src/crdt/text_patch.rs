@@ -2,8 +2,8 @@
 
 use super::wire::{Decoder, Encoder};
 use super::{Key, Plain};
-use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp, Tag};
 
 /// Bytes that one replica has written over a part of its own text, or appended to it.
 ///

@@ -3,7 +3,7 @@
 
 use super::collection::Value;
 use super::wire::{Decoder, Encoder};
-use crate::base::codec::Malformed;
+use headcount_base::codec::Malformed;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The highest number that was reported under a name.

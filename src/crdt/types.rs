@@ -9,21 +9,21 @@
 /// name that TYPE replies.
 ///
 /// Files and peers identify a type by its place in the list, so a new type comes last.
+#[macro_export]
 macro_rules! for_collection_types {
     ($then:ident) => {
         $then! {
             set: () = Set, "set";
-            hash: $crate::crdt::Field = Hash, "hash";
-            sorted: $crate::crdt::Score = SortedSet, "zset";
-            list: $crate::crdt::Item = List, "list";
-            stream: $crate::crdt::StreamPart = Stream, "stream";
-            limit: $crate::crdt::Taken = Limit, "limit";
-            #[cfg(test)]
-            highest: $crate::crdt::Highest = Highest, "highest";
+            hash: $crate::Field = Hash, "hash";
+            sorted: $crate::Score = SortedSet, "zset";
+            list: $crate::Item = List, "list";
+            stream: $crate::StreamPart = Stream, "stream";
+            limit: $crate::Taken = Limit, "limit";
+            #[cfg(feature = "trial")]
+            highest: $crate::Highest = Highest, "highest";
         }
     };
 }
-pub(crate) use for_collection_types;
 
 macro_rules! kind {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {

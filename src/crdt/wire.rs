@@ -5,8 +5,8 @@
 //! the batch's own time, so that a recent one takes two or three bytes.
 
 use super::ReplicaMap;
-use crate::base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
+use headcount_base::{Replica, Stamp, Tag};
 use std::collections::BTreeMap;
 
 /// The highest time of a stamp, which has 48 bits of milliseconds.

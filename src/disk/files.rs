@@ -1,8 +1,8 @@
 //! Locks the directory with the node's files, and finds the files.
 
 use super::lock::DirectoryLock;
-use crate::config::Config;
-use crate::log::{Directory, Found, HEADER_BYTES, Identity, ReadError, find, remove_unfinished};
+use headcount_config::Config;
+use headcount_log::{Directory, Found, HEADER_BYTES, Identity, ReadError, find, remove_unfinished};
 use std::io;
 
 /// Why a node that keeps its data on disk cannot start.

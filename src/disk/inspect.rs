@@ -1,6 +1,6 @@
 //! Reports for `headcount check` and `headcount repair`.
 
-use crate::log::{
+use headcount_log::{
     Contents, Directory, Dropped, FileReport, ReadError, RepairError, RepairedFile, TornTail,
     check, is_zero_fill, repair,
 };

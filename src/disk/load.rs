@@ -2,15 +2,15 @@
 
 use super::files::Files;
 use super::tail;
-use crate::log::{Recovered, SnapshotReader, StoredBlock};
-use crate::node::Node;
-use crate::node::clock::unix_ms;
-use crate::replication::batch::States;
-use crate::replication::replay::{self, Replay};
-use crate::replication::saving::{self, SIZES};
-use crate::replication::{Fault, ReplicaState};
-use crate::store::Part;
 use crossbeam::channel::{Receiver, Sender, bounded};
+use headcount_log::{Recovered, SnapshotReader, StoredBlock};
+use headcount_node::Node;
+use headcount_node::clock::unix_ms;
+use headcount_replication::batch::States;
+use headcount_replication::replay::{self, Replay};
+use headcount_replication::saving::{self, SIZES};
+use headcount_replication::{Fault, ReplicaState};
+use headcount_store::Part;
 use std::fs::File;
 use std::num::NonZeroUsize;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,10 +1,10 @@
 //! Writes a snapshot on a thread of its own, part by part, while the node serves clients.
 
-use crate::log::{
+use headcount_log::{
     Block, Compression, Directory, Fault, Header, SnapshotError, SnapshotWriter, remove_covered,
 };
-use crate::node::{Disk, Node};
-use crate::replication::{Record, Saving, StateBlock, saving};
+use headcount_node::{Disk, Node};
+use headcount_replication::{Record, Saving, StateBlock, saving};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -7,15 +7,15 @@
 
 use super::files::Files;
 use super::load::{Progress, threads};
-use crate::log::{Record, Recovered, replay};
-use crate::node::Node;
-use crate::node::clock::unix_ms;
-use crate::replication::Fault;
-use crate::replication::batch::States;
-use crate::replication::replay::{Change, RecordStates, Replay, ReplayStep, merge};
-use crate::store::{Keyspace, Part};
 use crossbeam::channel::{Receiver, Sender, bounded};
 use crossbeam::sync::WaitGroup;
+use headcount_log::{Record, Recovered, replay};
+use headcount_node::Node;
+use headcount_node::clock::unix_ms;
+use headcount_replication::Fault;
+use headcount_replication::batch::States;
+use headcount_replication::replay::{Change, RecordStates, Replay, ReplayStep, merge};
+use headcount_store::{Keyspace, Part};
 use std::ops::Range;
 use std::sync::Arc;
 

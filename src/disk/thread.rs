@@ -3,9 +3,9 @@
 use super::files::{Files, StartError};
 use super::load::load;
 use super::work::LogWriterLoop;
-use crate::log::{Identity, Settings, Writer};
-use crate::node::clock::unix_ms;
-use crate::node::{Cluster, Disk, Node, ShutdownRequest};
+use headcount_log::{Identity, Settings, Writer};
+use headcount_node::clock::unix_ms;
+use headcount_node::{Cluster, Disk, Node, ShutdownRequest};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

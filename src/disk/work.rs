@@ -2,10 +2,10 @@
 
 mod snapshots;
 
-use crate::config::AppendFsync;
-use crate::log::{Directory, Fault, RecordKind, Refused, Writer};
-use crate::node::{CachedConfig, Disk, Node};
-use crate::replication::{Group, Record};
+use headcount_config::AppendFsync;
+use headcount_log::{Directory, Fault, RecordKind, Refused, Writer};
+use headcount_node::{CachedConfig, Disk, Node};
+use headcount_replication::{Group, Record};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -10,8 +10,6 @@
 use super::error::Failure;
 use super::metrics;
 use super::routes::{App, Peer};
-use crate::config::Config;
-use crate::node::{Account, system};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
@@ -20,6 +18,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use headcount_config::Config;
+use headcount_node::{Account, system};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -205,7 +205,7 @@ fn is_own_name(host: &str, config: &Config) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Announce, Http};
+    use headcount_config::{Announce, Http};
 
     #[test]
     fn the_server_knows_its_names() {

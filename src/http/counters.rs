@@ -6,10 +6,10 @@ use super::json::{of_reply, ok};
 use super::link::{Link, unexpected};
 use super::parameters::Path;
 use super::routes::Commands;
-use crate::base::number::parse_i64;
-use crate::client::Reply;
 use axum::http::StatusCode;
 use axum::response::Response;
+use headcount_base::number::parse_i64;
+use headcount_client::Reply;
 use serde_json::{Value, json};
 
 /// The counter of the paths that name none.

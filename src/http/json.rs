@@ -1,8 +1,8 @@
 //! Replies of the server as JSON.
 
-use crate::client::Reply;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use headcount_client::Reply;
 use serde_json::{Map, Value};
 
 /// Creates a response. It must not be cached, because counts change all the time.

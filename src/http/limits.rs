@@ -6,9 +6,9 @@ use super::json::encode;
 use super::link::{Link, unexpected};
 use super::parameters::Path;
 use super::routes::Commands;
-use crate::client::Reply;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
+use headcount_client::Reply;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::json;
 

@@ -4,10 +4,10 @@
 use super::access::Credentials;
 use super::error::Failure;
 use super::json::text;
-use crate::client::{Limits, Reply, read_reply};
-use crate::node::InternalConnector;
-use crate::resp::{Protocol, ReplyWriter};
 use axum::http::StatusCode;
+use headcount_client::{Limits, Reply, read_reply};
+use headcount_node::InternalConnector;
+use headcount_resp::{Protocol, ReplyWriter};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;

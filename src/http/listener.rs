@@ -3,9 +3,9 @@
 use super::places::{Activity, Connections};
 use super::routes::{App, Peer};
 use super::thread::Listeners;
-use crate::net::{HTTP2, Stream, tcp};
 use axum::Router;
 use axum::body::Body;
+use headcount_net::{HTTP2, Stream, tcp};
 use hyper::rt::Executor;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;

@@ -1,9 +1,9 @@
 //! The load of the server between two moments.
 
-use crate::base::Latencies;
-use crate::metrics::memory;
-use crate::node::clock::unix_ms;
-use crate::node::{Node, system};
+use headcount_base::Latencies;
+use headcount_node::clock::unix_ms;
+use headcount_node::{Node, system};
+use headcount_store::allocator;
 use serde_json::{Value, json};
 use std::time::Instant;
 
@@ -76,7 +76,7 @@ impl Load {
             p99_us: latencies.percentile_us(99.0),
             hits: now.hits.saturating_sub(before.hits),
             misses: now.misses.saturating_sub(before.misses),
-            memory_bytes: memory::used_bytes(),
+            memory_bytes: allocator::used_bytes(),
             clients: now.clients,
         }
     }

@@ -6,11 +6,11 @@
 
 use super::access::Credentials;
 use super::error::Failure;
-use crate::client::{Limits, Reply, read_reply};
-use crate::command::{Args, Batch, Plan, Session};
-use crate::node::clock::unix_ms;
-use crate::node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder, client_flag};
-use crate::resp::{Protocol, Words};
+use headcount_client::{Limits, Reply, read_reply};
+use headcount_command::{Args, Batch, Plan, Session};
+use headcount_node::clock::unix_ms;
+use headcount_node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder, client_flag};
+use headcount_resp::{Protocol, Words};
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;

@@ -3,8 +3,8 @@
 use super::error::Failure;
 use super::json::ok;
 use super::routes::Commands;
-use crate::resp::info_text::{field, fields, numbered};
 use axum::response::Response;
+use headcount_resp::info_text::{field, fields, numbered};
 use serde_json::{Map, Value, json};
 
 /// Returns this node and its peers, with the state of each connection.

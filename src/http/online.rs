@@ -6,8 +6,8 @@ use super::json::{ok, text};
 use super::link::unexpected;
 use super::parameters::Path;
 use super::routes::Commands;
-use crate::client::Reply;
 use axum::response::Response;
+use headcount_client::Reply;
 use serde_json::json;
 
 /// Seconds after which a member expires unless the request has a `ttl`.

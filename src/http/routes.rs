@@ -13,7 +13,6 @@ use super::{
     accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
     overview, pages, problems, slow_log,
 };
-use crate::node::{InternalConnector, Node};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
 use axum::http::StatusCode;
@@ -21,6 +20,7 @@ use axum::http::request::Parts;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
+use headcount_node::{InternalConnector, Node};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use super::listener;
 use super::routes::App;
-use crate::net::tcp::{self, BindError};
-use crate::node::{InternalConnector, Node};
+use headcount_net::tcp::{self, BindError};
+use headcount_node::{InternalConnector, Node};
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;

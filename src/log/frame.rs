@@ -4,7 +4,7 @@
 //! which records are durable, which distinguishes damage from a torn tail. A gap stands for records
 //! that a repair had to leave out.
 
-use crate::base::codec::Reader;
+use headcount_base::codec::Reader;
 
 /// Length of a frame before its payload: checksum (4), payload length (4) and kind (1).
 pub(super) const HEAD_BYTES: usize = 9;

@@ -1,7 +1,7 @@
 //! The header at the beginning of every log segment and snapshot.
 
 use super::error::Problem;
-use crate::base::codec::Reader;
+use headcount_base::codec::Reader;
 
 /// Length of a header in bytes.
 pub const HEADER_BYTES: usize = 44;
@@ -99,7 +99,7 @@ impl Header {
         if is_valid { Ok(header) } else { Err(Problem::Invalid) }
     }
 
-    fn fields(mut reader: Reader<'_>) -> Result<Header, crate::base::codec::Malformed> {
+    fn fields(mut reader: Reader<'_>) -> Result<Header, headcount_base::codec::Malformed> {
         reader.array::<2>()?;
         let node = u32::from_le_bytes(reader.array()?);
         let incarnation = u64::from_le_bytes(reader.array()?);

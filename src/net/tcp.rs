@@ -1,6 +1,6 @@
 //! TCP listeners, for clients and for peers.
 
-use crate::config::BindAddress;
+use headcount_config::BindAddress;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};

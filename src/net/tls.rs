@@ -6,7 +6,7 @@ use super::certificates::{CertificateError, expires_s};
 use super::client_tls::provider;
 use super::identity::Identity;
 use super::verifier::{ClientVerifier, ServerVerifier};
-use crate::config::{Config, TlsAuthClients, TlsCluster, TlsFiles};
+use headcount_config::{Config, TlsAuthClients, TlsCluster, TlsFiles};
 use parking_lot::RwLock;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::server::VerifierBuilderError;

@@ -1,6 +1,6 @@
 //! The users of this node (ACL), and the log of requests that were denied.
 
-use crate::acl::{DEFAULT_USER, Denial, Log, LogEntry, Reason, User, Users};
+use headcount_acl::{DEFAULT_USER, Denial, Log, LogEntry, Reason, User, Users};
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::sync::Arc;

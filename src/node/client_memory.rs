@@ -97,7 +97,7 @@ fn is_over(total_bytes: i64, limit_bytes: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NewClient;
+    use crate::NewClient;
 
     fn client(clients: &Clients, bytes: usize) -> std::sync::Arc<ClientHandle> {
         let (addr, laddr) = (String::new(), String::new());

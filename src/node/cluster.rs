@@ -5,10 +5,10 @@ use super::cross_slot::CrossSlotCommands;
 use super::directory::Directory;
 use super::meetings::Meetings;
 use super::posts::Posts;
-use crate::replication::{
+use headcount_replication::{
     Collected, Engine, HandingOver, KnownTypes, Now, Progress, Readiness, SlotTable, Status, Vitals,
 };
-use crate::store::{Keyspace, SlotSet};
+use headcount_store::{Keyspace, SlotSet};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The current configuration. It is replaced as a whole. Threads keep a cached copy, which they
 //! read without a lock.
 
-use crate::config::Config;
+use headcount_config::Config;
 use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

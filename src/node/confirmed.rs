@@ -1,7 +1,7 @@
 //! Confirmation of writes by peers and by the disk, for WAIT and WAITAOF.
 //!
 //! Writes are identified by the numbered drain that contains them; see
-//! [`Progress`](crate::replication::Progress).
+//! [`Progress`](headcount_replication::Progress).
 
 use super::{Disk, Node};
 use std::future::pending;

@@ -2,11 +2,11 @@
 //! in, outcomes come out.
 
 use super::clock::{since_boot, unix_ms};
-use crate::base::Name;
-use crate::base::clock::{CheckedClock, MedianClock};
-use crate::paxos::operation::Request;
-use crate::paxos::router::{MembershipChange, MembershipChangeError, PeerId, Voter};
-use crate::paxos::{Counts, Outcome, Times};
+use headcount_base::Name;
+use headcount_base::clock::{CheckedClock, MedianClock};
+use headcount_paxos::operation::Request;
+use headcount_paxos::router::{MembershipChange, MembershipChangeError, PeerId, Voter};
+use headcount_paxos::{Counts, Outcome, Times};
 use parking_lot::{Condvar, Mutex};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -88,7 +88,7 @@ pub struct ConsensusFigures {
     /// Number of tokens in the registers that this node stores as a voter.
     pub tokens: usize,
     /// The proposer of each range; empty until all voters have met.
-    pub proposers: Vec<Option<crate::paxos::router::RangeProposer>>,
+    pub proposers: Vec<Option<headcount_paxos::router::RangeProposer>>,
     pub log_bytes: u64,
     pub fsyncs: u64,
 }

@@ -1,7 +1,7 @@
 //! Which nodes requests can be forwarded to. The peers' thread derives this from the failure
 //! detector, and serving threads read it, or wait for its changes, without the engine's lock.
 
-use crate::replication::{Engine, Health, Now, PeerStatus, Service};
+use headcount_replication::{Engine, Health, Now, PeerStatus, Service};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::watch;

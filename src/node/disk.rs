@@ -2,11 +2,11 @@
 //!
 //! The log receives changes in numbered drains: a drain collects every key that has changed since
 //! the one before. A reply that must not be lost waits until the drain with its changes is durable;
-//! [`Progress`](crate::replication::Progress) has the numbers.
+//! [`Progress`](headcount_replication::Progress) has the numbers.
 
 use super::cluster::Cluster;
 use super::snapshots::Snapshots;
-use crate::store::Keyspace;
+use headcount_store::Keyspace;
 use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -3,8 +3,8 @@
 //!
 //! A sender never waits. A client that reads too slowly for its inbox is closed instead.
 
-use crate::config::BufferLimit;
 use bytes::Bytes;
+use headcount_config::BufferLimit;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -2,8 +2,8 @@
 //! sockets, so that the HTTP server uses the permissions, locks and durability of any other client.
 //! Others are nodes that forward the commands of their own clients.
 
-use crate::net::{Socket, Stream};
-use crate::replication::handshake::Forwarder;
+use headcount_net::{Socket, Stream};
+use headcount_replication::handshake::Forwarder;
 use std::io;
 use std::os::unix::net::UnixStream;
 use tokio::sync::mpsc;

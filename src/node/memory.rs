@@ -1,7 +1,7 @@
 //! Memory use of the server, for INFO and MEMORY STATS.
 
 use super::Node;
-use crate::metrics::memory;
+use headcount_store::allocator;
 
 /// Memory use at one moment, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,16 +23,16 @@ impl Node {
     pub fn memory(&self) -> MemoryFigures {
         let clients = self.clients.all();
         MemoryFigures {
-            used_bytes: memory::used_bytes(),
-            peak_bytes: memory::peak_bytes(),
+            used_bytes: allocator::used_bytes(),
+            peak_bytes: allocator::peak_bytes(),
             startup_bytes: self.startup_bytes,
-            resident_bytes: memory::resident_bytes(),
+            resident_bytes: allocator::resident_bytes(),
             clients_bytes: clients.iter().map(|client| client.memory_bytes() as u64).sum(),
         }
     }
 
     /// Returns unused memory of the allocator to the system (MEMORY PURGE).
     pub fn purge_memory(&self) {
-        memory::purge();
+        allocator::purge();
     }
 }

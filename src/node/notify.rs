@@ -2,8 +2,8 @@
 //! client-side caching.
 
 use super::{ConfigCell, PubSub, Tracking};
-use crate::config::EventClasses;
-use crate::store::Observer;
+use headcount_config::EventClasses;
+use headcount_store::Observer;
 use std::sync::Arc;
 
 /// Publishes the events of the keyspace. They are not sent to peers: every node reports the

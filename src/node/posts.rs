@@ -1,7 +1,7 @@
 //! Published messages on their way to the other nodes. Delivery is best effort: each peer receives
 //! a message at most once.
 
-use crate::replication::Post;
+use headcount_replication::Post;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tokio::sync::Notify;

@@ -3,7 +3,7 @@
 //! because they are read each time they are needed.
 
 use super::Node;
-use crate::config::{Config, LogOutput};
+use headcount_config::{Config, LogOutput};
 
 /// The server cannot listen on the new addresses, and keeps the old ones. The reason has been
 /// logged.

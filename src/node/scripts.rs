@@ -4,9 +4,9 @@ mod running;
 
 pub use running::{Kind, NotKilled, Run, Running, Started};
 
-use crate::script::{Digest, Libraries, Script};
-use crate::store::Overrun;
 use hashbrown::HashMap;
+use headcount_script::{Digest, Libraries, Script};
+use headcount_store::Overrun;
 use parking_lot::RwLock;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -34,7 +34,7 @@ pub struct Scripts {
 /// The loaded function libraries, with the version of the stored data from which they were loaded.
 #[derive(Clone, Default)]
 pub struct Known {
-    /// The value of [`Keyspace::functions_version`](crate::store::Keyspace::functions_version) when
+    /// The value of [`Keyspace::functions_version`](headcount_store::Keyspace::functions_version) when
     /// they were loaded; `None` before the first load.
     pub version: Option<u64>,
     pub libraries: Arc<Libraries>,

@@ -109,7 +109,7 @@ pub fn shortened_text(text: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::{ClientHandle, NewClient};
+    use crate::{ClientHandle, NewClient};
 
     fn record(log: &SlowLog, max_len: usize, words: &[&str]) {
         let (addr, laddr) = ("1.2.3.4:5".to_owned(), String::new());

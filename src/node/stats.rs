@@ -6,8 +6,8 @@
 //! records the current sums as a baseline, which readers subtract.
 
 use super::rates::{Rates, Sample, Sampler};
-use crate::base::{LATENCY_BUCKETS, Latencies};
 use crossbeam::utils::CachePadded;
+use headcount_base::{LATENCY_BUCKETS, Latencies};
 use parking_lot::Mutex;
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use super::outbox::Outbox;
 use super::register::{Change, STAMP_AHEAD_MAX_MS, State};
 use super::settings::TokenLimits;
 use super::{Ballot, NodeId, Range, Version};
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -233,7 +233,7 @@ impl Acceptor {
     /// promises and accepts nothing for as long as the longest lease it ever granted.
     pub(super) fn start(&mut self, elapsed_ms: u64) {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::VotesRightAfterStart) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::VotesRightAfterStart) {
             return;
         }
         self.quiet_until_ms = elapsed_ms + self.longest_lease_ms;
@@ -358,7 +358,7 @@ impl Acceptor {
 
 fn discards_old_state() -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::StaleStateAfterRejoin) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::StaleStateAfterRejoin) {
         return false;
     }
     true
@@ -366,7 +366,7 @@ fn discards_old_state() -> bool {
 
 fn promises_count() -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::PromiseIgnored) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::PromiseIgnored) {
         return false;
     }
     true
@@ -456,7 +456,7 @@ impl RangeMemory {
 /// Returns the verdict on a version that must not be stored, or `None` if it may be stored.
 fn objection(version: Version, held: Option<Version>, floor: Version) -> Option<Verdict> {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::OlderVersionAccepted) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::OlderVersionAccepted) {
         return None;
     }
     match held {

@@ -5,8 +5,8 @@ use super::operation::{Deadline, Error, ExpireIf, Operation, Reply, Request, Set
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use super::settings::TokenLimits;
 use super::within;
-use crate::base::long_double::LongDouble;
-use crate::base::number::parse_i64;
+use headcount_base::long_double::LongDouble;
+use headcount_base::number::parse_i64;
 use std::sync::Arc;
 
 impl Request {
@@ -219,8 +219,8 @@ fn persist(state: &mut State, now_ms: u64) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::comparison::{Comparison, Relation};
-    use crate::paxos::operation::AddWithin;
+    use crate::operation::AddWithin;
+    use headcount_base::comparison::{Comparison, Relation};
 
     const NOW_MS: u64 = 1000;
 

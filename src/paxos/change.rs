@@ -8,7 +8,7 @@ use super::configuration::{Configuration, Member, QuorumError, VOTERS_MAX};
 use super::operation::{Operation, Reply};
 use super::register::Value;
 use super::wire::{decode_configuration, encode_configuration};
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::BTreeSet;
 use thiserror::Error;
 

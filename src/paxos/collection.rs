@@ -71,7 +71,7 @@ impl Collecting {
 /// Whether `has` holds for every voter, and no change of voters is in progress.
 pub(super) fn all(configuration: &Configuration, has: impl Fn(NodeId) -> bool) -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::QuorumCollects) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::QuorumCollects) {
         return configuration.can_write(has);
     }
     configuration.is_stable() && configuration.voters().into_iter().all(has)

@@ -1,7 +1,7 @@
 //! Voters and their quorums. Read and write quorums have separate sizes (Flexible Paxos).
 
 use super::NodeId;
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -156,7 +156,7 @@ impl Configuration {
     /// The sets in each of which a quorum is needed.
     fn sets(&self) -> impl Iterator<Item = &VoterSet> {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::NewVotersDecideAlone) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::NewVotersDecideAlone) {
             return std::iter::once(self.next.as_ref().unwrap_or(&self.current)).chain(&None);
         }
         std::iter::once(&self.current).chain(&self.next)
@@ -175,7 +175,7 @@ impl Configuration {
     /// or answers a read.
     pub fn can_read(&self, votes: impl Fn(NodeId) -> bool) -> bool {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::DisjointQuorums) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::DisjointQuorums) {
             return self.sets().all(|set| set.has(set.voters.len() - set.write, &votes));
         }
         self.sets().all(|set| set.has(set.read, &votes))

@@ -14,7 +14,7 @@ use super::settings::{Now, Settings};
 use super::shared::{Counts, OperationId, Outcome, Shared};
 use super::voters::Voters;
 use super::{Ballot, NodeId, ProcessId, Range, Times, Version};
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

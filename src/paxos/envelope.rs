@@ -1,10 +1,10 @@
-//! Messages between the [`Router`](crate::paxos::router::Router)s of two nodes.
+//! Messages between the [`Router`](crate::router::Router)s of two nodes.
 
-use crate::base::Name;
-use crate::paxos::configuration::Configuration;
-use crate::paxos::message::Message;
-use crate::paxos::operation::Request;
-use crate::paxos::{NodeId, Outcome};
+use crate::configuration::Configuration;
+use crate::message::Message;
+use crate::operation::Request;
+use crate::{NodeId, Outcome};
+use headcount_base::Name;
 
 /// A message between routers. Any envelope may be lost or reordered; all but `Forward` may also be
 /// delivered twice.

@@ -10,7 +10,7 @@ use super::acceptor::Acceptor;
 use super::configuration::Configuration;
 use super::message::Part;
 use super::{NodeId, Range};
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::BTreeSet;
 
 /// Maximum number of keys in a copy request.
@@ -117,7 +117,7 @@ impl Handover {
 
 fn is_skipped() -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::HandoverSkipped) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::HandoverSkipped) {
         return true;
     }
     false

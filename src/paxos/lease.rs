@@ -69,7 +69,7 @@ impl Lease {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::paxos::configuration::VoterSet;
+    use crate::configuration::VoterSet;
 
     #[test]
     fn a_holder_stops_before_voters_do() {

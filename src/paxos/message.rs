@@ -4,7 +4,7 @@ use super::collection::Step;
 use super::configuration::Configuration;
 use super::register::{Change, State};
 use super::{Ballot, Range, Version};
-use crate::base::Name;
+use headcount_base::Name;
 use std::sync::Arc;
 
 /// Everything that one process has to say to another at one moment.

@@ -2,9 +2,9 @@
 
 use super::register::Value;
 use super::tokens::Token;
-use crate::base::comparison::Comparison;
-use crate::base::limit::{LimitRequest, Portion};
-use crate::base::throttle::ThrottleRequest;
+use headcount_base::comparison::Comparison;
+use headcount_base::limit::{LimitRequest, Portion};
+use headcount_base::throttle::ThrottleRequest;
 
 /// Condition of SET.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -72,9 +72,9 @@ pub enum Operation {
     /// INCREX BYINT. Replies with the new value and the increment that was applied.
     AddWithin(AddWithin),
     /// INCREX BYFLOAT. Replies as [`AddWithin`](Operation::AddWithin) does; numbers are given as
-    /// the bits of a [`LongDouble`](crate::base::long_double::LongDouble).
+    /// the bits of a [`LongDouble`](headcount_base::long_double::LongDouble).
     AddFloatWithin(AddWithin<u128>),
-    /// LIMIT. Replies with the four numbers of an [`Answer`](crate::base::limit::Answer), separated
+    /// LIMIT. Replies with the four numbers of an [`Answer`](headcount_base::limit::Answer), separated
     /// by spaces.
     Take {
         request: LimitRequest,

@@ -71,11 +71,11 @@ impl Outbox {
     pub(super) fn send_when_durable(&mut self, to: NodeId, part: Part) {
         let after = self.latest_batch();
         #[cfg(debug_assertions)]
-        let after = match crate::base::planted::is(crate::base::planted::Bug::RepliedBeforeDurable)
-        {
-            true => Position(0),
-            false => after,
-        };
+        let after =
+            match headcount_base::planted::is(headcount_base::planted::Bug::RepliedBeforeDurable) {
+                true => Position(0),
+                false => after,
+            };
         if after <= self.durable {
             self.send(to, part);
         } else if self.waiting.len() < WAITING_PARTS_MAX {
@@ -134,8 +134,8 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::paxos::Range;
-    use crate::paxos::{Ballot, message::RequestId};
+    use crate::Range;
+    use crate::{Ballot, message::RequestId};
 
     fn part(count: u64) -> Part {
         let request = RequestId { start: 1, count };

@@ -1,6 +1,6 @@
 //! Ranges of key slots. A ballot is promised for a whole range.
 
-use crate::base::{KEY_SLOTS, key_slot};
+use headcount_base::{KEY_SLOTS, key_slot};
 
 /// Number of ranges. It is fixed and does not depend on the nodes.
 pub const RANGES: usize = 256;

@@ -52,7 +52,7 @@ impl State {
     /// tombstone is chosen.
     pub fn is_overdue(&self, now_ms: u64) -> bool {
         #[cfg(debug_assertions)]
-        let now_ms = if crate::base::planted::is(crate::base::planted::Bug::ClockNotChecked) {
+        let now_ms = if headcount_base::planted::is(headcount_base::planted::Bug::ClockNotChecked) {
             now_ms.max(self.stamp_ms)
         } else {
             now_ms
@@ -165,7 +165,7 @@ pub enum Change {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::paxos::{NodeId, ProcessId};
+    use crate::{NodeId, ProcessId};
 
     fn version(round: u64, seq: u64) -> Version {
         let process = ProcessId { node: NodeId(1), start: 1 };

@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Now {
     /// Unix time, by which keys expire. It may go back. The driver checks it against the other
-    /// nodes' clocks ([`CheckedClock`](crate::base::clock::CheckedClock)), so that one wrong clock
+    /// nodes' clocks ([`CheckedClock`](headcount_base::clock::CheckedClock)), so that one wrong clock
     /// has no effect.
     pub unix_ms: u64,
     /// Milliseconds since a moment before the start of the process, including the time that the

@@ -1,7 +1,7 @@
 //! Latencies of quorums, for INFO only.
 
 use super::settings::Now;
-use crate::base::Latencies;
+use headcount_base::Latencies;
 use std::hash::{Hash, Hasher};
 
 /// Latencies measured per register, from the first request on.

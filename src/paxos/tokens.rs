@@ -73,7 +73,7 @@ impl Tokens {
 
     pub(super) fn remember(&mut self, token: &Token, reply: &Reply, stamp_ms: u64) {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::TokensForgotten) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::TokensForgotten) {
             return;
         }
         self.0.push_back(Remembered { token: token.clone(), reply: reply.clone(), stamp_ms });

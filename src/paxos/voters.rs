@@ -10,7 +10,7 @@ use super::proposer::Pending;
 use super::settings::Now;
 use super::shared::{OperationId, Outcome};
 use super::{Engine, NodeId, Range};
-use crate::base::Name;
+use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// Maximum number of keys that this process copies at a time for other voters, which request the

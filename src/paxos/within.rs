@@ -3,8 +3,8 @@
 use super::apply::{move_deadline, text, write};
 use super::operation::{AddWithin, Deadline, Error, Reply};
 use super::register::{State, Value};
-use crate::base::bounded::{Amount, Bounds, Step, add_within};
-use crate::base::long_double::LongDouble;
+use headcount_base::bounded::{Amount, Bounds, Step, add_within};
+use headcount_base::long_double::LongDouble;
 
 /// A number type that INCREX supports.
 pub(super) trait Counted: Amount {

@@ -1,7 +1,7 @@
 //! The addresses at which this node asks peers and clients to connect.
 
-use crate::config::{Announce, Config, peer_address};
-use crate::replication::ClientAddress;
+use headcount_config::{Announce, Config, peer_address};
+use headcount_replication::ClientAddress;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 

@@ -2,10 +2,10 @@
 
 use super::shared::{Link, Shared};
 use super::wire::LinkError;
-use crate::node::Consensus;
-use crate::paxos::router::PeerId;
-use crate::replication::SealedFrame;
-use crate::replication::message::KIND_ENVELOPES;
+use headcount_node::Consensus;
+use headcount_paxos::router::PeerId;
+use headcount_replication::SealedFrame;
+use headcount_replication::message::KIND_ENVELOPES;
 use std::future::pending;
 
 /// Completes when envelopes wait to be sent. Never completes on a node without linearizable keys.

@@ -5,7 +5,7 @@
 
 use super::shared::Link;
 use super::wire::LinkError;
-use crate::replication::Frame;
+use headcount_replication::Frame;
 use std::collections::VecDeque;
 use std::time::Duration;
 

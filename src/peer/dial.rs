@@ -3,9 +3,9 @@
 use super::shared::{Link, Shared};
 use super::wire::{LinkError, Wire};
 use super::{outgoing, secure};
-use crate::config::{Config, TlsCluster};
-use crate::replication::Refusal;
-use crate::replication::handshake::{HandshakeClient, HandshakeError};
+use headcount_config::{Config, TlsCluster};
+use headcount_replication::Refusal;
+use headcount_replication::handshake::{HandshakeClient, HandshakeError};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,6 @@
 //! The two halves of a peer's socket, for one task that watches it and writes to it.
 
-use crate::net::Stream;
+use headcount_net::Stream;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};

@@ -1,7 +1,7 @@
 //! The identity of a node, kept in `dir` so that it survives a restart.
 
-use crate::config::Config;
-use crate::replication::Settings;
+use headcount_config::Config;
+use headcount_replication::Settings;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

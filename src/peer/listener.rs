@@ -2,9 +2,9 @@
 
 use super::pending::{PendingPeers, Place};
 use super::shared::Shared;
-use crate::config::Config;
-use crate::net::tcp::{self, BindError};
-use crate::replication::handshake::is_short;
+use headcount_config::Config;
+use headcount_net::tcp::{self, BindError};
+use headcount_replication::handshake::is_short;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;

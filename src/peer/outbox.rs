@@ -1,7 +1,7 @@
 //! The frames that are being written to a socket.
 
-use crate::replication::SealedFrame;
 use bytes::{Buf, Bytes};
+use headcount_replication::SealedFrame;
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
@@ -59,7 +59,7 @@ impl Buf for Outbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::FrameReader;
+    use headcount_replication::FrameReader;
 
     #[test]
     fn frames_leave_in_order_however_the_socket_takes_them() {

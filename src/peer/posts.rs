@@ -4,9 +4,9 @@
 
 use super::shared::{Link, Shared};
 use super::wire::LinkError;
-use crate::node::Space;
-use crate::replication::message::KIND_POSTS;
-use crate::replication::{Fault, Post, SealedFrame};
+use headcount_node::Space;
+use headcount_replication::message::KIND_POSTS;
+use headcount_replication::{Fault, Post, SealedFrame};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.

@@ -1,9 +1,9 @@
 //! TLS on connections between peers, as `tls-cluster` configures it.
 
 use super::wire::LinkError;
-use crate::config::TlsCluster;
-use crate::net::{Contexts, PeerContexts, Stream};
-use crate::node::Node;
+use headcount_config::TlsCluster;
+use headcount_net::{Contexts, PeerContexts, Stream};
+use headcount_node::Node;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 

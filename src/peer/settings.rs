@@ -2,11 +2,11 @@
 
 use super::announce;
 use super::identity::{Identity, IdentityError, IdentityFile};
-use crate::base::Replica;
-use crate::config::{AppendFsync, Config};
-use crate::node::Cluster;
-use crate::node::clock::unix_ms;
-use crate::replication::{Engine, Now, Settings};
+use headcount_base::Replica;
+use headcount_config::{AppendFsync, Config};
+use headcount_node::Cluster;
+use headcount_node::clock::unix_ms;
+use headcount_replication::{Engine, Now, Settings};
 use std::num::NonZeroU32;
 
 /// Interval at which local writes are drained into a batch.

@@ -3,10 +3,10 @@
 
 use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
-use crate::config::Config;
-use crate::node::{Cluster, InternalConnector, Node};
-use crate::replication::{Engine, Fault, LinkId, Now, SealedFrame};
-use crate::store::{Keyspace, ScriptsBlocked};
+use headcount_config::Config;
+use headcount_node::{Cluster, InternalConnector, Node};
+use headcount_replication::{Engine, Fault, LinkId, Now, SealedFrame};
+use headcount_store::{Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -314,9 +314,9 @@ impl Drop for Link {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::Disk;
-    use crate::peer::settings::{NodeIdentity, settings};
-    use crate::store::ChangeHistory;
+    use crate::settings::{NodeIdentity, settings};
+    use headcount_node::Disk;
+    use headcount_store::ChangeHistory;
 
     fn engine(node: u32, now: Now) -> Engine {
         let address = format!("node-{node}:7000");

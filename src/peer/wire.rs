@@ -1,12 +1,12 @@
 //! A peer's socket as a sequence of frames, and the handshake on it.
 
 use super::outbox::Outbox;
-use crate::net::{Stream, failure_text};
-use crate::replication::handshake::{
+use headcount_net::{Stream, failure_text};
+use headcount_replication::handshake::{
     Acceptor, Challenged, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
     HandshakeError, Proven, Purpose, Rejected,
 };
-use crate::replication::{
+use headcount_replication::{
     Fault, Frame, FrameError, FrameReader, Greeting, Refusal, Resume, SealedFrame,
 };
 use std::io;

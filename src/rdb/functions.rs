@@ -44,7 +44,7 @@ pub fn read_functions(payload: &[u8]) -> Result<Vec<Vec<u8>>, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rdb::input::CRC;
+    use crate::input::CRC;
 
     #[test]
     fn libraries_come_back() {

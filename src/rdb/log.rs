@@ -5,7 +5,7 @@ use super::error::{Damage, Problem};
 use super::input::{Input, Result, Source};
 use super::reader::Reader;
 use super::text::TEXT_BYTES_MAX;
-use crate::base::number::parse_u64;
+use headcount_base::number::parse_u64;
 use std::ops::Range;
 
 /// Beginning of a timestamp line.

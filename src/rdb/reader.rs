@@ -7,7 +7,7 @@ use super::kind::{Kind, ModuleName};
 use super::skip::Skipped;
 use super::types::{Dialect, Type, type_of};
 use super::value::{Element, Encoding, ValueReader};
-use crate::base::number::{parse_i64, parse_u64};
+use headcount_base::number::{parse_i64, parse_u64};
 
 /// RDB versions of Redis 1.0 to 8.12.
 pub const REDIS_VERSIONS: std::ops::RangeInclusive<u32> = 1..=17;

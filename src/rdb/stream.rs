@@ -1,7 +1,7 @@
 //! Streams in RDB files: nodes with entries, then the groups with their consumers, and since Redis
 //! 8.6 the tokens of idempotent entries.
 
-use crate::base::EntryId;
+use headcount_base::EntryId;
 
 /// Layouts of streams. Each version extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +18,7 @@ pub enum StreamForm {
 pub enum StreamElement<'a> {
     Entry {
         id: EntryId,
-        /// Names and values in turn, each as [`put_bytes`](crate::base::codec::put_bytes) writes
+        /// Names and values in turn, each as [`put_bytes`](headcount_base::codec::put_bytes) writes
         /// it.
         fields: &'a [u8],
     },

@@ -2,9 +2,9 @@
 
 use super::error::Problem;
 use super::packed::{Format, ListpackWriter, Packed};
-use crate::base::EntryId;
-use crate::base::codec::{Reader, put_bytes};
-use crate::base::number::parse_i64;
+use headcount_base::EntryId;
+use headcount_base::codec::{Reader, put_bytes};
+use headcount_base::number::parse_i64;
 
 /// Flags of an entry.
 const DELETED: i64 = 1;

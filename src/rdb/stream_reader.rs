@@ -4,7 +4,7 @@ use super::error::{Damage, Problem};
 use super::input::{Input, Result, Source};
 use super::stream::{StreamElement, StreamForm};
 use super::stream_node::Node;
-use crate::base::EntryId;
+use headcount_base::EntryId;
 use std::collections::BTreeMap;
 
 /// What is known of an entry that waits for acknowledgement: the time of its last delivery, and the

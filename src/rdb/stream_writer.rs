@@ -3,7 +3,7 @@
 use super::stream::StreamElement;
 use super::stream_node::write_node;
 use super::writer::{write_length, write_text};
-use crate::base::EntryId;
+use headcount_base::EntryId;
 use std::collections::BTreeMap;
 
 /// A group as it is written.

@@ -5,7 +5,7 @@ use super::error::{Damage, Problem};
 use super::input::{Input, Result, Source};
 use super::packed::{Format, Packed};
 use super::value::{TemplateForm, packed};
-use crate::base::number::parse_u64;
+use headcount_base::number::parse_u64;
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::skip::Skipped;
 use super::stream::{StreamElement, StreamForm};
 use super::stream_reader::StreamReader;
 use super::template::{Templated, Templates};
-use crate::base::number::parse_i64;
+use headcount_base::number::parse_i64;
 
 /// An element of a value.
 #[derive(Clone, Copy, Debug, PartialEq)]

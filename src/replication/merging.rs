@@ -3,11 +3,11 @@
 use super::caller::Now;
 use super::groups::{Sender, SlotTable};
 use super::wire::batch::Received;
-use crate::base::hash::hash_name;
+use headcount_base::hash::hash_name;
 #[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::base::{Name, key_slot};
-use crate::store::{KeyRef, Keyspace, Readers};
+use headcount_base::planted::{self, Bug};
+use headcount_base::{Name, key_slot};
+use headcount_store::{KeyRef, Keyspace, Readers};
 use smallvec::SmallVec;
 
 /// Number of keys whose entries are prefetched before the first of them is merged.

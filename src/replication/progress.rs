@@ -1,7 +1,7 @@
 //! How far peers have confirmed this node's writes. WAIT and WAITAOF read this without the engine's
 //! lock.
 
-use crate::store::Keyspace;
+use headcount_store::Keyspace;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -63,7 +63,7 @@ impl Settings {
             epoch: 1,
             incarnation: 1,
             address: "a:1".to_owned(),
-            group: crate::base::FIRST_GROUP.to_owned(),
+            group: headcount_base::FIRST_GROUP.to_owned(),
             seeds: Vec::new(),
             tick_ms: 5,
             window_bytes: 1 << 20,

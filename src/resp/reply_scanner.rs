@@ -1,6 +1,6 @@
 //! Finds where replies end, so that they can be forwarded without being decoded.
 
-use crate::base::number::parse_i64;
+use headcount_base::number::parse_i64;
 
 /// Finds the end of a reply that arrives in pieces.
 #[derive(Clone, Copy, Debug)]

@@ -11,7 +11,7 @@
 use memchr::memchr2;
 
 use super::{Limits, ProtocolError, inline, whole};
-use crate::base::number::parse_i64;
+use headcount_base::number::parse_i64;
 
 /// Length of a line ending. Like Redis, the parser does not verify the second byte, nor either byte
 /// after an argument.

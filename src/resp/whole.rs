@@ -74,7 +74,7 @@ fn header(buf: &[u8], at: usize, kind: u8) -> Option<(usize, usize)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::RequestParser;
+    use crate::RequestParser;
     use proptest::prelude::*;
 
     /// Parses `input` in a single pass where that is possible, or only in steps. Returns the

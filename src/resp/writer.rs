@@ -1,6 +1,6 @@
 //! Writes replies in RESP2 or RESP3, depending on the connection.
 
-use crate::base::double::format_f64;
+use headcount_base::double::format_f64;
 
 /// Line ending of the protocol.
 const CRLF: &[u8] = b"\r\n";

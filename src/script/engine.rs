@@ -10,8 +10,8 @@ use super::outcome::{Raised, function, raise, text};
 use super::random::Random;
 use super::to_reply::{ToReply, failure_of};
 use super::{Digest, Failure, Host, Library, Script, bits, msgpack, packing, strings};
-use crate::resp::Protocol;
 use hashbrown::HashMap;
+use headcount_resp::Protocol;
 use mlua::chunk::ChunkMode;
 use mlua::debug::HookTriggers;
 use mlua::{

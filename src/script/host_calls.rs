@@ -9,7 +9,7 @@ use super::interrupt::Interrupt;
 use super::memory_limit::Unlimited;
 use super::outcome::raise;
 use super::{Failure, Host};
-use crate::resp::{Protocol, Span};
+use headcount_resp::{Protocol, Span};
 use mlua::{Lua, MultiValue, Result, Table, Value};
 use scoped_tls_hkt::scoped_thread_local;
 use std::cell::{Cell, RefCell};

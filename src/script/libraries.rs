@@ -104,7 +104,7 @@ impl Libraries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::script::FunctionFlags;
+    use crate::FunctionFlags;
 
     fn loaded(name: &str, functions: &[&str]) -> Arc<LoadedLibrary> {
         let library = Library::new(format!("#!lua name={name}\n").as_bytes()).expect("a library");

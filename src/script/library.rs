@@ -2,7 +2,7 @@
 
 use super::ScriptFlags;
 use super::text::{Digest, digest_of};
-use crate::config::split_words;
+use headcount_config::split_words;
 
 const BAD_NAME: &str = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 

@@ -2,7 +2,7 @@
 
 use super::library::{FunctionFlags, Registered, read_name};
 use super::{Digest, Engine, Failure, Library};
-use crate::script::engine::plain;
+use crate::engine::plain;
 use hashbrown::HashMap;
 use mlua::chunk::ChunkMode;
 use mlua::{Function, Result, Table, Value};

@@ -2,7 +2,7 @@
 
 use super::Failure;
 use super::interrupt::Interrupt;
-use crate::resp::{Protocol, ReplyWriter};
+use headcount_resp::{Protocol, ReplyWriter};
 use mlua::{Result, Table, Value};
 
 /// Maximum nesting of tables. Redis reports this error when Lua's stack is exhausted.

@@ -10,12 +10,12 @@
 use super::listeners::Arrival;
 use super::listening::Listening;
 use super::workers::{Accepted, Caller, ClientRegistration, Workers};
-use crate::config::Config;
-use crate::net::{Stream, tcp};
-use crate::node::clients::flag;
-use crate::node::clock::unix_ms;
-use crate::node::{CachedConfig, InternalClient, NewClient, Node, Origin, Recorder};
-use crate::replication::handshake::Forwarder;
+use headcount_config::Config;
+use headcount_net::{Stream, tcp};
+use headcount_node::clients::flag;
+use headcount_node::clock::unix_ms;
+use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, Recorder};
+use headcount_replication::handshake::Forwarder;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ impl Acceptor {
             Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
             Origin::Monitoring(addr) => self
                 .register(addr, String::new(), false)
-                .inspect(|it| it.client.set_flag(crate::node::client_flag::MONITORING, true))
+                .inspect(|it| it.client.set_flag(headcount_node::client_flag::MONITORING, true))
                 .map(client),
             Origin::Node(Forwarder { node, is_link: true }) => Some(Caller::Link(node)),
             Origin::Node(Forwarder { node, is_link: false }) => {

@@ -1,6 +1,6 @@
 //! Events other than those of its socket that wake a client's connection.
 
-use crate::node::{ClientHandle, Node};
+use headcount_node::{ClientHandle, Node};
 use std::task::{Context, Poll, Waker};
 
 /// Wakes a connection when its client is killed, when its inbox has messages, or when the server

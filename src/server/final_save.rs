@@ -3,8 +3,8 @@
 //! Clients are served until the snapshot is written, and the writes that it misses are
 //! logged. If saving fails, the server keeps running, as Redis does.
 
-use crate::config::OnSignal;
-use crate::node::{Node, ShutdownRequest};
+use headcount_config::OnSignal;
+use headcount_node::{Node, ShutdownRequest};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@
 //! writes the same few cache lines over and over.
 
 use super::requests::Requests;
-use crate::command::Plan;
+use headcount_command::Plan;
 
 /// Maximum number of bytes in one read.
 pub const READ_BYTES: usize = 64 * 1024;

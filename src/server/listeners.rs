@@ -1,9 +1,9 @@
 //! The sockets that the server listens on for clients.
 
 use super::unix_socket::UnixSocket;
-use crate::config::Config;
-use crate::net::Stream;
-use crate::net::tcp::{self, Address, BindError};
+use headcount_config::Config;
+use headcount_net::Stream;
+use headcount_net::tcp::{self, Address, BindError};
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 //! them from any thread.
 
 use super::listeners::{Arrival, ListenError, Listeners};
-use crate::config::Config;
+use headcount_config::Config;
 use parking_lot::Mutex;
 use std::future::{Future, poll_fn};
 use std::io;

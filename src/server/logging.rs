@@ -2,9 +2,9 @@
 
 use super::log_file::LogFile;
 use super::syslog;
-use crate::base::OneLine;
-use crate::config::{Config, LogFormat, LogLevel, LogOutput};
 use crossbeam::atomic::AtomicCell;
+use headcount_base::OneLine;
+use headcount_config::{Config, LogFormat, LogLevel, LogOutput};
 use std::fmt;
 use std::io;
 use std::path::PathBuf;

@@ -4,8 +4,8 @@
 //! write a snapshot nor reach its peers, so some are kept in reserve.
 
 use super::workers::thread_count;
-use crate::config::Config;
-use crate::http::{CONNECTIONS_MAX, PLACES_MAX};
+use headcount_config::Config;
+use headcount_http::{CONNECTIONS_MAX, PLACES_MAX};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors for listeners, the log and snapshots.

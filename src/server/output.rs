@@ -1,6 +1,6 @@
 //! Output that a client has not received yet, and its limits.
 
-use crate::config::BufferLimit;
+use headcount_config::BufferLimit;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;

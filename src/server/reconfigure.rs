@@ -2,10 +2,10 @@
 
 use super::listening::Listening;
 use super::open_files;
-use crate::config::{Config, LogOutput};
-use crate::disk::{DiskThread, Files};
-use crate::node::{CannotListen, Node, Reconfigure};
-use crate::peer::make_standalone_cluster;
+use headcount_config::{Config, LogOutput};
+use headcount_disk::{DiskThread, Files};
+use headcount_node::{CannotListen, Node, Reconfigure};
+use headcount_peer::make_standalone_cluster;
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 

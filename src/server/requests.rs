@@ -1,8 +1,8 @@
 //! The requests of a pipeline. They are parsed in place, as spans of the input buffer, so that
 //! nothing is copied or allocated per request.
 
-use crate::command::Args;
-use crate::resp::{Limits, ProtocolError, RequestParser, Span};
+use headcount_command::Args;
+use headcount_resp::{Limits, ProtocolError, RequestParser, Span};
 
 /// Number of spans whose memory is kept between batches.
 const KEPT_SPANS: usize = 16 * 1024;

@@ -3,9 +3,9 @@
 //! If the running script exceeds `busy-reply-threshold`, clients whose scripts have not begun are
 //! answered with BUSY.
 
-use crate::command::{Batch, ScriptDone, ScriptRequest};
-use crate::node::clock::unix_ms;
-use crate::node::{CachedConfig, Node};
+use headcount_command::{Batch, ScriptDone, ScriptRequest};
+use headcount_node::clock::unix_ms;
+use headcount_node::{CachedConfig, Node};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::AcqRel, Ordering::Acquire};
@@ -125,11 +125,11 @@ impl Scripts {
     }
 }
 
-fn busy(node: &Node, protocol: crate::resp::Protocol) -> ScriptDone {
+fn busy(node: &Node, protocol: headcount_resp::Protocol) -> ScriptDone {
     let mut reply = Vec::new();
-    let text = crate::command::busy(node);
+    let text = headcount_command::busy(node);
     node.stats.error(text);
-    crate::resp::ReplyWriter::new(&mut reply, protocol).error(text);
+    headcount_resp::ReplyWriter::new(&mut reply, protocol).error(text);
     ScriptDone { reply, wrote: 0, dumped: 0, closes: false, moved: None }
 }
 

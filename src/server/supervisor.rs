@@ -1,8 +1,8 @@
 //! Notifies the service manager that started this process when the server is ready and when it
 //! stops (`supervised`).
 
-use crate::config::Supervised;
-use crate::node::Node;
+use headcount_config::Supervised;
+use headcount_node::Node;
 use sd_notify::NotifyState;
 use std::env::var_os;
 use std::sync::Arc;

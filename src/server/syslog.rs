@@ -1,6 +1,6 @@
 //! Sends log messages to the system's logger (`syslog-enabled`), in the format of RFC 3164.
 
-use crate::config::Config;
+use headcount_config::Config;
 use std::io::{self, Write};
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};

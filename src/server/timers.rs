@@ -1,12 +1,12 @@
 //! Periodic tasks of the server: expiry, eviction, statistics, and idle clients.
 
-use crate::command::blocking;
-use crate::command::script::look_at_functions;
-use crate::config::Config;
-use crate::metrics::memory;
-use crate::node::clock::unix_ms;
-use crate::node::{ClientHandle, Node};
-use crate::store::{Retries, Room};
+use headcount_command::blocking;
+use headcount_command::script::look_at_functions;
+use headcount_config::Config;
+use headcount_node::clock::unix_ms;
+use headcount_node::{ClientHandle, Node};
+use headcount_store::allocator;
+use headcount_store::{Retries, Room};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -200,7 +200,7 @@ async fn sample(node: Arc<Node>) {
         let config = node.config();
         node.clients.measure_all(config.maxmemory_clients.of(config.maxmemory_bytes));
         let limit_bytes = config.maxmemory_bytes;
-        let counted_bytes = memory::used_bytes().saturating_sub(node.log_buffer_bytes());
+        let counted_bytes = allocator::used_bytes().saturating_sub(node.log_buffer_bytes());
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
         node.background.record_memory_excess(over, std::time::Instant::now());
     }
@@ -232,7 +232,7 @@ fn close_idle_for(node: &Node, timeout_ms: u64) {
 /// Whether a client is idle. Monitors and subscribers only receive, and a client whose command
 /// waits is not idle either. For a client of another node, that node decides.
 fn is_idle(client: &ClientHandle, now_ms: u64, timeout_ms: u64) -> bool {
-    use crate::node::clients::flag::{AWAITS_REPLY, BLOCKED, FORWARDED, MONITOR, PUBSUB};
+    use headcount_node::clients::flag::{AWAITS_REPLY, BLOCKED, FORWARDED, MONITOR, PUBSUB};
     // The flags are read first, because the end of a wait sets the time and then clears its flag.
     if client.has(MONITOR | BLOCKED | AWAITS_REPLY | PUBSUB | FORWARDED) {
         return false;
@@ -244,8 +244,8 @@ fn is_idle(client: &ClientHandle, now_ms: u64, timeout_ms: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NewClient;
-    use crate::node::clients::flag;
+    use headcount_node::NewClient;
+    use headcount_node::clients::flag;
 
     #[test]
     fn only_who_could_speak_is_idle() {

@@ -1,7 +1,7 @@
 //! What a connection reads requests from and writes replies to.
 
 use super::link::ServedChannel;
-use crate::net::Stream;
+use headcount_net::Stream;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};

@@ -1,8 +1,8 @@
 //! The Unix socket that clients connect to (`unixsocket`), and its file.
 
 use super::listeners::ListenError;
-use crate::base::OneLine;
-use crate::config::Config;
+use headcount_base::OneLine;
+use headcount_config::Config;
 use socket2::{Domain, SockAddr, Socket, Type};
 use std::fmt::Write;
 use std::fs;

@@ -6,10 +6,10 @@ use super::io_buffers::IoBuffers;
 use super::link::{Executor, Links, ServedChannel};
 use super::scripts::Scripts;
 use super::transport::Transport;
-use crate::config::Config;
-use crate::metrics::memory;
-use crate::net::{Socket, Stream};
-use crate::node::{CachedConfig, ClientHandle, Node, Recorder};
+use headcount_config::Config;
+use headcount_net::{Socket, Stream};
+use headcount_node::{CachedConfig, ClientHandle, Node, Recorder};
+use headcount_store::allocator;
 use rustls::ServerConfig;
 use std::cell::RefCell;
 use std::io;
@@ -260,11 +260,11 @@ impl Surplus {
     /// memory that the calling thread has allocated.
     fn return_to_system(&mut self) {
         let surplus_bytes = Surplus::bytes();
-        let is_much = surplus_bytes > memory::used_bytes() / 8;
+        let is_much = surplus_bytes > allocator::used_bytes() / 8;
         let step_bytes = SURPLUS_STEP_BYTES.max(self.left_bytes / 8);
         let is_news = surplus_bytes > self.left_bytes + step_bytes;
         if is_much && (is_news || self.again) {
-            memory::purge();
+            allocator::purge();
             self.left_bytes = Surplus::bytes();
             self.again = is_news;
         } else {
@@ -276,7 +276,7 @@ impl Surplus {
     }
 
     fn bytes() -> u64 {
-        memory::resident_bytes().saturating_sub(memory::used_bytes())
+        allocator::resident_bytes().saturating_sub(allocator::used_bytes())
     }
 }
 

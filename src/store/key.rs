@@ -1,6 +1,6 @@
 //! How the store names a key, and the databases that clients cannot select.
 
-use crate::base::hash::hash_name;
+use headcount_base::hash::hash_name;
 
 /// A key of a database, with its hash computed once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use crate::clients::ask;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{eventually, print};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::time::Duration;
 
 fn subscriber(cluster: &Cluster, node: usize, command: &[&str]) -> Client {

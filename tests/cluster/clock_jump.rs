@@ -2,7 +2,7 @@
 //! with a message where it is missing.
 
 use crate::support::{self, PATIENCE, Server, eventually, free_port, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 
 use crate::support::topology::shown_ports;
 use crate::support::{Server, eventually, free_port, print, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::time::{Duration, Instant};
 
 /// Starts a node with this id that knows these peers. Returns it with its cluster port.

@@ -10,7 +10,7 @@ mod permissions;
 mod upgrade;
 mod waiting;
 
-use headcount::client::Client;
+use headcount_client::Client;
 
 use crate::groups::{give, start_with};
 use crate::nodes::Cluster;

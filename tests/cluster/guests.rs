@@ -3,7 +3,7 @@
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{Running, Server, eventually, program, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::process::{Command, Stdio};
 
 /// What a guest does on node 1 while node 0 has not heard of it, nor node 1 of node 0.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use headcount::client::Client;
+use headcount_client::Client;
 
 use crate::clients::{ask, tell};
 use crate::nodes::Cluster;

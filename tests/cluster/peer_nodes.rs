@@ -2,7 +2,7 @@
 
 use crate::old_copies::copy;
 use crate::support::{Server, eventually, free_port, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use rustix::process::Signal;
 use std::time::Duration;
 

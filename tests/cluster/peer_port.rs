@@ -5,8 +5,8 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
 use crate::support::{PATIENCE, Server, eventually, free_port};
-use headcount::replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
-use headcount::replication::{Frame, FrameReader, Greeting, SealedFrame};
+use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
+use headcount_replication::{Frame, FrameReader, Greeting, SealedFrame};
 use rustix::process::Signal;
 
 /// Maximum duration of a handshake.
@@ -96,11 +96,11 @@ fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
         epoch: 1,
         incarnation: 1,
         address,
-        clients: headcount::replication::ClientAddress::default(),
+        clients: headcount_replication::ClientAddress::default(),
         connection: 1,
         databases: 16,
         met: Vec::new(),
-        run: headcount::replication::Run::default(),
+        run: headcount_replication::Run::default(),
         kept: 0,
         epochs: Vec::new(),
         is_outdated: false,

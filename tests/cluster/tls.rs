@@ -2,7 +2,7 @@
 
 use crate::support::certificates::Authority;
 use crate::support::{Server, eventually, free_port, print, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use rustix::process::Signal;
 
 /// Starts a node that knows the first, with its log in the file `log`.

@@ -2,7 +2,7 @@
 //! scenario runs against Headcount and redis-server.
 
 use crate::support::{Kind, Server, against_both, eventually, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,7 @@
 //! A full mesh of engines, with one link that can be slow.
 
 use super::{Node, at, deliver, dial};
-use headcount::replication::{LinkId, Refusal, SealedFrame};
+use headcount_replication::{LinkId, Refusal, SealedFrame};
 use std::collections::VecDeque;
 
 const NODES_MAX: usize = 1_000;

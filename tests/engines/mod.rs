@@ -5,12 +5,12 @@
 
 pub mod mesh;
 
-use headcount::base::Replica;
-use headcount::crdt::Key;
-use headcount::replication::{
+use headcount_base::Replica;
+use headcount_crdt::Key;
+use headcount_replication::{
     Engine, FrameReader, LinkId, Now, Refusal, ReplicaState, SealedFrame, Settings,
 };
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
 pub const WINDOW_BYTES: usize = 64 << 20;
 

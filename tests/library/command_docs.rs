@@ -7,10 +7,10 @@
 mod differences;
 
 use differences::DIFFERENT;
-use headcount::command::registry::{self, Entry};
-use headcount::command::server::command::arguments::{Argument, arguments};
-use headcount::command::server::command::facts;
-use headcount::command::table::{KeySpec, Place};
+use headcount_command::registry::{self, Entry};
+use headcount_command::server::command::arguments::{Argument, arguments};
+use headcount_command::server::command::facts;
+use headcount_command::table::{KeySpec, Place};
 use std::collections::{BTreeMap, BTreeSet};
 
 const REDIS: &str = include_str!("../fixtures/redis_docs.txt");

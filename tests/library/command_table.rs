@@ -4,10 +4,10 @@
 //! Each line of the fixture is a command or subcommand: name, arity, flags, first key, last key,
 //! step, ACL categories, tips.
 
-use headcount::command::registry::{self, Entry};
-use headcount::command::table::Command;
-use headcount::command::table::categories::categories;
-use headcount::command::table::key_range::key_range;
+use headcount_command::registry::{self, Entry};
+use headcount_command::table::Command;
+use headcount_command::table::categories::categories;
+use headcount_command::table::key_range::key_range;
 use std::collections::{BTreeSet, HashMap};
 
 const REDIS: &str = include_str!("../fixtures/redis_commands.txt");

@@ -1,7 +1,7 @@
 //! Checks that docs/commands.md matches the command table. `UPDATE_EXPECT=1 cargo test --test
 //! library docs` rewrites it.
 
-use headcount::command::{registry, table::reference};
+use headcount_command::{registry, table::reference};
 use std::fs;
 use std::path::Path;
 

@@ -5,37 +5,20 @@ mod rules;
 mod snippets;
 mod source;
 
-use rules::{File, Inside, Layer};
+use rules::{File, Inside};
 use std::fs;
 use std::path::Path;
 
-/// The layers from the bottom up. A file imports only from lower layers, and within its own layer
-/// never from a sibling folder. ARCHITECTURE.md has the same table from the top down.
-const LAYERS: &[Layer] = &[
-    Layer { folders: &["base"], pure: true },
-    Layer { folders: &["crdt", "config", "resp", "rdb", "paxos"], pure: true },
-    Layer { folders: &["acl"], pure: true },
-    Layer { folders: &["metrics", "log", "script"], pure: false },
-    Layer { folders: &["store"], pure: false },
-    Layer { folders: &["replication"], pure: false },
-    Layer { folders: &["net", "client"], pure: false },
-    Layer { folders: &["node"], pure: false },
-    Layer { folders: &["command"], pure: false },
-    Layer { folders: &["peer", "disk", "consensus", "http"], pure: false },
-    Layer { folders: &["server", "cli"], pure: false },
-    Layer { folders: &["remote"], pure: false },
-    Layer { folders: &["import", "backup", "rebalance", "status"], pure: false },
-    Layer { folders: &["migrate", "scale"], pure: false },
-    Layer { folders: &["main"], pure: false },
-];
+/// The crates that have only state and functions: no tokio, I/O, clock, randomness or locks.
+const PURE: &[&str] = &["base", "config", "resp", "rdb", "crdt", "paxos", "acl"];
 
-/// The folders that have layers of their own, in which the same holds. ARCHITECTURE.md draws each
-/// of them from the top down.
+/// The crates whose parts have layers, from the bottom up. A file imports only from lower layers.
+/// ARCHITECTURE.md draws each of them from the top down.
 const INSIDES: &[Inside] = &[
     Inside {
         folder: "store",
         layers: &[
-            &["key", "locks"],
+            &["allocator", "key", "locks"],
             &["forms", "watchers"],
             &["table"],
             &["scope"],
@@ -58,30 +41,39 @@ const INSIDES: &[Inside] = &[
             &["engine"],
         ],
     },
+    Inside {
+        folder: "tools",
+        layers: &[
+            &["cli"],
+            &["remote"],
+            &["backup", "transfer"],
+            &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
+            &["follow", "scale"],
+        ],
+    },
 ];
 
 /// The files that may contain `unsafe`: the counting allocator, and smaller boxes.
-const UNSAFE: &[&str] = &["base/slim.rs", "metrics/memory.rs"];
+const UNSAFE: &[&str] = &["base/slim.rs", "store/allocator.rs"];
 
 const FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 60;
 
 #[test]
 fn files_import_from_lower_layers_only() {
-    holds(&rules::wrong_imports(LAYERS, INSIDES, &files("src")));
+    holds(&rules::wrong_imports(INSIDES, &files("src")));
 }
 
 #[test]
 fn every_folder_has_its_layer() {
-    holds(&rules::unplaced(LAYERS, &files("src")));
     for inside in INSIDES {
         holds(&rules::unplaced_inside(inside, &files("src")));
     }
 }
 
 #[test]
-fn pure_layers_know_no_clock_and_no_world() {
-    holds(&rules::impurities(LAYERS, &files("src")));
+fn pure_crates_know_no_clock_and_no_world() {
+    holds(&rules::impurities(PURE, &files("src")));
 }
 
 /// The engine's lock is held while the store is drained, and simulators run both.
@@ -116,14 +108,24 @@ fn functions_are_short() {
 }
 
 #[test]
-fn architecture_md_has_the_same_table() {
-    let written = documented_layers(&architecture());
-    let wanted: Vec<_> = LAYERS
-        .iter()
-        .rev()
-        .map(|layer| (layer.folders.iter().map(|name| (*name).to_owned()).collect(), layer.pure))
-        .collect();
-    assert_eq!(written, wanted, "the table under `## Layers`, top down: | `folders` | pure | …");
+fn the_code_map_has_every_crate_after_those_that_it_uses() {
+    let text = architecture();
+    let section = text.split("\n## ").find(|section| section.starts_with("Code map\n"));
+    let rows = section.unwrap_or_default().lines().filter_map(|line| line.strip_prefix("| `"));
+    let mut earlier = Vec::new();
+    for (name, rest) in rows.filter_map(|row| row.split_once('`')) {
+        assert_eq!(rest.starts_with(" (pure)"), PURE.contains(&name), "is {name} pure?");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/{name}/Cargo.toml"));
+        let manifest = fs::read_to_string(path).expect("a crate");
+        for line in manifest.lines().filter_map(|line| line.strip_prefix("headcount-")) {
+            let used = line.split(['.', ' ']).next().unwrap_or_default();
+            assert!(earlier.contains(&used), "{name} uses {used}");
+        }
+        earlier.push(name);
+    }
+    for name in files("src").iter().filter_map(|file| file.path.strip_suffix("/lib.rs")) {
+        assert!(earlier.contains(&name), "the code map lacks {name}");
+    }
 }
 
 #[test]
@@ -149,19 +151,6 @@ fn drawn_layers<'t>(text: &'t str, heading: &str) -> Vec<Vec<&'t str>> {
     let rows = block.lines().filter_map(|line| line.split_once('│'));
     let names = rows.map(|(names, _)| names.split(',').map(str::trim).collect::<Vec<_>>());
     names.filter(|names| *names != [""]).collect()
-}
-
-/// Returns the rows of the table under `## Layers`: the folders in backticks in the first cell, and
-/// whether the second cell says that the layer is pure.
-fn documented_layers(text: &str) -> Vec<(Vec<String>, bool)> {
-    let section = text.split("\n## ").find(|section| section.starts_with("Layers\n"));
-    let rows = section.unwrap_or_default().lines().filter(|line| line.starts_with("| `"));
-    let row = |line: &str| {
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let names = cells[1].split('`').skip(1).step_by(2).map(str::to_owned);
-        (names.collect(), cells[2] == "pure")
-    };
-    rows.map(row).collect()
 }
 
 fn holds(wrong: &[String]) {

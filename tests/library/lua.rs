@@ -1,8 +1,8 @@
 //! The Lua interpreter in `lua` and the sandbox around it. The vulnerabilities were found in Redis
 //! and Valkey, which have copies of Lua 5.1 too.
 
-use headcount::resp::{Protocol, Span};
-use headcount::script::{Code, Engine, Host, Library, Script, Settings};
+use headcount_resp::{Protocol, Span};
+use headcount_script::{Code, Engine, Host, Library, Script, Settings};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

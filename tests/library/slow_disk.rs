@@ -1,9 +1,9 @@
 //! If the disk falls far behind with `everysec`, writers have to wait, so that no more than about
 //! two seconds of acknowledged writes are ever at risk.
 
-use headcount::config::Config;
-use headcount::node::Disk;
-use headcount::peer::make_cluster;
+use headcount_config::Config;
+use headcount_node::Disk;
+use headcount_peer::make_cluster;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

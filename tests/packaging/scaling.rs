@@ -4,7 +4,7 @@ use crate::helm::{Objects, chart, released_chart, render};
 use crate::kubernetes::{Kubernetes, TLS_SECRET};
 use crate::output_of;
 use crate::support::eventually;
-use headcount::resp::info_text::{field, fields, numbered};
+use headcount_resp::info_text::{field, fields, numbered};
 use std::fs::{self, File};
 use std::ops::Range;
 

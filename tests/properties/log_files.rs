@@ -2,7 +2,7 @@
 //! targets share them.
 
 use crate::faulty_storage::FaultyStorage;
-use headcount::log::{
+use headcount_log::{
     FileKind, Header, Identity, ReadError, RepairError, Storage, check, file_name, find, repair,
     replay, try_start,
 };

@@ -1,9 +1,9 @@
 //! Checks what the server does with arbitrary bytes as a DUMP payload. Tests and the fuzz target
 //! share these checks.
 
-use headcount::base::Replica;
-use headcount::replication::{Payload, PayloadError};
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode};
+use headcount_base::Replica;
+use headcount_replication::{Payload, PayloadError};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
 const NOW_MS: u64 = 1_700_000_000_000;
 

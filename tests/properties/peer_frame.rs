@@ -1,8 +1,8 @@
 //! Properties that hold for any bytes that a peer may send. Tests and the fuzz target share them.
 
-use headcount::replication::batch::{read_answer, read_batch};
-use headcount::replication::message::Message;
-use headcount::replication::{Frame, FrameError, FrameReader};
+use headcount_replication::batch::{read_answer, read_batch};
+use headcount_replication::message::Message;
+use headcount_replication::{Frame, FrameError, FrameReader};
 
 /// Maximum size of a frame. It is small, so that short inputs reach it.
 pub const LIMIT_BYTES: usize = 10_000;

@@ -1,8 +1,8 @@
 //! Builds RDB files, and checks properties that hold for any bytes in their place. Tests and the
 //! fuzz target share them.
 
-use headcount::crdt::fields;
-use headcount::rdb::{Element, Entry, Key, Kind, ReadError, Reader, StreamElement};
+use headcount_crdt::fields;
+use headcount_rdb::{Element, Entry, Key, Kind, ReadError, Reader, StreamElement};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 

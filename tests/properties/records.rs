@@ -1,12 +1,12 @@
 //! Properties that hold for any records that a start may read. Tests and the fuzz target share
 //! them.
 
-use headcount::base::{Name, Replica, Tag};
-use headcount::crdt::Key;
-use headcount::replication::Replay;
-use headcount::replication::batch::States;
-use headcount::replication::replay::merge;
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Mode, Part};
+use headcount_base::{Name, Replica, Tag};
+use headcount_crdt::Key;
+use headcount_replication::Replay;
+use headcount_replication::batch::States;
+use headcount_replication::replay::merge;
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Part};
 use std::convert::Infallible;
 
 pub const NOW_MS: u64 = 1_700_000_000_000;

@@ -1,6 +1,6 @@
 //! Properties that hold for any bytes that a client may send. Tests and the fuzz target share them.
 
-use headcount::resp::{Limits, ProtocolError, RequestParser};
+use headcount_resp::{Limits, ProtocolError, RequestParser};
 
 /// The parser's limits. They are small, so that short inputs reach them.
 const LIMITS: Limits =
@@ -73,7 +73,7 @@ impl Connection {
             Ok(Some(request)) => {
                 assert!(self.consumed > before, "a request takes bytes");
                 assert_eq!(request.arg_count, spans.len());
-                let arg = |span: &headcount::resp::Span| {
+                let arg = |span: &headcount_resp::Span| {
                     assert!((span.start + span.len) as usize <= self.consumed);
                     span.slice(&self.buf).to_vec()
                 };

@@ -2,7 +2,7 @@
 //! against Headcount and, where both behave alike, against redis-server.
 
 use crate::support::{CONFIG_FILE, Kind, Server, against_both, eventually, print};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::fs;
 
 fn call(client: &mut Client, words: &[&str]) -> String {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use crate::support::{Server, eventually, print, program};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use tempfile::TempDir;
 

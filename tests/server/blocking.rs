@@ -2,7 +2,7 @@
 //! ends the waiting. Scenarios run against Headcount and redis-server.
 
 use crate::support::{Kind, Server, against_both, eventually, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 

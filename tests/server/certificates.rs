@@ -1,8 +1,8 @@
 //! Certificates and keys as people make them with openssl, which Redis takes.
 
 use crate::support::{Server, free_port, show};
-use headcount::client::Client;
-use headcount::net::ClientTls;
+use headcount_client::Client;
+use headcount_net::ClientTls;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

@@ -5,8 +5,8 @@ mod samples;
 
 use crate::seeds::effort;
 use crate::support::{Server, free_port, print};
-use headcount::client::{Client, Reply};
-use headcount::rdb::value_and_state;
+use headcount_client::{Client, Reply};
+use headcount_rdb::value_and_state;
 use samples::{GENERIC, SAMPLES, Sample};
 use std::collections::BTreeSet;
 

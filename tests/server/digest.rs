@@ -1,9 +1,9 @@
 //! DEBUG DIGEST is that of Redis: equal data has the same digest on a real redis-server.
 
 use crate::support::{Server, print};
-use headcount::base::Replica;
-use headcount::crdt::{Deadline, MemberDeadline};
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Scope};
+use headcount_base::Replica;
+use headcount_crdt::{Deadline, MemberDeadline};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Scope};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::time::{SystemTime, UNIX_EPOCH};

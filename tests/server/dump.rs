@@ -2,8 +2,8 @@
 //! the other.
 
 use crate::support::{Server, print};
-use headcount::client::{Client, Reply};
-use headcount::rdb::state_in;
+use headcount_client::{Client, Reply};
+use headcount_rdb::state_in;
 
 fn call<A: AsRef<[u8]>>(client: &mut Client, command: &[A]) -> Reply {
     client.call(command).expect("a reply")
@@ -309,8 +309,8 @@ fn damaged_payloads_are_refused_and_newer_ones_by_their_number() {
     let expected = "(error) ERR the payload is written by a newer version of Headcount (format 9; this \
                     one reads 1)";
     assert_eq!(refusal, expected);
-    let value = headcount::rdb::Value::Text(b"1");
-    let readable = headcount::rdb::write_payload(&value, &newer);
+    let value = headcount_rdb::Value::Text(b"1");
+    let readable = headcount_rdb::write_payload(&value, &newer);
     assert_eq!(restore(client, "readable", "0", &readable, ""), "OK");
     let longer = resealed(&|bytes| bytes.push(0));
     assert_eq!(restore(client, "other", "0", &longer, ""), "(error) ERR Bad data format");

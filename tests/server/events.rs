@@ -2,7 +2,7 @@
 //! redis-server.
 
 use crate::support::{Server, eventually, print, show, words};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::time::Duration;
 
 /// The commands of the test, grouped by subject. The events of a line with several commands,

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use crate::support::{Server, eventually};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 /// Sends one command for each number, many at a time, and waits for the replies.
 fn send_all(client: &mut Client, numbers: Range<usize>, command: impl Fn(usize) -> Vec<String>) {

@@ -1,7 +1,7 @@
 //! Large values that are freed on a background thread: UNLINK and FLUSHALL ASYNC.
 
 use crate::support::{Server, against_both, eventually};
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 const MEMBERS: usize = 100_000;
 

@@ -2,7 +2,7 @@
 //! functions are reported and can be killed.
 
 use crate::support::{Server, eventually, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::time::Duration;
 
 const BUSY: &str =

@@ -2,7 +2,7 @@
 //! values can be copied from one server to the other.
 
 use crate::support::Server;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 fn call(client: &mut Client, words: &[&[u8]]) -> Reply {
     client.call(words).expect("a reply")

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::against_both;
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 /// As in Redis, a command that accesses an expired key removes it without waiting for the timer.
 #[test]

@@ -2,8 +2,8 @@
 //! redis-server.
 
 use crate::support::{CONFIG_FILE, Kind, Server, against_both, eventually, free_port, print};
-use headcount::client::{Client, Reply};
-use headcount::config::{Config, lines};
+use headcount_client::{Client, Reply};
+use headcount_config::{Config, lines};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;

@@ -15,7 +15,7 @@ mod restarts;
 mod unapplied;
 
 use crate::support::{Running, Server, eventually, program, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::fs::{self, File};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering::Relaxed};

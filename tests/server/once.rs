@@ -3,7 +3,7 @@
 
 use crate::support::{Kind, Server, eventually, show};
 use crate::topology::{Cluster, Topology};
-use headcount::client::Client;
+use headcount_client::Client;
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -282,4 +282,20 @@ fn flushall_drops_the_large_replies_on_all_nodes() {
         assert_eq!(call(&mut node.connect(), "ONCE t0 LPOP l"), DROPPED);
     }
     assert_eq!(pop_large(&mut other, 1), call(&mut other, "ONCE t1 LPOP l"));
+}
+
+/// The client's connection breaks before the reply arrives. (`tests/cluster/lists.rs` has the retry
+/// on another node, `tests/server/durability/once.rs` the one after a restart.)
+#[test]
+fn an_increment_that_is_sent_again_counts_once() {
+    let server = Server::headcount(&[]);
+    let retried = [&b"ONCE"[..], b"token", b"INCR", b"views"];
+    for _ in 0..3 {
+        let mut client = server.connect();
+        client.send(&[&retried[..]]).expect("sent");
+        drop(client);
+    }
+    let mut client = server.connect();
+    assert_eq!(show(&client.call(&retried)), "(integer) 1");
+    assert_eq!(show(&client.call(&["GET", "views"])), "\"1\"");
 }

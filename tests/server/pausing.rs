@@ -1,7 +1,7 @@
 //! CLIENT PAUSE: which commands wait for its end, and what does not change meanwhile.
 
 use crate::support::{Server, against_both, eventually, show};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::time::Duration;
 
 /// A duration that is longer than any test.

@@ -1,7 +1,7 @@
 //! The server as a process: signals, log file, limit of open files, sockets and health check.
 
 use crate::support::{self, Server, eventually, program, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{Read, Write};

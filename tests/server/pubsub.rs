@@ -3,7 +3,7 @@
 //! has the replies.
 
 use crate::support::{Kind, Server, against_both, eventually, print, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::time::Duration;
 
 fn call(client: &mut Client, words: &str) -> String {

@@ -5,7 +5,7 @@ mod cluster;
 mod session;
 
 use crate::support::{Server, print, words};
-use headcount::client::Client;
+use headcount_client::Client;
 use session::Session;
 use std::fs;
 use std::path::Path;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::support::Server;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 const MEMBERS: usize = 100_000;
 

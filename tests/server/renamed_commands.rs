@@ -1,7 +1,7 @@
 //! `rename-command`. Every scenario runs against Headcount and redis-server.
 
 use crate::support::{CONFIG_FILE, Server, print};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::fs;
 
 const FILE: &str = "\

@@ -1,7 +1,7 @@
 //! Scripts of one connection share a Lua state, and must not notice each other.
 
 use crate::support::{Server, against_both, show};
-use headcount::client::Client;
+use headcount_client::Client;
 
 /// Describes everything that an earlier script could have changed.
 const PROBE: &str = "local map = redis.call('hgetall', 'hash') \

@@ -2,7 +2,7 @@
 //! for ever.
 
 use crate::support::{Server, against_both, eventually, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;

@@ -1,7 +1,7 @@
 //! The server as a service: as a daemon, or started by a service manager.
 
 use crate::support::{PATIENCE, Running, eventually, free_port, program};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -1,7 +1,7 @@
 //! SPOP of a whole set.
 
 use crate::support::{Server, against_both};
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 const MEMBERS: usize = 100_000;
 

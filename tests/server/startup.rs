@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
-use headcount::cli::{self, CliError, Invocation, Login, Target};
-use headcount::config::{Background, Config};
+use headcount_config::{Background, Config};
+use headcount_tools::cli::{self, CliError, Invocation, Login, Target};
 use tempfile::TempDir;
 
 fn parse_with_stdin(arguments: &[&str], stdin: &str) -> Result<Invocation, CliError> {
@@ -289,7 +289,7 @@ fn subcommands_refuse_what_would_make_them_do_something_else() {
 #[test]
 fn help_lists_every_flag() {
     let help = cli::help();
-    for directive in headcount::config::table::SECTIONS.iter().flat_map(|it| it.directives) {
+    for directive in headcount_config::table::SECTIONS.iter().flat_map(|it| it.directives) {
         assert!(help.contains(&format!("\n  --{} ", directive.name)), "{}", directive.name);
     }
 }

@@ -1,7 +1,7 @@
 //! `headcount status` on a server without peers. `tests/cluster/overview.rs` has clusters.
 
 use crate::support::{Running, Server, eventually, free_port, program, show};
-use headcount::client::{Limits, Reply, read_reply};
+use headcount_client::{Limits, Reply, read_reply};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};

@@ -2,9 +2,9 @@
 //! (`tests/fixtures/stock_configuration`).
 
 use crate::support::{Running, Server, eventually, free_port, print, program};
-use headcount::cli::{self, Invocation};
-use headcount::client::Client;
-use headcount::config::{Config, lines, table};
+use headcount_client::Client;
+use headcount_config::{Config, lines, table};
+use headcount_tools::cli::{self, Invocation};
 use std::ffi::OsString;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};

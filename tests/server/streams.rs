@@ -1,7 +1,7 @@
 //! Approximate trimming of streams, and their indexes after a restart.
 
 use crate::support::{Server, against_both, free_port, print};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
 fn run(client: &mut Client, commands: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<Reply> {

@@ -2,8 +2,8 @@
 
 use crate::support::certificates::Authority;
 use crate::support::{Server, free_port, program, show};
-use headcount::client::{Client, Reply};
-use headcount::net::ClientTls;
+use headcount_client::{Client, Reply};
+use headcount_net::ClientTls;
 use std::io;
 use std::net::Ipv4Addr;
 use std::process::Command;

@@ -2,7 +2,7 @@
 
 use crate::support::{Server, eventually};
 use crate::topology::{Cluster, Topology, ask};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
 const KEYS: u64 = 1_000;

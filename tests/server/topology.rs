@@ -8,7 +8,7 @@ pub mod faults;
 pub mod keys;
 pub mod moves;
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use crate::support::{Server, eventually, free_port, print};
 

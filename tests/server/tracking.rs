@@ -2,7 +2,7 @@
 //! change is missed.
 
 use crate::support::{Server, against_both, eventually, show};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! for ever.
 
 use crate::support::{Server, against_both, print};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 const ACCOUNTS: usize = 7;
 const CLIENTS: usize = 4;

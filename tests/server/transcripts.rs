@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 use crate::support::{Kind, Server, eventually, print, words};
 use connections::Connections;
 use file::{Block, Rules, Step};
-use headcount::client::{Client, Reply};
-use headcount::command::registry;
+use headcount_client::{Client, Reply};
+use headcount_command::registry;
 
 #[test]
 fn headcount_answers_as_the_transcripts_say() {

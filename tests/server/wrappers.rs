@@ -6,8 +6,8 @@ mod wrapper;
 
 use crate::support::{Server, eventually, print};
 use crate::topology::{Cluster, NEAR, Topology, ask};
-use headcount::client::{Client, Reply};
-use headcount::command::registry;
+use headcount_client::{Client, Reply};
+use headcount_command::registry;
 use samples::{Request, Sample, entry, keys, parse};
 use std::collections::BTreeSet;
 use wrapper::{LIBRARY, NESTINGS, Wrapper, wrap};

@@ -8,7 +8,7 @@ use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, S
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::{explore, fix_hash_seed, replay, replay_in, run};
 use crate::simulator::world::World;
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 #[test]
 fn who_was_forgotten_comes_back() {

@@ -5,7 +5,7 @@ use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::replay;
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 /// The rejoined node reaches only one member, which then writes to one key of the pair.
 #[test]

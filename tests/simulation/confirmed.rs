@@ -3,7 +3,7 @@
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::{AWAY_AND_RESTARTED, CRASHES};
 use crate::simulator::runner::{explore, replay};
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 #[test]
 fn confirmed_writes_survive_a_crash() {

@@ -5,7 +5,7 @@
 
 use crate::consensus_simulation::profiles::{self, Profile};
 use crate::consensus_simulation::runner::run;
-use headcount::base::planted::{Bug, plant};
+use headcount_base::planted::{Bug, plant};
 
 /// Number of seeds within which every defect must be found.
 const SEEDS: u64 = 1_000;

@@ -4,7 +4,7 @@
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profile::Profile;
 use crate::simulator::runner::{explore, replay};
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 #[test]
 fn all_nodes_end_with_what_the_table_says() {

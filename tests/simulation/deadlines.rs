@@ -5,7 +5,7 @@
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Setting};
 use crate::simulator::profiles::{DEADLINES, MEMBERS, MOVES};
 use crate::simulator::runner::{explore, replay, replay_in};
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 #[test]
 fn deadlines_end_what_they_cover() {

@@ -6,8 +6,8 @@
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, settings};
 use crate::simulator::runner::fix_hash_seed;
-use headcount::base::{FIRST_GROUP, key_slot};
-use headcount::replication::Settings;
+use headcount_base::{FIRST_GROUP, key_slot};
+use headcount_replication::Settings;
 
 /// Interval of ticks, and the time that a message takes.
 const STEP_MS: u64 = 5;

@@ -9,8 +9,8 @@ use crate::simulator::profiles::{
 };
 use crate::simulator::runner::{explore, replay};
 #[cfg(debug_assertions)]
-use headcount::base::planted::Bug;
-use headcount::crdt::Deadline;
+use headcount_base::planted::Bug;
+use headcount_crdt::Deadline;
 
 #[test]
 fn keys_move_while_they_are_written() {

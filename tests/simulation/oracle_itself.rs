@@ -8,8 +8,8 @@ use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin
 use crate::simulator::places::{DATABASES, PLACES, key_of, show};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
-use headcount::base::{Replica, hash};
-use headcount::store::{ChangeHistory, Keyspace};
+use headcount_base::{Replica, hash};
+use headcount_store::{ChangeHistory, Keyspace};
 
 const START_MS: u64 = 1_700_000_000_000;
 const NODES: usize = 3;

@@ -7,7 +7,7 @@
 mod order;
 mod system;
 
-use headcount::paxos::operation::Operation;
+use headcount_paxos::operation::Operation;
 use stateright::{Checker, Model};
 use std::time::{Duration, Instant};
 use system::{ClientOperation, Scenario};

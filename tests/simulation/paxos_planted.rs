@@ -6,7 +6,7 @@
 use crate::paxos::clients::run;
 use crate::paxos::profiles;
 use crate::paxos::world::Profile;
-use headcount::base::planted::{Bug, plant};
+use headcount_base::planted::{Bug, plant};
 
 /// Number of seeds within which every defect must be found.
 const SEEDS: u64 = 1000;

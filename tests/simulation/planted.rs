@@ -8,7 +8,7 @@ use crate::simulator::profiles::{
     COUNTS, CRASHES, DEADLINES, DELETIONS, EXPIRING_MEMBERS, RESTARTS, ROLLING, TYPES, TYPES_MISSED,
 };
 use crate::simulator::runner::run;
-use headcount::base::planted::{Bug, plant};
+use headcount_base::planted::{Bug, plant};
 
 /// Number of seeds within which every defect must be found.
 const SEEDS: u64 = 400;

@@ -3,7 +3,7 @@
 
 use crate::planted::assert_found;
 use crate::simulator::profiles::PAIRS;
-use headcount::base::planted::Bug;
+use headcount_base::planted::Bug;
 
 #[test]
 fn a_batch_that_is_merged_in_parts_is_found() {

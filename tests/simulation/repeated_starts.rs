@@ -3,13 +3,13 @@
 //! and the size of the state does not grow.
 
 use crate::engines::{Node, at, dial, hand_over, settings};
-use headcount::base::Replica;
-use headcount::base::Stamp;
-use headcount::crdt::MemberDeadline;
-use headcount::replication::batch::{Deltas, States};
-use headcount::replication::replay::merge;
-use headcount::replication::{Engine, LinkId, Record, Replay, Saving, Settings, StateBlock};
-use headcount::store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Part};
+use headcount_base::Replica;
+use headcount_base::Stamp;
+use headcount_crdt::MemberDeadline;
+use headcount_replication::batch::{Deltas, States};
+use headcount_replication::replay::merge;
+use headcount_replication::{Engine, LinkId, Record, Replay, Saving, Settings, StateBlock};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Part};
 
 const RESTARTS: u64 = 1_000;
 /// Number of restarts after which nothing may grow any more.

@@ -5,7 +5,7 @@ use crate::simulator::places::places_in;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY_AND_EMPTIED, RESTARTS};
 use crate::simulator::runner::{explore, replay, run};
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 #[test]
 fn who_starts_again_goes_on() {

@@ -1,6 +1,6 @@
 //! Certificates for tests of TLS.
 
-use headcount::net::ClientTls;
+use headcount_net::ClientTls;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 use std::fs;
 use std::path::Path;

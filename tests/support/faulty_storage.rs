@@ -2,7 +2,7 @@
 //! writes, fails to sync, runs full and flips bits.
 
 use super::random::Random;
-use headcount::log::{Append, ReadAt, Storage, WriteAt};
+use headcount_log::{Append, ReadAt, Storage, WriteAt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};

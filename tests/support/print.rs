@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 /// Formats a reply as redis-cli prints it, without the final newline.
 pub fn redis_cli(reply: &Reply) -> String {

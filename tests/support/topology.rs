@@ -1,7 +1,7 @@
 //! The topology that a node shows to client libraries for Redis Cluster.
 
 use super::{Server, print};
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 /// The ports of the nodes that CLUSTER SLOTS names, the primary's first. There is a single range,
 /// which has all slots.

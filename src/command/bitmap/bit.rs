@@ -1,8 +1,8 @@
 //! SETBIT and GETBIT.
 
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError};
-use crate::store::EventClasses;
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::EventClasses;
 
 const BAD_OFFSET: CommandError =
     CommandError::fixed("ERR bit offset is not an integer or out of range");

@@ -2,9 +2,9 @@
 
 use super::bit;
 use super::field_type::{FieldType, Overflow};
-use crate::command::table::KeyAccess;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{EventClasses, KeyRef};
+use crate::table::KeyAccess;
+use crate::{Args, Call, CommandError};
+use headcount_store::{EventClasses, KeyRef};
 
 const BAD_OVERFLOW: CommandError = CommandError::fixed("ERR Invalid OVERFLOW type specified");
 const READS_ONLY: CommandError =
@@ -184,7 +184,7 @@ fn read(call: &Call<'_, '_>, key: KeyRef<'_>, step: &Step) -> Result<i64, Comman
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     #[test]
     fn bitfield_reads_when_it_only_gets() {

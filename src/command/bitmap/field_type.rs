@@ -1,7 +1,7 @@
 //! The integer types of BITFIELD, and their overflow behaviour.
 
-use crate::base::number::parse_i64;
-use crate::command::CommandError;
+use crate::CommandError;
+use headcount_base::number::parse_i64;
 
 const BAD_TYPE: CommandError = CommandError::fixed(
     "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",

@@ -1,7 +1,7 @@
 //! BITOP.
 
-use crate::command::{Call, CommandError};
-use crate::store::EventClasses;
+use crate::{Call, CommandError};
+use headcount_store::EventClasses;
 use std::ops::ControlFlow;
 
 const ONE_SOURCE: CommandError =

@@ -2,12 +2,12 @@
 //! limit, it returns what the nodes have taken and what each name holds.
 
 use super::BASE;
-use crate::base::decimal::Decimal;
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Call, CommandError};
-use crate::replication::CounterReport;
-use crate::resp::ReplyWriter;
-use crate::store::{AccessError, KeyRef, Kind, LimitReport, Mode};
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Call, CommandError};
+use headcount_base::decimal::Decimal;
+use headcount_replication::CounterReport;
+use headcount_resp::ReplyWriter;
+use headcount_store::{AccessError, KeyRef, Kind, LimitReport, Mode};
 
 pub const COUNTER_INFO: Command = Command {
     name: "counter.info",
@@ -167,7 +167,7 @@ fn optional<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::Protocol;
+    use headcount_resp::Protocol;
 
     fn written(protocol: Protocol, report: &CounterReport) -> String {
         let mut out = Vec::new();

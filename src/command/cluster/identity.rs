@@ -1,9 +1,9 @@
 //! CLUSTER MYID and CLUSTER MYSHARDID.
 
 use super::{ALWAYS, BASE, cluster, long_id, status};
-use crate::base::FIRST_GROUP;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_base::FIRST_GROUP;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub const MYID: Command = Command {

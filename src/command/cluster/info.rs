@@ -1,11 +1,11 @@
 //! CLUSTER INFO.
 
 use super::{ALWAYS, BASE, status};
-use crate::base::KEY_SLOTS;
-use crate::command::shared::cluster_members::{Member, members};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::replication::{GroupStatus, Status};
+use crate::shared::cluster_members::{Member, members};
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_base::KEY_SLOTS;
+use headcount_replication::{GroupStatus, Status};
 
 pub const INFO: Command = Command {
     name: "info",
@@ -51,7 +51,7 @@ fn text(status: &Status) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::shared::cluster_members::tests::peer;
+    use crate::shared::cluster_members::tests::peer;
 
     #[test]
     fn every_slot_is_served_and_every_member_counted() {

@@ -3,8 +3,8 @@
 use super::membership::node_id;
 use super::nodes::{NodeLine, lines};
 use super::{ADMINISTRATION, BASE, gets_tls_ports, long_id, status};
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
 
 pub const LINKS: Command = Command {
     name: "links",

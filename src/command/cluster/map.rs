@@ -2,9 +2,9 @@
 //! is a shard; `cluster_members.rs` explains which of them is shown as its primary.
 
 use super::{ALWAYS, BASE, gets_tls_ports, long_id, status};
-use crate::command::shared::cluster_members::{Member, MemberState, Shard, shards};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::shared::cluster_members::{Member, MemberState, Shard, shards};
+use crate::table::Command;
+use crate::{Call, CommandError};
 
 pub const SLOTS: Command = Command {
     name: "slots",

@@ -1,10 +1,10 @@
 //! CLUSTER MEET, FORGET and RESET, which change the members of the cluster.
 
 use super::{ADMINISTRATION, BASE, cluster, status};
-use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags};
-use crate::command::{After, Args, Call, CommandError, subcommand_refused};
-use crate::config::peer_address;
+use crate::table::{Command, Flags};
+use crate::{After, Args, Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
+use headcount_config::peer_address;
 
 /// Length of a node id in Redis. Headcount pads its 32-bit ids with zeros to this length.
 const MAX_ID_DIGITS: usize = 40;
@@ -132,7 +132,7 @@ fn is_hard(args: Args<'_>) -> Result<bool, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::{refusal, with_words};
+    use crate::args::{refusal, with_words};
 
     fn dialled(request: &str) -> Option<String> {
         with_words(request, |args| address_to_dial(args).ok())

@@ -15,8 +15,8 @@ mod voter;
 use super::shared::cluster_members::has_tls_ports;
 use super::table::{Command, Flags, Group, Reach, Route};
 use super::{Call, CommandError};
-use crate::node::Cluster;
-use crate::replication::Status;
+use headcount_node::Cluster;
+use headcount_replication::Status;
 
 pub const ROWS: &[Command] = &[
     redirection::ASKING,

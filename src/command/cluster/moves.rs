@@ -4,12 +4,12 @@
 use super::membership::node_id;
 use super::slots::slot;
 use super::{ADMINISTRATION, BASE, cluster, gets_tls_ports, long_id, status};
-use crate::base::number::parse_i64;
-use crate::command::shared::cluster_members::{address_of, members, ranges_text};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError, subcommand_refused};
-use crate::replication::{Home, Phase, Status};
-use crate::store::SlotSet;
+use crate::shared::cluster_members::{address_of, members, ranges_text};
+use crate::table::Command;
+use crate::{Args, Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
+use headcount_replication::{Home, Phase, Status};
+use headcount_store::SlotSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub const MIGRATESLOTS: Command = Command {

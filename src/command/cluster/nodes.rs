@@ -1,10 +1,10 @@
 //! CLUSTER NODES: one line for each member, in Redis's format.
 
 use super::{ALWAYS, BASE, gets_tls_ports, long_id, status};
-use crate::command::shared::cluster_members::{MemberState, of_peer, shards};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::replication::{ClientAddress, Health, PeerStatus, Service, Status};
+use crate::shared::cluster_members::{MemberState, of_peer, shards};
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_replication::{ClientAddress, Health, PeerStatus, Service, Status};
 
 pub const NODES: Command = Command {
     name: "nodes",
@@ -126,7 +126,7 @@ fn place(clients: &ClientAddress, address: &str, uses_tls: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::shared::cluster_members::tests::peer;
+    use crate::shared::cluster_members::tests::peer;
 
     #[test]
     fn a_line_has_the_fields_of_redis() {

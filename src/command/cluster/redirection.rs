@@ -3,8 +3,8 @@
 //! no effect.
 
 use super::{BASE, cluster};
-use crate::command::table::{Command, Flags, Reach};
-use crate::command::{Call, CommandError};
+use crate::table::{Command, Flags, Reach};
+use crate::{Call, CommandError};
 
 pub const READONLY: Command = Command {
     name: "readonly",

@@ -1,9 +1,9 @@
 //! CLUSTER KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT.
 
 use super::{BASE, cluster};
-use crate::base::{KEY_SLOTS, key_slot};
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
+use headcount_base::{KEY_SLOTS, key_slot};
 
 pub const KEYSLOT: Command = Command {
     name: "keyslot",

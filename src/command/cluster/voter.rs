@@ -1,12 +1,12 @@
 //! CLUSTER VOTER: the nodes that vote on linearizable keys.
 
 use super::{ADMINISTRATION, BASE, cluster};
-use crate::base::Name;
-use crate::command::table::{Command, Flags};
-use crate::command::{After, Args, Call, CommandError, subcommand_refused};
-use crate::config::parse_address;
-use crate::node::{Consensus, RequestedMembershipChange};
-use crate::paxos::router::{MembershipChange, Role, Voter};
+use crate::table::{Command, Flags};
+use crate::{After, Args, Call, CommandError, subcommand_refused};
+use headcount_base::Name;
+use headcount_config::parse_address;
+use headcount_node::{Consensus, RequestedMembershipChange};
+use headcount_paxos::router::{MembershipChange, Role, Voter};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -101,7 +101,7 @@ fn begin(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::{refusal, with_words};
+    use crate::args::{refusal, with_words};
 
     #[test]
     fn wishes_name_addresses_or_ids() {

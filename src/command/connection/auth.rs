@@ -1,11 +1,11 @@
 //! AUTH.
 
 use super::{BASE, HANDSHAKE_FLAGS};
-use crate::acl::DEFAULT_USER;
-use crate::command::request::permission::note_failed_auth;
-use crate::command::request::redaction::hide;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::request::permission::note_failed_auth;
+use crate::request::redaction::hide;
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_acl::DEFAULT_USER;
 
 pub const AUTH: Command = Command {
     name: "auth",

@@ -3,12 +3,12 @@
 use super::auth::authenticate;
 use super::client::{INVALID_NAME, set_name, valid_attribute};
 use super::{BASE, HANDSHAKE_FLAGS};
-use crate::base::number::parse_i64;
-use crate::command::request::redaction::hide;
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::node::REDIS_VERSION;
-use crate::resp::Protocol;
+use crate::request::redaction::hide;
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_node::REDIS_VERSION;
+use headcount_resp::Protocol;
 
 pub const HELLO: Command = Command {
     name: "hello",
@@ -133,7 +133,7 @@ fn describe(call: &mut Call<'_, '_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::{refusal, with_words};
+    use crate::args::{refusal, with_words};
 
     fn error(request: &str) -> String {
         refusal(request, |args| parse(args).map(|_| ()))

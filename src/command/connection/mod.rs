@@ -6,7 +6,7 @@ mod hello;
 
 use super::table::{Command, Flags, Group, Route};
 use super::{After, Call, CommandError};
-use crate::resp::Protocol;
+use headcount_resp::Protocol;
 
 pub const ROWS: &[Command] = &[auth::AUTH, client::CLIENT, ECHO, hello::HELLO, PING, QUIT, RESET];
 

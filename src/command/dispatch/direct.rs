@@ -3,16 +3,16 @@
 //! [`Batch::execute`] handles every condition under which a request may be refused, delayed, shown
 //! to others or answered differently. Nearly always none of these conditions holds. So they are
 //! checked once for up to 16 requests, whose commands then run by their direct functions
-//! ([`crate::command::shared::direct`]). A request that these cannot answer goes through
+//! ([`crate::shared::direct`]). A request that these cannot answer goes through
 //! [`Batch::execute`], and so do the others of its group, since they are probably alike.
 
 use super::*;
-use crate::base::key_slot;
-use crate::command::dispatch::stopwatch::is_precise;
-use crate::command::shared::direct::{DirectCall, DirectEffect, RunDirectly};
-use crate::node::Consensus;
-use crate::replication::SlotTable;
-use crate::store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
+use crate::dispatch::stopwatch::is_precise;
+use crate::shared::direct::{DirectCall, DirectEffect, RunDirectly};
+use headcount_base::key_slot;
+use headcount_node::Consensus;
+use headcount_replication::SlotTable;
+use headcount_store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 use smallvec::SmallVec;
 use std::sync::Arc;
 

@@ -1,10 +1,10 @@
 //! Transactions: queuing commands after MULTI, and running them at EXEC.
 
 use super::*;
-use crate::acl::Context;
-use crate::command::dispatch::routing_exec::Place;
-use crate::command::request::queue::{Queue, Queued};
-use crate::store::{Keys, Keyspace, Scope, WatchedKey};
+use crate::dispatch::routing_exec::Place;
+use crate::request::queue::{Queue, Queued};
+use headcount_acl::Context;
+use headcount_store::{Keys, Keyspace, Scope, WatchedKey};
 use smallvec::SmallVec;
 
 const ABORTED: &str = "EXECABORT Transaction discarded because of previous errors.";

@@ -2,10 +2,10 @@
 //! batch.
 
 use super::*;
-use crate::command::request::key_positions::nested_command;
-use crate::command::shared::known_types::check_type;
-use crate::command::table::Group;
-use crate::store::Kind;
+use crate::request::key_positions::nested_command;
+use crate::shared::known_types::check_type;
+use crate::table::Group;
+use headcount_store::Kind;
 
 impl Batch<'_, '_> {
     /// Whether a command has a linearizable key.

@@ -1,9 +1,9 @@
 //! Locks the keys of a command before it runs, as its table row specifies.
 
-use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags, Reach};
-use crate::command::{Args, ResolvedRequest, shared::sort_options};
-use crate::store::{KeyRef, Keys, Keyspace, Mode, Scope, once_tokens};
+use crate::table::{Command, Flags, Reach};
+use crate::{Args, ResolvedRequest, shared::sort_options};
+use headcount_base::number::parse_i64;
+use headcount_store::{KeyRef, Keys, Keyspace, Mode, Scope, once_tokens};
 use smallvec::SmallVec;
 
 /// Returns the mode in which a command's keys are locked first. If the command returns

@@ -1,8 +1,8 @@
 //! Formats the lines of MONITOR.
 
-use crate::node::ClientHandle;
-use crate::node::clients::flag;
 use bytes::Bytes;
+use headcount_node::ClientHandle;
+use headcount_node::clients::flag;
 use std::io::Write;
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ fn quote(word: &[u8], line: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NewClient;
+    use headcount_node::NewClient;
 
     fn client(addr: &str, unix_socket: bool) -> ClientHandle {
         let new =

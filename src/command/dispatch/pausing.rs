@@ -1,7 +1,7 @@
 //! Whether CLIENT PAUSE blocks a request.
 
 use super::*;
-use crate::command::shared::lua::may_write;
+use crate::shared::lua::may_write;
 
 impl Batch<'_, '_> {
     /// Returns `None` if CLIENT PAUSE does not block this request, else whether the request may

@@ -2,16 +2,14 @@
 //! session's round if that is another node (docs/design/forwarding.md).
 
 use super::*;
-use crate::base::key_slot;
-use crate::command::request::merge::Merge;
-use crate::command::request::round::{
-    Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write,
-};
-use crate::command::shared::cluster_members::client_address_of;
-use crate::command::shared::lua::script_to_forward;
-use crate::command::shared::stream_keys;
-use crate::command::table::{Group, Needs, Route, ScriptName, Split};
-use crate::replication::{Owner, Owners, Phase, SlotTable};
+use crate::request::merge::Merge;
+use crate::request::round::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write};
+use crate::shared::cluster_members::client_address_of;
+use crate::shared::lua::script_to_forward;
+use crate::shared::stream_keys;
+use crate::table::{Group, Needs, Route, ScriptName, Split};
+use headcount_base::key_slot;
+use headcount_replication::{Owner, Owners, Phase, SlotTable};
 use std::sync::Arc;
 
 pub(super) const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";

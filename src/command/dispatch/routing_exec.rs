@@ -6,11 +6,11 @@
 
 use super::routing::{CROSS_SLOT, locate, refusal_with_groups};
 use super::*;
-use crate::base::key_slot;
-use crate::command::request::queue::{Queue, Queued};
-use crate::command::request::round::{Forwarded, Holder, Last, Parts};
-use crate::resp::items;
-use crate::store::WatchedKey;
+use crate::request::queue::{Queue, Queued};
+use crate::request::round::{Forwarded, Holder, Last, Parts};
+use headcount_base::key_slot;
+use headcount_resp::items;
+use headcount_store::WatchedKey;
 
 /// Where a transaction has to run.
 pub(super) enum Place {

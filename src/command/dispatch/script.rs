@@ -2,19 +2,19 @@
 
 use super::routing::refusal_with_groups;
 use super::*;
-use crate::acl::Context;
-use crate::base::key_slot;
-use crate::command::call::MANY;
-use crate::command::shared::lua::{is_brief, log, with_engine};
-use crate::command::shared::script_refusals as refusals;
-use crate::command::table::Group;
-use crate::command::{ScriptDone, ScriptRequest};
-use crate::metrics::memory::used_bytes;
-use crate::node::Scripts;
-use crate::node::scripts::Started;
-use crate::resp::{Protocol, Span};
-use crate::script::{Code, Host, ScriptFlags};
-use crate::store::Scope;
+use crate::call::MANY;
+use crate::shared::lua::{is_brief, log, with_engine};
+use crate::shared::script_refusals as refusals;
+use crate::table::Group;
+use crate::{ScriptDone, ScriptRequest};
+use headcount_acl::Context;
+use headcount_base::key_slot;
+use headcount_node::Scripts;
+use headcount_node::scripts::Started;
+use headcount_resp::{Protocol, Span};
+use headcount_script::{Code, Host, ScriptFlags};
+use headcount_store::Scope;
+use headcount_store::allocator::used_bytes;
 use std::sync::atomic::Ordering;
 
 impl<'b> Batch<'b, '_> {
@@ -84,7 +84,7 @@ pub(super) fn is_heavy(request: &ResolvedRequest<'_>, session: &Session) -> bool
 
 /// Runs a script or function with the locks of `call`, and writes its reply. `keys` and `arguments`
 /// are what Lua sees as KEYS and ARGV.
-pub(in crate::command) fn run_script(
+pub(crate) fn run_script(
     call: &mut Call<'_, '_>,
     code: Code<'_>,
     flags: ScriptFlags,
@@ -147,7 +147,7 @@ fn started(code: Code<'_>, args: Args<'_>) -> Option<Started> {
 }
 
 /// Whether memory use still exceeds `maxmemory` after eviction.
-fn is_out_of_memory(node: &Node, config: &crate::config::Config) -> bool {
+fn is_out_of_memory(node: &Node, config: &headcount_config::Config) -> bool {
     let counted_bytes = || used_bytes().saturating_sub(node.log_buffer_bytes());
     config.maxmemory_bytes != 0 && counted_bytes() > config.maxmemory_bytes
 }

@@ -1,9 +1,9 @@
 //! Reports commands to the slow log, the latency monitor, HOTKEYS and MONITOR.
 
 use super::*;
-use crate::command::dispatch::monitor_line;
-use crate::command::request::redaction::shown;
-use crate::node::Cost;
+use crate::dispatch::monitor_line;
+use crate::request::redaction::shown;
+use headcount_node::Cost;
 
 /// Length of a line ending.
 const CRLF: usize = 2;

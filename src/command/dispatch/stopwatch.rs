@@ -1,10 +1,10 @@
 //! Measures the execution times of commands with few clock readings.
 
-use crate::command::Args;
-use crate::command::registry::Entry;
-use crate::command::table::Flags;
-use crate::config::Config;
-use crate::node::Recorder;
+use crate::Args;
+use crate::registry::Entry;
+use crate::table::Flags;
+use headcount_config::Config;
+use headcount_node::Recorder;
 use std::time::{Duration, Instant};
 
 /// Maximum number of words in a short request. A longer one may be slow even if its command is

@@ -1,11 +1,11 @@
 use super::*;
-use crate::base::Replica;
-use crate::command::args::tests::Request;
-use crate::command::registry;
-use crate::config::{Config, Permission};
-use crate::node::{Cluster, NewClient};
-use crate::replication::{Engine, Now, Settings};
-use crate::store::{ChangeHistory, Keyspace};
+use crate::args::tests::Request;
+use crate::registry;
+use headcount_base::Replica;
+use headcount_config::{Config, Permission};
+use headcount_node::{Cluster, NewClient};
+use headcount_replication::{Engine, Now, Settings};
+use headcount_store::{ChangeHistory, Keyspace};
 use std::sync::Arc;
 use std::thread;
 

@@ -1,9 +1,9 @@
 //! HINCRBY and HINCRBYFLOAT.
 
 use super::notify;
-use crate::base::long_double::LongDouble;
-use crate::command::{Call, CommandError};
-use crate::store::{AccessError, Missing};
+use crate::{Call, CommandError};
+use headcount_base::long_double::LongDouble;
+use headcount_store::{AccessError, Missing};
 
 const NOT_INTEGER: CommandError = CommandError::fixed("ERR hash value is not an integer");
 const NOT_FLOAT: CommandError = CommandError::fixed("ERR hash value is not a float");

@@ -1,8 +1,8 @@
 //! HSET, HMSET, HSETNX and HDEL.
 
 use super::{notify, notify_removed, reply_count};
-use crate::command::{Call, CommandError};
-use crate::store::{MemberDeadline, Missing};
+use crate::{Call, CommandError};
+use headcount_store::{MemberDeadline, Missing};
 
 /// Writing a field removes its deadline, as SET does with a key.
 const CLEAR: MemberDeadline = MemberDeadline::Set(None);

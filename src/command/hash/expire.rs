@@ -1,10 +1,10 @@
 //! HEXPIRE, HTTL, HPERSIST and their variants, which set, read and remove the deadlines of fields.
 
 use super::{READ, READ_FAST, UPDATES, fields};
-use crate::command::shared::member_deadline::{self, Condition, deadline_of, reply_times};
-use crate::command::shared::time_unit::TimeOption;
-use crate::command::table::{Command, Flags};
-use crate::command::{Args, Call, CommandError};
+use crate::shared::member_deadline::{self, Condition, deadline_of, reply_times};
+use crate::shared::time_unit::TimeOption;
+use crate::table::{Command, Flags};
+use crate::{Args, Call, CommandError};
 
 const NO_NUMBER: CommandError =
     CommandError::fixed("ERR Parameter `numFields` should be greater than 0");

@@ -1,11 +1,11 @@
 //! HSETEX, HGETEX and HGETDEL, which access fields together with their deadlines.
 
 use super::{GROW, INSERTS, READ, fields, notify, notify_removed, reply_count};
-use crate::command::shared::member_deadline::deadline_of;
-use crate::command::shared::time_unit::TimeOption;
-use crate::command::table::{Command, Flags, KeySpec};
-use crate::command::{Args, Call, CommandError};
-use crate::store::{HashEdit, KeyRef, MemberDeadline, Missing};
+use crate::shared::member_deadline::deadline_of;
+use crate::shared::time_unit::TimeOption;
+use crate::table::{Command, Flags, KeySpec};
+use crate::{Args, Call, CommandError};
+use headcount_store::{HashEdit, KeyRef, MemberDeadline, Missing};
 
 pub const HSETEX: Command = Command {
     name: "hsetex",

@@ -1,8 +1,8 @@
 //! Parses `FIELDS numfields field …`, which the commands on deadlines of fields share.
 
-use crate::base::number::parse_i64;
-use crate::command::shared::member_deadline::counted;
-use crate::command::{Args, CommandError};
+use crate::shared::member_deadline::counted;
+use crate::{Args, CommandError};
+use headcount_base::number::parse_i64;
 
 const NOT_POSITIVE: CommandError =
     CommandError::fixed("ERR Number of fields must be a positive integer");

@@ -12,7 +12,7 @@ mod scan;
 use super::shared::member_deadline::removed;
 use super::table::{Command, Flags, Group, KeySpec, Route};
 use super::{Call, CommandError};
-use crate::store::{EventClasses, KeyRef};
+use headcount_store::{EventClasses, KeyRef};
 
 /// Key access of commands that return metadata of the hash but none of its content.
 const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];

@@ -1,9 +1,9 @@
 //! HRANDFIELD.
 
-use crate::command::shared::random_count::{self, DrawCount};
-use crate::command::{Call, CommandError};
-use crate::resp::{Protocol, ReplyWriter};
-use crate::store::HashView;
+use crate::shared::random_count::{self, DrawCount};
+use crate::{Call, CommandError};
+use headcount_resp::{Protocol, ReplyWriter};
+use headcount_store::HashView;
 
 pub(super) fn hrandfield(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args.len() == 2 {

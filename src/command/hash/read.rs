@@ -1,7 +1,7 @@
 //! HGET, HMGET, HGETALL, HKEYS, HVALS, HLEN, HEXISTS and HSTRLEN.
 
 use super::reply_count;
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 
 pub(super) fn hget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;

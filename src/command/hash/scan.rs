@@ -1,9 +1,9 @@
 //! HSCAN.
 
-use crate::command::shared::member_cursor;
-use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::command::{Call, CommandError};
-use crate::resp::ReplyWriter;
+use crate::shared::member_cursor;
+use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
+use crate::{Call, CommandError};
+use headcount_resp::ReplyWriter;
 
 pub(super) fn hscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cursor = parse_cursor(&call.args[2])?;

@@ -1,9 +1,9 @@
 //! PFADD and PFMERGE.
 
-use crate::base::hll::{self, Form, Ranks};
-use crate::command::shared::hll_registers::{merge, raise, ranks};
-use crate::command::{Call, CommandError};
-use crate::store::EventClasses;
+use crate::shared::hll_registers::{merge, raise, ranks};
+use crate::{Call, CommandError};
+use headcount_base::hll::{self, Form, Ranks};
+use headcount_store::EventClasses;
 
 pub(super) fn pfadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);

@@ -1,9 +1,9 @@
 //! PFCOUNT.
 
 use super::add::join;
-use crate::base::hll::{self, REGISTERS};
-use crate::command::shared::hll_registers::ranks;
-use crate::command::{Call, CommandError};
+use crate::shared::hll_registers::ranks;
+use crate::{Call, CommandError};
+use headcount_base::hll::{self, REGISTERS};
 
 pub(super) fn pfcount(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let count = match call.args.len() {

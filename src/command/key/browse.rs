@@ -1,9 +1,9 @@
 //! KEYS, SCAN, RANDOMKEY and DBSIZE.
 
-use crate::base::glob;
-use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::command::table::{Command, Flags, Group, Reach, Route};
-use crate::command::{Call, CommandError};
+use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
+use crate::table::{Command, Flags, Group, Reach, Route};
+use crate::{Call, CommandError};
+use headcount_base::glob;
 
 pub const KEYS: Command = Command {
     name: "keys",

@@ -2,9 +2,9 @@
 
 use super::index::{database, database_count};
 use super::{FIRST, SECOND};
-use crate::command::table::{Command, Flags, KeySpec, Reach, Route};
-use crate::command::{Args, Call, CommandError};
-use crate::store::{EventClasses, KeyRef};
+use crate::table::{Command, Flags, KeySpec, Reach, Route};
+use crate::{Args, Call, CommandError};
+use headcount_store::{EventClasses, KeyRef};
 
 const SAME_OBJECT: CommandError =
     CommandError::fixed("ERR source and destination objects are the same");
@@ -109,7 +109,7 @@ fn move_key(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 mod tests {
     use super::super::index::OUT_OF_RANGE;
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     fn parse(text: &str) -> Result<CopyOptions, CommandError> {
         with_words(text, |args| CopyOptions::parse(args, 16))

@@ -1,8 +1,8 @@
 //! SELECT, SWAPDB, FLUSHDB and FLUSHALL.
 
 use super::index::{database, database_count, every_database, existing, number};
-use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
-use crate::command::{After, Args, Call, CommandError};
+use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::{After, Args, Call, CommandError};
 
 pub const SELECT: Command = Command {
     name: "select",

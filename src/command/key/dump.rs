@@ -1,10 +1,10 @@
 //! DUMP: serializes a key.
 
 use super::redis_payload;
-use crate::command::table::{Command, Flags, KeySpec, Reach, Route};
-use crate::command::{Call, CommandError};
-use crate::replication::Payload;
-use crate::store::{EventClasses, Mode, Value};
+use crate::table::{Command, Flags, KeySpec, Reach, Route};
+use crate::{Call, CommandError};
+use headcount_replication::Payload;
+use headcount_store::{EventClasses, Mode, Value};
 
 pub const DUMP: Command = Command {
     name: "dump",

@@ -2,10 +2,10 @@
 
 use super::expire_condition::Condition;
 use super::{FIRST, linearizable};
-use crate::command::shared::key_deadline::end_at;
-use crate::command::shared::time_unit::{TimeOption, invalid_expire_time};
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Call, CommandError};
+use crate::shared::key_deadline::end_at;
+use crate::shared::time_unit::{TimeOption, invalid_expire_time};
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Call, CommandError};
 
 pub const EXPIRE: Command = Command {
     name: "expire",

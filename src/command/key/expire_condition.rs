@@ -1,7 +1,7 @@
 //! The options NX, XX, GT and LT of EXPIRE.
 
-use crate::command::{Args, CommandError};
-use crate::paxos::operation::ExpireIf;
+use crate::{Args, CommandError};
+use headcount_paxos::operation::ExpireIf;
 
 /// The conditions under which EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT replace a deadline. If
 /// several are given, all must hold.
@@ -85,7 +85,7 @@ fn unsupported(option: &[u8]) -> CommandError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     fn parse(text: &str) -> Result<Condition, CommandError> {
         with_words(text, Condition::parse)

@@ -1,17 +1,17 @@
 //! GUEST: merges a write of a server outside of the cluster.
 
 use super::restore::value_in;
-use crate::base::double::parse_f64;
-use crate::base::hll::{self, Form};
-use crate::base::number::{parse_i64, parse_u64};
-use crate::command::registry;
-use crate::command::request::refusal::fits;
-use crate::command::shared::hll_registers::merge;
-use crate::command::shared::known_types::check_type;
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Args, Call, CommandError};
-use crate::resp::{ReplyWriter, Words};
-use crate::store::{End, EventClasses, Guest, GuestChange, KeyRef, Kind, Written};
+use crate::registry;
+use crate::request::refusal::fits;
+use crate::shared::hll_registers::merge;
+use crate::shared::known_types::check_type;
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Args, Call, CommandError};
+use headcount_base::double::parse_f64;
+use headcount_base::hll::{self, Form};
+use headcount_base::number::{parse_i64, parse_u64};
+use headcount_resp::{ReplyWriter, Words};
+use headcount_store::{End, EventClasses, Guest, GuestChange, KeyRef, Kind, Written};
 
 pub const GUEST: Command = Command {
     name: "guest",

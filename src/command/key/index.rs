@@ -1,7 +1,7 @@
 //! Parses database numbers.
 
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
 
 pub const OUT_OF_RANGE: CommandError = CommandError::fixed("ERR DB index is out of range");
 const NOT_32_BITS: CommandError =

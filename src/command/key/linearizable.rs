@@ -2,13 +2,13 @@
 
 use super::expire::{EXPIRE, PEXPIRE};
 use super::expire_condition::Condition;
-use crate::base::number::parse_i64;
-use crate::command::CommandError;
-use crate::command::shared::linearizable_command::{
+use crate::CommandError;
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, Translated,
 };
-use crate::command::shared::time_unit::{TimeUnit, invalid_expire_time};
-use crate::paxos::operation::Operation;
+use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
+use headcount_base::number::parse_i64;
+use headcount_paxos::operation::Operation;
 
 pub fn exists(request: &LinearizableRequest<'_>) -> Translated {
     Ok(LinearizableCommand::each(request.args, &Operation::Exists, Shape::Sum))

@@ -3,9 +3,9 @@
 use super::index::every_database;
 use super::memory_report::{self, Value};
 use super::{SECOND, memory_doctor};
-use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, KeySpec, Reach, Route};
-use crate::command::{Args, Call, CommandError};
+use crate::table::help;
+use crate::table::{Command, Flags, Group, KeySpec, Reach, Route};
+use crate::{Args, Call, CommandError};
 
 pub const MEMORY: Command = Command {
     name: "memory",
@@ -87,7 +87,7 @@ fn check_samples(options: Args<'_>) -> Result<(), CommandError> {
         if !option.eq_ignore_ascii_case(b"samples") {
             return Err(CommandError::SYNTAX);
         }
-        if crate::base::number::parse_i64(count).ok_or(CommandError::NOT_INTEGER)? < 0 {
+        if headcount_base::number::parse_i64(count).ok_or(CommandError::NOT_INTEGER)? < 0 {
             return Err(CommandError::SYNTAX);
         }
     }
@@ -129,7 +129,7 @@ fn purge(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     fn check(text: &str) -> Result<(), CommandError> {
         with_words(text, check_samples)

@@ -1,7 +1,7 @@
 //! MEMORY DOCTOR: Redis's heuristics for memory problems.
 
 use super::memory_report::{difference, ratio};
-use crate::node::MemoryFigures;
+use headcount_node::MemoryFigures;
 
 const MB: u64 = 1 << 20;
 

@@ -1,6 +1,6 @@
 //! The statistics of MEMORY STATS.
 
-use crate::node::MemoryFigures;
+use headcount_node::MemoryFigures;
 
 /// The value of a statistic, in one of the types of the reply.
 #[derive(Clone, Copy, Debug, PartialEq)]

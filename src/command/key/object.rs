@@ -1,13 +1,13 @@
 //! OBJECT: the properties that Redis's object for a value would have.
 
 use super::SECOND;
-use crate::base::number::parse_i64;
-use crate::command::shared::encoding;
-use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, KeySpec, Route};
-use crate::command::{Call, CommandError};
-use crate::config::{Config, MaxmemoryPolicy};
-use crate::store::{AccessError, KeyRef, Keys, Kind};
+use crate::shared::encoding;
+use crate::table::help;
+use crate::table::{Command, Flags, Group, KeySpec, Route};
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_config::{Config, MaxmemoryPolicy};
+use headcount_store::{AccessError, KeyRef, Keys, Kind};
 
 pub const OBJECT: Command = Command {
     name: "object",

@@ -1,9 +1,9 @@
 //! DEL, UNLINK, EXISTS, TOUCH and TYPE.
 
 use super::{EVERY, FIRST, linearizable};
-use crate::command::table::{Command, Flags, KeySpec, Route, Split};
-use crate::command::{Call, CommandError};
-use crate::store::Kind;
+use crate::table::{Command, Flags, KeySpec, Route, Split};
+use crate::{Call, CommandError};
+use headcount_store::Kind;
 
 const REMOVES_EVERY: &[KeySpec] = &[KeySpec { place: EVERY, access: &["RM", "delete"] }];
 const LOOKS_AT_EVERY: &[KeySpec] = &[KeySpec { place: EVERY, access: &["RO"] }];

@@ -1,11 +1,11 @@
 //! DUMP payloads that Redis and Valkey have written, or can read.
 
 use super::restore::BAD_FORMAT;
-use crate::command::CommandError;
-use crate::crdt::{StreamPart, validate_part};
-use crate::rdb::{self, Element, Kind, read_payload, state_in};
-use crate::replication::{Payload, PayloadError};
-use crate::store::{StreamBuilder, Value, stream_elements};
+use crate::CommandError;
+use headcount_crdt::{StreamPart, validate_part};
+use headcount_rdb::{Element, Kind, read_payload, state_in};
+use headcount_replication::{Payload, PayloadError};
+use headcount_store::{StreamBuilder, Value, stream_elements};
 
 /// Reads the value of a payload. Returns `None` if neither Redis nor Valkey has written it.
 ///
@@ -97,21 +97,21 @@ pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
 /// Headcount restores `state`, which stands alone if Redis has no such type.
 pub fn write(value: &Value, state: &[u8]) -> Vec<u8> {
     let value = match value {
-        Value::Text(text) => rdb::Value::Text(text),
-        Value::List(texts) => rdb::Value::List(texts.iter().map(Vec::as_slice).collect()),
+        Value::Text(text) => headcount_rdb::Value::Text(text),
+        Value::List(texts) => headcount_rdb::Value::List(texts.iter().map(Vec::as_slice).collect()),
         Value::Set(members) => {
-            rdb::Value::Set(members.iter().map(|(member, _)| &member[..]).collect())
+            headcount_rdb::Value::Set(members.iter().map(|(member, _)| &member[..]).collect())
         }
         Value::Hash(fields) => {
             let pairs = fields.iter().flat_map(|(name, text, _)| [&name[..], &text[..]]);
-            rdb::Value::Hash(pairs.collect())
+            headcount_rdb::Value::Hash(pairs.collect())
         }
         Value::Sorted(members) => {
             let scored = members.iter().map(|(member, score, _)| (&member[..], *score));
-            rdb::Value::Scored(scored.collect())
+            headcount_rdb::Value::Scored(scored.collect())
         }
-        Value::Stream(parts) => rdb::Value::Stream(stream_elements(parts).collect()),
+        Value::Stream(parts) => headcount_rdb::Value::Stream(stream_elements(parts).collect()),
         Value::Members(_) => return state.to_vec(),
     };
-    rdb::write_payload(&value, state)
+    headcount_rdb::write_payload(&value, state)
 }

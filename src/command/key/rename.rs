@@ -1,9 +1,9 @@
 //! RENAME and RENAMENX.
 
 use super::{FIRST, SECOND};
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Call, CommandError};
-use crate::store::{EventClasses, KeyRef};
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Call, CommandError};
+use headcount_store::{EventClasses, KeyRef};
 
 pub const RENAME: Command = Command {
     name: "rename",

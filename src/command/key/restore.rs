@@ -1,13 +1,13 @@
 //! RESTORE and RESTORE-ASKING: create a key from the payload of DUMP.
 
 use super::redis_payload;
-use crate::base::Replica;
-use crate::base::number::parse_i64;
-use crate::command::shared::known_types::check_type;
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Args, Call, CommandError};
-use crate::replication::{Loss, NotAdmitted, Payload, PayloadError};
-use crate::store::{EventClasses, KeyRef, Kind, NotMerged, Value};
+use crate::shared::known_types::check_type;
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Args, Call, CommandError};
+use headcount_base::Replica;
+use headcount_base::number::parse_i64;
+use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
+use headcount_store::{EventClasses, KeyRef, Kind, NotMerged, Value};
 
 pub const RESTORE: Command = Command {
     name: "restore",

@@ -1,10 +1,10 @@
 //! TTL, PTTL, EXPIRETIME, PEXPIRETIME and PERSIST, which read or remove the deadline of a key.
 
 use super::{FIRST, linearizable};
-use crate::command::shared::key_deadline::end_at;
-use crate::command::shared::time_unit::TimeUnit;
-use crate::command::table::{Command, Flags, KeySpec, Route};
-use crate::command::{Call, CommandError, shared::member_deadline};
+use crate::shared::key_deadline::end_at;
+use crate::shared::time_unit::TimeUnit;
+use crate::table::{Command, Flags, KeySpec, Route};
+use crate::{Call, CommandError, shared::member_deadline};
 
 /// Replies of TTL and its siblings in place of a time.
 const NO_KEY: i64 = -2;

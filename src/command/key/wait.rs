@@ -1,11 +1,11 @@
 //! WAIT and WAITAOF.
 
-use crate::base::number::parse_i64;
-use crate::command::registry::called;
-use crate::command::table::{Command, Flags, Route};
-use crate::command::{After, AwaitConfirmed, Call, CommandError};
-use crate::node::{Confirmation, Node};
-use crate::resp::ReplyWriter;
+use crate::registry::called;
+use crate::table::{Command, Flags, Route};
+use crate::{After, AwaitConfirmed, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_node::{Confirmation, Node};
+use headcount_resp::ReplyWriter;
 use std::time::Duration;
 
 pub const WAIT: Command = Command {

@@ -1,10 +1,10 @@
 //! The arguments of LIMIT and MLIMIT.
 
-use crate::base::double::parse_f64;
-use crate::base::limit::LimitRequest;
-use crate::base::number::parse_u64;
-use crate::command::shared::time_unit::invalid_expire_time;
-use crate::command::{Args, CommandError};
+use crate::shared::time_unit::invalid_expire_time;
+use crate::{Args, CommandError};
+use headcount_base::double::parse_f64;
+use headcount_base::limit::LimitRequest;
+use headcount_base::number::parse_u64;
 use smallvec::SmallVec;
 
 /// Maximum period, in milliseconds: a hundred years.
@@ -109,7 +109,7 @@ fn period_ms(word: &[u8], command: &str) -> Result<u64, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::{refusal, with_words};
+    use crate::args::{refusal, with_words};
 
     fn parsed(request: &str) -> Option<(Option<String>, bool, Option<u64>)> {
         with_words(request, |args| {

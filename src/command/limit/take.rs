@@ -1,17 +1,17 @@
 //! LIMIT and MLIMIT.
 
 use super::options::{Options, parse_limits};
-use crate::base::Name;
-use crate::base::limit::{Answer, LimitRequest, Usage};
-use crate::command::request::refusal::OUT_OF_MEMORY;
-use crate::command::shared::known_types::check_type;
-use crate::command::shared::linearizable_command::{
+use crate::request::refusal::OUT_OF_MEMORY;
+use crate::shared::known_types::check_type;
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, Translated, value,
 };
-use crate::command::{Call, CommandError};
-use crate::paxos::operation::Operation;
-use crate::resp::ReplyWriter;
-use crate::store::{EventClasses, KeyRef, Kind};
+use crate::{Call, CommandError};
+use headcount_base::Name;
+use headcount_base::limit::{Answer, LimitRequest, Usage};
+use headcount_paxos::operation::Operation;
+use headcount_resp::ReplyWriter;
+use headcount_store::{EventClasses, KeyRef, Kind};
 use smallvec::SmallVec;
 
 /// Implements `LIMIT key maximum seconds [BY amount] [ID name] [FORCE]`.

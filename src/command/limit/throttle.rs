@@ -4,15 +4,15 @@
 //! nanoseconds. Once that time has passed, a request writes a new one. Until then it increments the
 //! time, as INCRBY does, so that requests to several nodes add up.
 
-use crate::base::number::parse_i64;
-use crate::base::throttle::{Bucket, ThrottleRequest};
-use crate::command::request::refusal::OUT_OF_MEMORY;
-use crate::command::shared::linearizable_command::{
+use crate::request::refusal::OUT_OF_MEMORY;
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, Translated,
 };
-use crate::command::{Args, Call, CommandError};
-use crate::paxos::operation::Operation;
-use crate::store::{Deadline, EventClasses};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_base::throttle::{Bucket, ThrottleRequest};
+use headcount_paxos::operation::Operation;
+use headcount_store::{Deadline, EventClasses};
 
 /// Implements `CL.THROTTLE key max-burst count period [quantity]`.
 pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

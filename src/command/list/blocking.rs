@@ -2,11 +2,11 @@
 
 use super::end;
 use super::pop::{ManyPopped, pop_first};
-use crate::base::Name;
-use crate::command::blocking::{timeout_ms, wait};
-use crate::command::shared::popping::{Popped, move_element, reply_popped, take};
-use crate::command::{Call, CommandError};
-use crate::store::{BlockedOperation, End, KeyRef};
+use crate::blocking::{timeout_ms, wait};
+use crate::shared::popping::{Popped, move_element, reply_popped, take};
+use crate::{Call, CommandError};
+use headcount_base::Name;
+use headcount_store::{BlockedOperation, End, KeyRef};
 
 pub(super) fn pop(call: &mut Call<'_, '_>, end: End) -> Result<(), CommandError> {
     let args = call.args;

@@ -1,9 +1,9 @@
 //! LSET, LINSERT, LREM and LTRIM.
 
 use super::{reply_count, resolve_index, resolve_range};
-use crate::command::shared::popping::notify_removed;
-use crate::command::{Call, CommandError};
-use crate::store::{EventClasses, ListView, Missing, Side};
+use crate::shared::popping::notify_removed;
+use crate::{Call, CommandError};
+use headcount_store::{EventClasses, ListView, Missing, Side};
 
 const NO_SUCH_INDEX: CommandError = CommandError::fixed("ERR index out of range");
 

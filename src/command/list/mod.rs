@@ -11,7 +11,7 @@ mod transfer_many;
 
 use super::table::{Command, Flags, Group, KeySpec, Place, Route};
 use super::{Call, CommandError};
-use crate::store::{End, Missing};
+use headcount_store::{End, Missing};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
 const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);

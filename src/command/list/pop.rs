@@ -1,10 +1,10 @@
 //! LPOP, RPOP and LMPOP.
 
 use super::end;
-use crate::base::number::parse_i64;
-use crate::command::shared::popping::{Popped, reply_popped, take};
-use crate::command::{Args, Call, CommandError};
-use crate::store::{End, KeyRef};
+use crate::shared::popping::{Popped, reply_popped, take};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::{End, KeyRef};
 
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");

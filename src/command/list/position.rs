@@ -1,8 +1,8 @@
 //! LPOS.
 
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::store::ListView;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::ListView;
 
 const BAD_RANK: CommandError = CommandError::fixed(
     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use \

@@ -1,9 +1,9 @@
 //! LPUSH and RPUSH, and LPUSHX and RPUSHX, which do not create the list.
 
 use super::reply_count;
-use crate::command::shared::popping::pushed;
-use crate::command::{Call, CommandError};
-use crate::store::{End, EventClasses, Missing};
+use crate::shared::popping::pushed;
+use crate::{Call, CommandError};
+use headcount_store::{End, EventClasses, Missing};
 
 pub(super) fn push(
     call: &mut Call<'_, '_>,

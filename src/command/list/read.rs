@@ -1,7 +1,7 @@
 //! LLEN, LRANGE and LINDEX.
 
 use super::{reply_count, resolve_index, resolve_range};
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 
 pub(super) fn llen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let len = call.keys.list(call.key(1))?.map_or(0, |list| list.len());

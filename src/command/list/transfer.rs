@@ -1,9 +1,9 @@
 //! LMOVE and RPOPLPUSH.
 
 use super::end;
-use crate::command::shared::popping::move_element;
-use crate::command::{Call, CommandError};
-use crate::store::End;
+use crate::shared::popping::move_element;
+use crate::{Call, CommandError};
+use headcount_store::End;
 
 pub(super) fn lmove(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (from, to) = (end(&call.args[3])?, end(&call.args[4])?);

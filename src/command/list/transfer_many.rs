@@ -1,11 +1,11 @@
 //! LMOVEM, which moves several elements at once.
 
 use super::{BASE, GROW, MOVES, end};
-use crate::base::number::parse_i64;
-use crate::command::shared::popping::{notify_removed, popped, pushed};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{End, EventClasses, ListEdit, Missing};
+use crate::shared::popping::{notify_removed, popped, pushed};
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::{End, EventClasses, ListEdit, Missing};
 
 pub const LMOVEM: Command = Command {
     name: "lmovem",

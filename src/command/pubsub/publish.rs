@@ -1,9 +1,9 @@
 //! PUBLISH and SPUBLISH.
 
 use super::{ALWAYS, BASE, SHARD_CHANNEL};
-use crate::command::table::{Channels, Command, Flags, Place};
-use crate::command::{Call, CommandError};
-use crate::node::Space;
+use crate::table::{Channels, Command, Flags, Place};
+use crate::{Call, CommandError};
+use headcount_node::Space;
 
 pub const PUBLISH: Command = Command {
     name: "publish",

@@ -1,11 +1,11 @@
 //! PUBSUB: lists channels and counts subscribers.
 
 use super::{ALWAYS, BASE};
-use crate::base::glob;
-use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group};
-use crate::command::{Call, CommandError, subcommand_refused};
-use crate::node::Space;
+use crate::table::help;
+use crate::table::{Command, Flags, Group};
+use crate::{Call, CommandError, subcommand_refused};
+use headcount_base::glob;
+use headcount_node::Space;
 
 pub const PUBSUB: Command = Command {
     name: "pubsub",

@@ -4,9 +4,9 @@
 //! replies.
 
 use super::{ALWAYS, BASE, EVERY, SHARD_CHANNELS};
-use crate::command::table::{Channels, Command, Flags};
-use crate::command::{Call, CommandError};
-use crate::node::Space;
+use crate::table::{Channels, Command, Flags};
+use crate::{Call, CommandError};
+use headcount_node::Space;
 
 const OF_N: &str = "O(N) where N is the number of channels to subscribe to.";
 const FLAGS: Flags = ALWAYS.or(Flags::NOSCRIPT).or(Flags::PUSHES);

@@ -1,10 +1,10 @@
 //! Finds the arguments of a request that are keys, by the [`KeySpec`]s of the command's row.
 
-use crate::base::number::parse_i64;
-use crate::command::registry::Entry;
-use crate::command::request::refusal::resolve;
-use crate::command::table::{Command, KeySpec, Place};
-use crate::command::{Args, shared::sort_options, shared::stream_keys};
+use crate::registry::Entry;
+use crate::request::refusal::resolve;
+use crate::table::{Command, KeySpec, Place};
+use crate::{Args, shared::sort_options, shared::stream_keys};
+use headcount_base::number::parse_i64;
 use smallvec::SmallVec;
 use std::ops::Deref;
 
@@ -141,9 +141,9 @@ fn counted(at: isize, step: i16, args: Args<'_>) -> isize {
 
 #[cfg(test)]
 mod tests {
-    use crate::command::args::with_words;
-    use crate::command::registry;
-    use crate::command::request::resolved::ResolvedRequest;
+    use crate::args::with_words;
+    use crate::registry;
+    use crate::request::resolved::ResolvedRequest;
 
     /// Returns the keys of a request, according to its command's row.
     fn keys(request: &str) -> Vec<String> {

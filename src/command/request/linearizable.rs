@@ -1,19 +1,19 @@
 //! Commands on linearizable keys: which ones are allowed, and how they become requests to the
 //! consensus thread.
 
-use crate::base::Name;
-use crate::command::registry::Entry;
-use crate::command::request::key_positions::nested_command;
-use crate::command::request::reservations::{self, Reservations};
-use crate::command::session::Session;
-use crate::command::shared::linearizable_command::{
+use crate::registry::Entry;
+use crate::request::key_positions::nested_command;
+use crate::request::reservations::{self, Reservations};
+use crate::session::Session;
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, integers,
 };
-use crate::command::{Args, CommandError, ResolvedRequest};
-use crate::node::{Consensus, Node, Recorder};
-use crate::paxos::Outcome;
-use crate::paxos::operation::{Operation, Request};
-use crate::resp::ReplyWriter;
+use crate::{Args, CommandError, ResolvedRequest};
+use headcount_base::Name;
+use headcount_node::{Consensus, Node, Recorder};
+use headcount_paxos::Outcome;
+use headcount_paxos::operation::{Operation, Request};
+use headcount_resp::ReplyWriter;
 
 const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
 

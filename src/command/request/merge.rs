@@ -1,8 +1,8 @@
 //! Derives the reply to a request from the replies of several groups.
 
-use crate::base::number::parse_i64;
-use crate::command::table::Needs;
-use crate::resp::{Protocol, ReplyWriter, items};
+use crate::table::Needs;
+use headcount_base::number::parse_i64;
+use headcount_resp::{Protocol, ReplyWriter, items};
 
 /// How the reply to a request follows from those to its pieces.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,13 +1,15 @@
 //! Checks requests against ACL rules, and reports denials to the client and ACL LOG.
 
-use crate::acl::{Access, Catalog, ChannelUse, Context, Denial, Denied, KeyUse, Reason, Request};
-use crate::command::registry;
-use crate::command::request::key_positions::{KeyArgument, positions};
-use crate::command::shared::client_line;
-use crate::command::table::{Command, Flags};
-use crate::command::{Args, ResolvedRequest, Session, table::categories};
-use crate::node::slowlog::shortened_text;
-use crate::node::{Account, ClientHandle, Node};
+use crate::registry;
+use crate::request::key_positions::{KeyArgument, positions};
+use crate::shared::client_line;
+use crate::table::{Command, Flags};
+use crate::{Args, ResolvedRequest, Session, table::categories};
+use headcount_acl::{
+    Access, Catalog, ChannelUse, Context, Denial, Denied, KeyUse, Reason, Request,
+};
+use headcount_node::slowlog::shortened_text;
+use headcount_node::{Account, ClientHandle, Node};
 use smallvec::SmallVec;
 use std::sync::LazyLock;
 
@@ -180,9 +182,9 @@ fn note_denial(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::acl::{RuleContext, User};
-    use crate::command::args::with_words;
-    use crate::node::Access as Users;
+    use crate::args::with_words;
+    use headcount_acl::{RuleContext, User};
+    use headcount_node::Access as Users;
 
     fn denied(rules: &str, request: &str) -> Option<String> {
         let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();

@@ -1,10 +1,10 @@
 //! The queue of a transaction: requests between MULTI and EXEC, copied into one buffer.
 
-use crate::base::number::parse_i64;
-use crate::command::registry::Entry;
-use crate::command::table::{Flags, Needs, Reach, Route};
-use crate::command::{Args, ResolvedRequest};
-use crate::resp::Span;
+use crate::registry::Entry;
+use crate::table::{Flags, Needs, Reach, Route};
+use crate::{Args, ResolvedRequest};
+use headcount_base::number::parse_i64;
+use headcount_resp::Span;
 use std::cell::Cell;
 
 /// Maximum size of a queue whose buffers are kept for the thread's next transaction.
@@ -174,8 +174,8 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::tests::Request;
-    use crate::command::registry;
+    use crate::args::tests::Request;
+    use crate::registry;
 
     fn push(queue: &mut Queue, line: &str) {
         let words: Vec<&str> = line.split(' ').collect();

@@ -1,7 +1,7 @@
 //! Hides passwords in requests that MONITOR and SLOWLOG show.
 
-use crate::command::Args;
-use crate::command::registry::Entry;
+use crate::Args;
+use crate::registry::Entry;
 
 const REDACTED: &[u8] = b"(redacted)";
 
@@ -22,11 +22,10 @@ pub fn hide(shown: &mut [&[u8]], first: usize, count: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::registry;
+    use crate::registry;
 
     fn shown_of(name: &[u8], line: &str) -> String {
-        let request =
-            crate::command::args::tests::Request::new(line.split(' ').collect::<Vec<_>>().iter());
+        let request = crate::args::tests::Request::new(line.split(' ').collect::<Vec<_>>().iter());
         let entry = registry::find_full(name).expect("a known command");
         let words = shown(entry, request.args());
         String::from_utf8(words.join(&b' ')).expect("the words of the test")

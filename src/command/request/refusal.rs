@@ -1,9 +1,9 @@
 //! Looks up a request's command, and refuses requests that cannot run.
 
-use crate::command::Args;
-use crate::command::registry::{self, Entry};
-use crate::config::Config;
-use crate::node::{Disk, Node};
+use crate::Args;
+use crate::registry::{self, Entry};
+use headcount_config::Config;
+use headcount_node::{Disk, Node};
 
 /// Maximum number of bytes that Redis quotes from a request.
 const QUOTED_MAX_BYTES: usize = 128;
@@ -150,7 +150,7 @@ fn error(parts: &[&[u8]]) -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::tests::Request;
+    use crate::args::tests::Request;
 
     fn refused(words: &[&[u8]]) -> String {
         let request = Request::new(words.iter());

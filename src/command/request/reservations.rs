@@ -5,11 +5,11 @@
 //! that name. A reservation that no second round follows ends with its period, so no failure lets
 //! more than the maximum pass.
 
-use crate::base::Name;
-use crate::base::limit::Portion;
-use crate::command::shared::linearizable_command::{LIMIT_NUMBERS, integers};
-use crate::paxos::Outcome;
-use crate::paxos::operation::{Operation, Reply, Request};
+use crate::shared::linearizable_command::{LIMIT_NUMBERS, integers};
+use headcount_base::Name;
+use headcount_base::limit::Portion;
+use headcount_paxos::Outcome;
+use headcount_paxos::operation::{Operation, Reply, Request};
 
 /// The requests of the first round.
 #[derive(Debug)]
@@ -59,7 +59,7 @@ fn reserved_until_ms(outcome: &Outcome) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::limit::LimitRequest;
+    use headcount_base::limit::LimitRequest;
 
     fn done(text: &str) -> Outcome {
         Outcome::Done(Reply::Text(text.as_bytes().into()))

@@ -1,10 +1,10 @@
 //! A request with its command and its keys. They are found once, and everything that needs them is
 //! passed this: permissions, locks, linearizable keys, tracking and HOTKEYS.
 
-use crate::command::Args;
-use crate::command::registry::Entry;
-use crate::command::request::key_positions::{KeyArguments, find_keys};
-use crate::store::KeyRef;
+use crate::Args;
+use crate::registry::Entry;
+use crate::request::key_positions::{KeyArguments, find_keys};
+use headcount_store::KeyRef;
 
 /// A request and its command.
 pub struct ResolvedRequest<'a> {

@@ -4,13 +4,13 @@
 //! place among the replies of those. The connection then sends one part to each group, and merges
 //! the replies into their places.
 
-use crate::command::registry::{self, Entry};
-use crate::command::request::merge::Merge;
-use crate::command::request::queue::Queue;
-use crate::command::table::Flags;
-use crate::replication::{Owner, Owners, Sender, SlotTable};
-use crate::resp::{Protocol, ReplyWriter};
-use crate::script::Script;
+use crate::registry::{self, Entry};
+use crate::request::merge::Merge;
+use crate::request::queue::Queue;
+use crate::table::Flags;
+use headcount_replication::{Owner, Owners, Sender, SlotTable};
+use headcount_resp::{Protocol, ReplyWriter};
+use headcount_script::Script;
 use std::sync::{Arc, LazyLock};
 
 /// The name by which MULTI is called, which `rename-command` may have changed.

@@ -1,9 +1,9 @@
 //! Requests to the script thread, and its results.
 
-use crate::command::registry::Entry;
-use crate::command::{Args, Session};
-use crate::node::Node;
-use crate::resp::{Protocol, Words};
+use crate::registry::Entry;
+use crate::{Args, Session};
+use headcount_node::Node;
+use headcount_resp::{Protocol, Words};
 
 /// An EVAL or similar request that is detached from its connection.
 pub struct ScriptRequest {

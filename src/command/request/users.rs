@@ -1,12 +1,12 @@
 //! The users in the configuration or the ACL file, which are loaded at startup and written by
 //! CONFIG REWRITE.
 
-use crate::acl::{
+use crate::request::permission::catalog;
+use headcount_acl::{
     DEFAULT_USER, RuleContext, User, Users, is_valid_name, merge_selectors, parse_file,
 };
-use crate::command::request::permission::catalog;
-use crate::config::{PubsubDefault, UserLine, plain_text};
-use crate::node::{Node, system};
+use headcount_config::{PubsubDefault, UserLine, plain_text};
+use headcount_node::{Node, system};
 use std::fs;
 use std::path::Path;
 

@@ -1,11 +1,11 @@
 //! EVAL, EVALSHA and their read-only variants.
 
-use crate::base::number::parse_i64;
-use crate::command::shared::lua::load;
-use crate::command::shared::script_lookup::{find_by_body, find_by_digest};
-use crate::command::shared::script_refusals::NO_SCRIPT;
-use crate::command::{Args, Call, CommandError, run_script};
-use crate::script::{Code, Script};
+use crate::shared::lua::load;
+use crate::shared::script_lookup::{find_by_body, find_by_digest};
+use crate::shared::script_refusals::NO_SCRIPT;
+use crate::{Args, Call, CommandError, run_script};
+use headcount_base::number::parse_i64;
+use headcount_script::{Code, Script};
 use smallvec::SmallVec;
 use std::sync::Arc;
 

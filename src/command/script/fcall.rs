@@ -2,9 +2,9 @@
 
 use super::eval::keys_given;
 use super::libraries::libraries;
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError, run_script};
-use crate::script::Code;
+use crate::{Call, CommandError, run_script};
+use headcount_base::number::parse_i64;
+use headcount_script::Code;
 use smallvec::SmallVec;
 
 const NOT_FOUND: CommandError = CommandError::fixed("ERR Function not found");

@@ -3,13 +3,13 @@
 use super::BASE;
 use super::libraries::{delete, libraries, load, look_at_functions, names, read, replace};
 use super::manage::{is_mode, kill_one};
-use crate::base::glob;
-use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
-use crate::command::{Call, CommandError, busy_with, subcommand_refused};
-use crate::node::scripts::Kind;
-use crate::rdb::{read_functions, write_functions};
-use crate::script::{Libraries, Library, LoadedLibrary, Registered};
+use crate::table::help;
+use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::{Call, CommandError, busy_with, subcommand_refused};
+use headcount_base::glob;
+use headcount_node::scripts::Kind;
+use headcount_rdb::{read_functions, write_functions};
+use headcount_script::{Libraries, Library, LoadedLibrary, Registered};
 use std::sync::Arc;
 
 /// Defaults for the rows of the subcommands. Like scripts, they lock keys while they run: those of

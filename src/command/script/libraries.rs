@@ -4,12 +4,12 @@
 //! The version of that database changes with every write. Before functions are used, it is compared
 //! with the version of the loaded libraries, and new or changed ones are loaded.
 
-use crate::command::shared::lua::{log, with_engine};
-use crate::command::{Call, CommandError};
-use crate::node::Node;
-use crate::node::scripts::Known;
-use crate::script::{Failure, Libraries, Library, LoadedLibrary};
-use crate::store::{Deadline, FUNCTIONS, KeyRef, Keys, Mode, Scope};
+use crate::shared::lua::{log, with_engine};
+use crate::{Call, CommandError};
+use headcount_node::Node;
+use headcount_node::scripts::Known;
+use headcount_script::{Failure, Libraries, Library, LoadedLibrary};
+use headcount_store::{Deadline, FUNCTIONS, KeyRef, Keys, Mode, Scope};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 

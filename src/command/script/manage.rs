@@ -2,12 +2,12 @@
 
 use super::BASE;
 use super::eval::known;
-use crate::command::shared::lua::{digest, load};
-use crate::command::table::help;
-use crate::command::table::{Command, Flags, Group, Needs, Reach, Route};
-use crate::command::{Call, CommandError, busy};
-use crate::node::NotKilled;
-use crate::node::scripts::Kind;
+use crate::shared::lua::{digest, load};
+use crate::table::help;
+use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::{Call, CommandError, busy};
+use headcount_node::NotKilled;
+use headcount_node::scripts::Kind;
 
 /// Defaults for the rows of the subcommands.
 const ROW: Command = Command {

@@ -3,16 +3,16 @@
 
 use super::config::{is_local, rewrite};
 use super::{ADMINISTRATION, BASE};
-use crate::base::double::parse_f64;
-use crate::base::hash::hash_name;
-use crate::base::number::parse_i64;
-use crate::command::shared::encoding::encoding;
-use crate::command::table::help::reply_help;
-use crate::command::table::{Command, Flags, Reach};
-use crate::command::{After, Call, CommandError, subcommand_refused};
-use crate::config::parse_memory;
-use crate::node::Node;
-use crate::store::{Deadline, KeyRef};
+use crate::shared::encoding::encoding;
+use crate::table::help::reply_help;
+use crate::table::{Command, Flags, Reach};
+use crate::{After, Call, CommandError, subcommand_refused};
+use headcount_base::double::parse_f64;
+use headcount_base::hash::hash_name;
+use headcount_base::number::parse_i64;
+use headcount_config::parse_memory;
+use headcount_node::Node;
+use headcount_store::{Deadline, KeyRef};
 use std::fmt::Write;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -246,7 +246,7 @@ fn protocol(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         b"false" => reply.boolean(false),
         b"verbatim" => reply.verbatim("txt", b"This is a verbatim\nstring"),
         b"attrib" => {
-            if reply.protocol() == crate::resp::Protocol::Resp3 {
+            if reply.protocol() == headcount_resp::Protocol::Resp3 {
                 reply.attribute(1);
                 reply.bulk(b"key-popularity");
                 reply.array(2);
@@ -255,7 +255,7 @@ fn protocol(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             }
             reply.bulk(b"Some real reply following the attribute");
         }
-        b"push" if reply.protocol() == crate::resp::Protocol::Resp3 => {
+        b"push" if reply.protocol() == headcount_resp::Protocol::Resp3 => {
             reply.push(2);
             reply.bulk(b"server-cpu-usage");
             reply.integer(42);

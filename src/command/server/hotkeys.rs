@@ -1,9 +1,9 @@
 //! HOTKEYS: finds the keys that take most processor time and most bytes on the network.
 
 use super::{ADMINISTRATION, BASE, HELP};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::node::{HotKeysOptions, HotKeysReport};
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_node::{HotKeysOptions, HotKeysReport};
 use std::ops::RangeInclusive;
 
 pub const HOTKEYS: Command = Command {
@@ -128,7 +128,7 @@ fn number(
     range: RangeInclusive<i64>,
     reason: &'static str,
 ) -> Result<i64, CommandError> {
-    let number = args.get(at).and_then(crate::base::number::parse_i64);
+    let number = args.get(at).and_then(headcount_base::number::parse_i64);
     number.filter(|number| range.contains(number)).ok_or(CommandError::fixed(reason))
 }
 

@@ -1,9 +1,9 @@
 //! LOLWUT: shows the version, and tally marks for the connected clients.
 
 use super::BASE;
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
-use crate::node::REDIS_VERSION;
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
+use headcount_node::REDIS_VERSION;
 
 pub const LOLWUT: Command = Command {
     name: "lolwut",

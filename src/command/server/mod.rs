@@ -20,7 +20,7 @@ pub use shutdown::SHUTDOWN_REFUSED;
 
 use super::table::{Command, Flags, Group, Route};
 use super::{Call, CommandError};
-use crate::node::clock;
+use headcount_node::clock;
 
 pub const ROWS: &[Command] = &[
     acl::ACL,

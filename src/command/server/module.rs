@@ -1,8 +1,8 @@
 //! MODULE: reports that no modules are loaded, for tools that ask.
 
 use super::{BASE, HELP};
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
 
 pub const MODULE: Command = Command {
     name: "module",

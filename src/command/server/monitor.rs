@@ -1,9 +1,9 @@
 //! MONITOR: streams every request that the server receives.
 
 use super::{ADMINISTRATION, BASE};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::node::clients::flag;
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_node::clients::flag;
 
 pub const MONITOR: Command = Command {
     name: "monitor",

@@ -1,9 +1,9 @@
 //! REPLICAOF and SLAVEOF, which are refused because every node is a master.
 
 use super::BASE;
-use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
 
 pub const REPLICAOF: Command = Command {
     name: "replicaof",

@@ -1,9 +1,9 @@
 //! Snapshots: BGSAVE, SAVE, LASTSAVE and BGREWRITEAOF.
 
 use super::{ALWAYS, BASE};
-use crate::command::table::{Command, Flags};
-use crate::command::{After, Call, CommandError};
-use crate::node::Snapshots;
+use crate::table::{Command, Flags};
+use crate::{After, Call, CommandError};
+use headcount_node::Snapshots;
 
 const SAVING: Flags = Flags::ADMIN.or(Flags::NOSCRIPT).or(Flags::NO_ASYNC_LOADING);
 

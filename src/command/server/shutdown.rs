@@ -1,9 +1,9 @@
 //! SHUTDOWN: stops the server.
 
 use super::{ADMINISTRATION, BASE};
-use crate::command::table::{Command, Flags};
-use crate::command::{After, Args, Call, CommandError, busy};
-use crate::node::ShutdownRequest;
+use crate::table::{Command, Flags};
+use crate::{After, Args, Call, CommandError, busy};
+use headcount_node::ShutdownRequest;
 
 pub const SHUTDOWN: Command = Command {
     name: "shutdown",
@@ -86,7 +86,7 @@ fn parse(args: Args<'_>) -> Result<Modifiers, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     #[test]
     fn incompatible_modifiers_are_refused() {

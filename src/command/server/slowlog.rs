@@ -1,9 +1,9 @@
 //! SLOWLOG: the latest slow commands.
 
 use super::{ALWAYS, BASE, HELP};
-use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError, subcommand_refused};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
 
 pub const SLOWLOG: Command = Command {
     name: "slowlog",

@@ -1,10 +1,10 @@
 //! SUNION, SINTER and SDIFF, their STORE variants, and SINTERCARD.
 
 use super::reply_count;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{AccessError, EventClasses, KeyRef, Keys, SetView};
+use crate::{Args, Call, CommandError};
 use foldhash::{HashSet, HashSetExt};
+use headcount_base::number::parse_i64;
+use headcount_store::{AccessError, EventClasses, KeyRef, Keys, SetView};
 
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const TOO_MANY_KEYS: CommandError =
@@ -128,7 +128,7 @@ pub(super) fn difference<'v>(sources: &'v Sources<'_>) -> Vec<&'v [u8]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::Span;
+    use headcount_resp::Span;
 
     fn parse(words: &str) -> Result<(Vec<String>, usize), CommandError> {
         let mut spans = Vec::new();

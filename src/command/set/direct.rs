@@ -1,7 +1,7 @@
 //! The direct functions of SADD and SISMEMBER.
 
-use crate::command::shared::direct::{DirectCall, DirectEffect};
-use crate::store::AccessError;
+use crate::shared::direct::{DirectCall, DirectEffect};
+use headcount_store::AccessError;
 
 /// Adds members that the set has already.
 pub fn sadd(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {

@@ -1,8 +1,8 @@
 //! SADD, SREM and SMOVE.
 
 use super::reply_count;
-use crate::command::{Call, CommandError, shared::member_deadline};
-use crate::store::{EventClasses, MemberDeadline, Missing, SetEdit};
+use crate::{Call, CommandError, shared::member_deadline};
+use headcount_store::{EventClasses, MemberDeadline, Missing, SetEdit};
 
 pub(super) fn sadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, members) = (call.key(1), call.args.from(2));

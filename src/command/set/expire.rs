@@ -2,10 +2,10 @@
 //! as in Redis 8.12.
 
 use super::{BASE, READ_FAST, READS, UPDATES, WRITE_FAST, members};
-use crate::command::shared::member_deadline::{self, Condition, counted, deadline_of, reply_times};
-use crate::command::shared::time_unit::TimeOption;
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
+use crate::shared::member_deadline::{self, Condition, counted, deadline_of, reply_times};
+use crate::shared::time_unit::TimeOption;
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
 
 pub const SEXPIRE: Command = Command {
     name: "sexpire",

@@ -2,9 +2,9 @@
 //! members of sets, hashes and sorted sets.
 
 use super::{BASE, GROW_FAST, READ_FAST, READS, UPDATES, WRITE_FAST, reply_count};
-use crate::command::shared::time_unit::{TimeUnit, invalid_expire_time};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError, shared::member_deadline};
+use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
+use crate::table::Command;
+use crate::{Call, CommandError, shared::member_deadline};
 
 pub const FIELDTTL: Command = Command {
     name: "fieldttl",

@@ -1,7 +1,7 @@
 //! Parses `MEMBERS nummembers member …` where other arguments may follow, for SADDEX and SEXPIRE.
 
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
+use crate::{Args, CommandError};
+use headcount_base::number::parse_i64;
 
 const TOO_FEW: CommandError = CommandError::fixed("ERR wrong number of arguments");
 pub(super) const TWICE: CommandError =

@@ -1,9 +1,9 @@
 //! SPOP and SRANDMEMBER.
 
-use crate::command::shared::random_count::{self, DrawCount, Repeats};
-use crate::command::{Call, CommandError, shared::member_deadline};
-use crate::resp::ReplyWriter;
-use crate::store::{EventClasses, Missing, SetEdit};
+use crate::shared::random_count::{self, DrawCount, Repeats};
+use crate::{Call, CommandError, shared::member_deadline};
+use headcount_resp::ReplyWriter;
+use headcount_store::{EventClasses, Missing, SetEdit};
 
 pub(super) fn spop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match call.args.len() {

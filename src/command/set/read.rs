@@ -1,7 +1,7 @@
 //! SCARD, SISMEMBER, SMISMEMBER and SMEMBERS.
 
 use super::reply_count;
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 
 pub(super) fn scard(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let len = call.keys.set(call.key(1))?.map_or(0, |set| set.len());

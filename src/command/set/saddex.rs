@@ -3,12 +3,12 @@
 //! a number of seconds, and Redis's with options.
 
 use super::{ADDS, BASE, GROW_FAST, members, reply_count};
-use crate::base::number::parse_i64;
-use crate::command::shared::member_deadline::deadline_of;
-use crate::command::shared::time_unit::{TimeOption, TimeUnit};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError, shared::member_deadline};
-use crate::store::{EventClasses, MemberDeadline, Missing, SetEdit};
+use crate::shared::member_deadline::deadline_of;
+use crate::shared::time_unit::{TimeOption, TimeUnit};
+use crate::table::Command;
+use crate::{Args, Call, CommandError, shared::member_deadline};
+use headcount_base::number::parse_i64;
+use headcount_store::{EventClasses, MemberDeadline, Missing, SetEdit};
 
 pub const SADDEX: Command = Command {
     name: "saddex",

@@ -1,10 +1,10 @@
 //! SSCAN.
 
-use crate::command::shared::member_cursor;
-use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::command::{Call, CommandError};
-use crate::node::Node;
-use crate::store::SetView;
+use crate::shared::member_cursor;
+use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
+use crate::{Call, CommandError};
+use headcount_node::Node;
+use headcount_store::SetView;
 
 /// Sets up to this size are returned in one page, whatever COUNT says. Redis does so with
 /// listpack-encoded sets (`set-max-listpack-entries`), and clients rely on that.

@@ -1,8 +1,8 @@
 //! The line that CLIENT LIST shows for a client, and the classes of clients.
 
-use crate::command::registry;
-use crate::node::clients::flag;
-use crate::node::{ClientHandle, Space};
+use crate::registry;
+use headcount_node::clients::flag;
+use headcount_node::{ClientHandle, Space};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The classes of clients by which CLIENT LIST and CLIENT KILL filter. No client is ever a replica
@@ -100,7 +100,7 @@ fn flags(bits: u32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NewClient;
+    use headcount_node::NewClient;
 
     /// The fields of Redis 7.2, in the order of Redis.
     const FIELDS: &str = "id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free \

@@ -9,10 +9,10 @@
 //! library that refreshes its topology from another node keeps writing to the same primary, and a
 //! node that returns after a failure does not take over again.
 
-use crate::command::Session;
-use crate::node::Node;
-use crate::node::clients::flag;
-use crate::replication::{ClientAddress, PeerStatus, Service, Status};
+use crate::Session;
+use headcount_node::Node;
+use headcount_node::clients::flag;
+use headcount_replication::{ClientAddress, PeerStatus, Service, Status};
 
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
@@ -134,7 +134,7 @@ fn state(service: Service) -> MemberState {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::replication::Health;
+    use headcount_replication::Health;
 
     /// A healthy peer.
     pub fn peer(node: u32) -> PeerStatus {

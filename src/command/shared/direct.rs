@@ -5,9 +5,9 @@
 //! reference. A direct function either does the same, or returns an error before any effect. Then
 //! the function of the row runs, and produces the reply or the error.
 
-use crate::command::Args;
-use crate::resp::ReplyWriter;
-use crate::store::{AccessError, DirectKey};
+use crate::Args;
+use headcount_resp::ReplyWriter;
+use headcount_store::{AccessError, DirectKey};
 
 /// One request being run directly.
 pub struct DirectCall<'c, 'k> {

@@ -1,9 +1,9 @@
 //! The encodings that OBJECT ENCODING reports. They are those that Redis would choose for the
 //! value, and do not depend on how this server stores it.
 
-use crate::base::number::parse_i64;
-use crate::config::Config;
-use crate::store::{AccessError, HashView, KeyRef, Keys, Kind, SortedView, TextForm};
+use headcount_base::number::parse_i64;
+use headcount_config::Config;
+use headcount_store::{AccessError, HashView, KeyRef, Keys, Kind, SortedView, TextForm};
 
 /// Maximum length of a string that Redis embeds in its object.
 const EMBSTR_MAX_BYTES: usize = 44;

@@ -1,8 +1,8 @@
 //! Reading and raising the registers of a HyperLogLog, for PFADD and its like, and for GUEST.
 
-use crate::base::hll::{self, Form, HllError, Ranks};
-use crate::command::{Call, CommandError};
-use crate::store::KeyRef;
+use crate::{Call, CommandError};
+use headcount_base::hll::{self, Form, HllError, Ranks};
+use headcount_store::KeyRef;
 
 const CORRUPTED: CommandError = CommandError::fixed("INVALIDOBJ Corrupted HLL object detected");
 

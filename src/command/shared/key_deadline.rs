@@ -1,6 +1,6 @@
 //! Sets the deadline of a key and publishes the event, for the generic and the string commands.
 
-use crate::store::{EventClasses, KeyRef, Keys};
+use headcount_store::{EventClasses, KeyRef, Keys};
 
 /// Sets the deadline of a key, or removes it if `at_ms` is `None`. A deadline that has passed
 /// deletes the key. Returns whether the key existed.

@@ -1,8 +1,8 @@
 //! Types that the members of a cluster may not know.
 
-use crate::command::CommandError;
-use crate::node::Node;
-use crate::store::Kind;
+use crate::CommandError;
+use headcount_node::Node;
+use headcount_store::Kind;
 
 /// Refuses to create a key of a type while a member of the cluster runs a release that lacks the
 /// type: it would close the connection.

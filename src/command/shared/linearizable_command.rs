@@ -1,16 +1,16 @@
 //! Commands on linearizable keys as operations on registers, and the outcomes as RESP replies. The
 //! function in the `linearizable` column of a command's table row translates its requests.
 
-use crate::base::Name;
-use crate::base::comparison::digest;
-use crate::base::number::parse_i64;
-use crate::command::shared::time_unit::TimeUnit;
-use crate::command::{Args, CommandError};
-use crate::node::Account;
-use crate::paxos::Outcome;
-use crate::paxos::operation::{Deadline, Error, Operation, Reply};
-use crate::paxos::tokens::Token;
-use crate::resp::ReplyWriter;
+use crate::shared::time_unit::TimeUnit;
+use crate::{Args, CommandError};
+use headcount_base::Name;
+use headcount_base::comparison::digest;
+use headcount_base::number::parse_i64;
+use headcount_node::Account;
+use headcount_paxos::Outcome;
+use headcount_paxos::operation::{Deadline, Error, Operation, Reply};
+use headcount_paxos::tokens::Token;
+use headcount_resp::ReplyWriter;
 use std::sync::Arc;
 
 /// Reply to an operation that may or may not have taken effect.
@@ -199,11 +199,11 @@ fn error_of(outcome: &Outcome) -> Option<String> {
 }
 
 /// Converts the deadline of an ordinary write to that of a register operation.
-pub fn deadline(deadline: crate::store::Deadline) -> Deadline {
+pub fn deadline(deadline: headcount_store::Deadline) -> Deadline {
     match deadline {
-        crate::store::Deadline::Keep => Deadline::Keep,
-        crate::store::Deadline::Clear => Deadline::Clear,
-        crate::store::Deadline::At(at_ms) => Deadline::At(at_ms),
+        headcount_store::Deadline::Keep => Deadline::Keep,
+        headcount_store::Deadline::Clear => Deadline::Clear,
+        headcount_store::Deadline::At(at_ms) => Deadline::At(at_ms),
     }
 }
 

@@ -1,12 +1,12 @@
 //! The Lua state of each thread, and the classification of scripts before they run.
 
-use crate::command::registry::Entry;
-use crate::command::shared::script_lookup::{find_by_body, find_by_digest};
-use crate::command::table::{Flags, ScriptName};
-use crate::command::{Args, CommandError};
-use crate::node::scripts::Running;
-use crate::node::{Node, REDIS_VERSION, Scripts};
-use crate::script::{Digest, Engine, Failure, Script, Settings};
+use crate::registry::Entry;
+use crate::shared::script_lookup::{find_by_body, find_by_digest};
+use crate::table::{Flags, ScriptName};
+use crate::{Args, CommandError};
+use headcount_node::scripts::Running;
+use headcount_node::{Node, REDIS_VERSION, Scripts};
+use headcount_script::{Digest, Engine, Failure, Script, Settings};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

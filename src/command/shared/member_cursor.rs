@@ -5,9 +5,9 @@
 //! process, and any other one answers it with all members and ends the scan. Starting again instead
 //! would never end for a client whose requests go to the nodes in turn.
 
-use crate::base::hash::hash_name;
-use crate::crdt::CURSOR_BITS;
-use crate::node::Node;
+use headcount_base::hash::hash_name;
+use headcount_crdt::CURSOR_BITS;
+use headcount_node::Node;
 
 /// Number of bits that name the process. Cursors stay below 2⁵³, so that clients may hold them in a
 /// double.

@@ -2,11 +2,11 @@
 //! (HEXPIRE, HTTL, SEXPIRE, STTL …), KeyDB (EXPIREMEMBER, and TTL, PTTL and PERSIST with a member)
 //! and Dragonfly (FIELDTTL, FIELDEXPIRE).
 
-use crate::base::number::parse_i64;
-use crate::command::shared::time_unit::{TimeOption, TimeUnit, invalid_expire_time};
-use crate::command::{Args, Call, CommandError};
-use crate::resp::ReplyWriter;
-use crate::store::{AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberEnd};
+use crate::shared::time_unit::{TimeOption, TimeUnit, invalid_expire_time};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_resp::ReplyWriter;
+use headcount_store::{AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberEnd};
 
 const NEGATIVE: CommandError = CommandError::fixed("ERR invalid expire time, must be >= 0");
 

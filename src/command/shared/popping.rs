@@ -1,8 +1,8 @@
 //! Pops elements from lists, for immediate commands and for blocked clients.
 
-use crate::command::CommandError;
-use crate::resp::ReplyWriter;
-use crate::store::{End, EventClasses, KeyRef, Keys, Missing};
+use crate::CommandError;
+use headcount_resp::ReplyWriter;
+use headcount_store::{End, EventClasses, KeyRef, Keys, Missing};
 
 /// Pops up to `count` elements from an end of a list, if the list exists.
 pub fn take(

@@ -1,9 +1,9 @@
 //! Draws members at random, for SPOP, SRANDMEMBER, HRANDFIELD and ZRANDMEMBER.
 
-use crate::command::{After, Call, CommandError, Session};
-use crate::crdt::Value;
-use crate::resp::ReplyWriter;
-use crate::store::View;
+use crate::{After, Call, CommandError, Session};
+use headcount_crdt::Value;
+use headcount_resp::ReplyWriter;
+use headcount_store::View;
 use rand::RngExt;
 use rand::seq::IteratorRandom;
 use std::collections::HashSet;

@@ -1,10 +1,10 @@
 //! The cursor and options that SCAN, SSCAN, HSCAN and ZSCAN share.
 
-use crate::base::glob;
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
-use crate::resp::ReplyWriter;
-use crate::store::Kind;
+use crate::{Args, CommandError};
+use headcount_base::glob;
+use headcount_base::number::parse_i64;
+use headcount_resp::ReplyWriter;
+use headcount_store::Kind;
 
 const INVALID_CURSOR: CommandError = CommandError::fixed("ERR invalid cursor");
 const NOT_OF_HASH: CommandError =
@@ -195,7 +195,7 @@ fn parse_digits(digits: &[u8]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::Span;
+    use headcount_resp::Span;
 
     fn parse(words: &[&str], type_allowed: bool) -> Result<(usize, bool, bool), CommandError> {
         let mut buffer = Vec::new();

@@ -1,10 +1,10 @@
 //! The scripts that a thread ran last, which it finds without a lock and without the SHA-1 of their
 //! text.
 
-use crate::base::hash::hash_name;
-use crate::command::shared::lua::digest;
-use crate::node::Scripts;
-use crate::script::{Script, digest_of};
+use crate::shared::lua::digest;
+use headcount_base::hash::hash_name;
+use headcount_node::Scripts;
+use headcount_script::{Script, digest_of};
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ fn find(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Overrun;
+    use headcount_store::Overrun;
 
     #[test]
     fn a_flushed_script_is_not_found() {

@@ -1,12 +1,12 @@
 //! The errors for scripts that may not run and for commands that a script may not call, in Redis's
 //! words.
 
-use crate::acl::Denied;
-use crate::command::CommandError;
-use crate::config::Config;
-use crate::node::Node;
-use crate::node::scripts::Kind;
-use crate::script::ScriptFlags;
+use crate::CommandError;
+use headcount_acl::Denied;
+use headcount_config::Config;
+use headcount_node::Node;
+use headcount_node::scripts::Kind;
+use headcount_script::ScriptFlags;
 
 pub const UNKNOWN: &str = "ERR Unknown Redis command called from script";
 pub const ARITY: &str = "ERR Wrong number of args calling Redis command from script";

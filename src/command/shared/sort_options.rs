@@ -1,7 +1,7 @@
 //! Parses the options of SORT.
 
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
+use crate::{Args, CommandError};
+use headcount_base::number::parse_i64;
 
 /// The sort key of SORT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Finds the keys and the timeout of XREAD and XREADGROUP.
 
-use crate::command::Args;
+use crate::Args;
 use std::ops::Range;
 
 /// Returns the indexes of the keys: those behind STREAMS, of which the second half are ids.

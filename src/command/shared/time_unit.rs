@@ -1,6 +1,6 @@
 //! Converts the times of commands between seconds and milliseconds.
 
-use crate::command::CommandError;
+use crate::CommandError;
 
 /// The unit in which a command accepts or returns a time. The store uses milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

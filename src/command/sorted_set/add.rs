@@ -1,9 +1,9 @@
 //! ZADD and ZINCRBY.
 
 use super::reply::reply_count;
-use crate::base::double::parse_f64;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{EventClasses, Missing, SortedEdit};
+use crate::{Args, Call, CommandError};
+use headcount_base::double::parse_f64;
+use headcount_store::{EventClasses, Missing, SortedEdit};
 use smallvec::SmallVec;
 
 const NX_AND_XX: CommandError =

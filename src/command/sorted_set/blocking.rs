@@ -1,9 +1,9 @@
 //! BZPOPMIN, BZPOPMAX and BZMPOP, which wait if their sorted sets are empty.
 
 use super::pop::{parse_zmpop, pop, pop_first, reply_one_popped};
-use crate::command::blocking::{timeout_ms, wait};
-use crate::command::{Call, CommandError};
-use crate::store::{BlockedOperation, Edge, KeyRef};
+use crate::blocking::{timeout_ms, wait};
+use crate::{Call, CommandError};
+use headcount_store::{BlockedOperation, Edge, KeyRef};
 
 pub(super) fn pop_one(call: &mut Call<'_, '_>, edge: Edge) -> Result<(), CommandError> {
     let args = call.args;

@@ -1,6 +1,6 @@
 //! Replaces sorted sets and publishes the events.
 
-use crate::store::{EventClasses, KeyRef, Keys};
+use headcount_store::{EventClasses, KeyRef, Keys};
 
 /// Replaces the destination of a STORE command by these members, or deletes it if there are none.
 pub(super) fn store(

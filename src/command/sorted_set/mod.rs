@@ -14,7 +14,7 @@ mod reply;
 mod scan;
 
 use super::table::{Command, Flags, Group, KeySpec, Place, Route};
-use crate::store::Edge;
+use headcount_store::Edge;
 
 const READ: Flags = Flags::READONLY;
 const READ_FAST: Flags = READ.or(Flags::FAST);

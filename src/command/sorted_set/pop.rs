@@ -1,11 +1,11 @@
 //! ZPOPMIN, ZPOPMAX and ZMPOP.
 
 use super::reply::reply_members;
-use crate::base::number::parse_i64;
-use crate::command::call::MANY;
-use crate::command::{Args, Call, CommandError, shared::member_deadline};
-use crate::resp::ReplyWriter;
-use crate::store::{AccessError, Edge, EventClasses, KeyRef, Keys, Missing, SortedEdit};
+use crate::call::MANY;
+use crate::{Args, Call, CommandError, shared::member_deadline};
+use headcount_base::number::parse_i64;
+use headcount_resp::ReplyWriter;
+use headcount_store::{AccessError, Edge, EventClasses, KeyRef, Keys, Missing, SortedEdit};
 
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");

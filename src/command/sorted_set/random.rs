@@ -1,10 +1,10 @@
 //! ZRANDMEMBER.
 
 use super::reply::reply_members;
-use crate::command::shared::random_count::{self, DrawCount, Repeats};
-use crate::command::{Call, CommandError};
-use crate::resp::{Protocol, ReplyWriter};
-use crate::store::SortedView;
+use crate::shared::random_count::{self, DrawCount, Repeats};
+use crate::{Call, CommandError};
+use headcount_resp::{Protocol, ReplyWriter};
+use headcount_store::SortedView;
 
 pub(super) fn zrandmember(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args.len() == 2 {

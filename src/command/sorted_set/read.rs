@@ -1,7 +1,7 @@
 //! ZCARD, ZSCORE, ZMSCORE, ZRANK and ZREVRANK.
 
 use super::reply::reply_count;
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 
 pub(super) fn zcard(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let len = call.keys.sorted(call.key(1))?.map_or(0, |set| set.len());

@@ -1,8 +1,8 @@
 //! ZREM.
 
 use super::reply::reply_count;
-use crate::command::{Call, CommandError, shared::member_deadline};
-use crate::store::{EventClasses, Missing};
+use crate::{Call, CommandError, shared::member_deadline};
+use headcount_store::{EventClasses, Missing};
 
 pub(super) fn zrem(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, members) = (call.key(1), call.args.from(2));

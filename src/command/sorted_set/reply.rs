@@ -1,7 +1,7 @@
 //! Formats replies with members and scores.
 
-use crate::command::Call;
-use crate::resp::{Protocol, ReplyWriter};
+use crate::Call;
+use headcount_resp::{Protocol, ReplyWriter};
 
 pub(super) fn reply_count(call: &mut Call<'_, '_>, count: usize) {
     call.reply.integer(i64::try_from(count).unwrap_or(i64::MAX));

@@ -1,11 +1,11 @@
 //! ZSCAN.
 
-use crate::base::double::{format_f64, format_f64_long};
-use crate::command::shared::encoding::is_packed;
-use crate::command::shared::member_cursor;
-use crate::command::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::command::{Call, CommandError};
-use crate::resp::ReplyWriter;
+use crate::shared::encoding::is_packed;
+use crate::shared::member_cursor;
+use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
+use crate::{Call, CommandError};
+use headcount_base::double::{format_f64, format_f64_long};
+use headcount_resp::ReplyWriter;
 
 /// Implements ZSCAN. A set that Redis would store as a listpack is returned in one page, whatever
 /// COUNT says, because clients rely on that. As in Redis, the scores of such a set are formatted in

@@ -5,9 +5,9 @@ use super::reply::reply_id;
 use super::tokens::Token;
 use super::trim::{Trim, TrimOptions};
 use super::{check_type, notify};
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::put_fields;
-use crate::store::{EntryId, EntryIds, Missing, StreamEdit};
+use crate::{Args, Call, CommandError};
+use headcount_crdt::put_fields;
+use headcount_store::{EntryId, EntryIds, Missing, StreamEdit};
 
 const ZERO: CommandError =
     CommandError::fixed("ERR The ID specified in XADD must be greater than 0-0");

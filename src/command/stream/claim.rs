@@ -4,12 +4,12 @@ use super::consume::{no_group, put_progress, touch};
 use super::ids::{parse_id, parse_range};
 use super::notify;
 use super::reply::{reply_entry, reply_id};
-use crate::base::Name;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::{PartName, Pending};
-use crate::resp::ReplyWriter;
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::{Args, Call, CommandError};
+use headcount_base::Name;
+use headcount_base::number::parse_i64;
+use headcount_crdt::{PartName, Pending};
+use headcount_resp::ReplyWriter;
+use headcount_store::{EntryId, Missing, StreamEdit};
 
 const NO_COUNT: CommandError = CommandError::fixed("ERR COUNT must be > 0");
 /// Number of entries that XAUTOCLAIM claims by default, and how many times as many it

@@ -1,11 +1,11 @@
 //! Reading entries as a consumer of a group.
 
 use super::reply::{reply_delivered_entry, reply_entry, reply_id};
-use crate::base::Replica;
-use crate::command::CommandError;
-use crate::crdt::{Activity, Entry, GroupView, PartName, Pending, Progress, Stream};
-use crate::resp::ReplyWriter;
-use crate::store::{EntryId, KeyRef, Keys, Missing, Reader, StreamEdit};
+use crate::CommandError;
+use headcount_base::Replica;
+use headcount_crdt::{Activity, Entry, GroupView, PartName, Pending, Progress, Stream};
+use headcount_resp::ReplyWriter;
+use headcount_store::{EntryId, KeyRef, Keys, Missing, Reader, StreamEdit};
 
 /// Returns the error for a group that does not exist. `context` follows its name.
 pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError {

@@ -3,10 +3,10 @@
 use super::ids::parse_ids;
 use super::notify;
 use super::trim::{References, drop_references};
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::PartName;
-use crate::store::{EntryId, Missing, StreamEdit, StreamView};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_crdt::PartName;
+use headcount_store::{EntryId, Missing, StreamEdit, StreamView};
 
 const NO_NUMBER: CommandError = CommandError::fixed("ERR Number of IDs must be a positive integer");
 const WRONG_NUMBER: CommandError =

@@ -2,10 +2,10 @@
 
 use super::consume::no_group;
 use super::ids::parse_ids;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::{PartName, Pending};
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{PartName, Pending};
+use headcount_store::{EntryId, Missing, StreamEdit};
 
 const UNKNOWN_MODE: CommandError = CommandError::fixed("ERR mode must be SILENT, FAIL, or FATAL");
 const NO_NUMBER: CommandError = CommandError::fixed("ERR numids must be a positive integer");

@@ -3,10 +3,10 @@
 use super::consume::touch;
 use super::ids::parse_bound;
 use super::{check_type, notify};
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError, subcommand_refused};
-use crate::crdt::{Delivered, PartKind, PartName, Progress};
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::{Args, Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Delivered, PartKind, PartName, Progress};
+use headcount_store::{EntryId, Missing, StreamEdit};
 
 const NO_STREAM: CommandError = CommandError::fixed(
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM \

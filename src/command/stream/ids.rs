@@ -1,7 +1,7 @@
 //! Parses the ids of stream entries.
 
-use crate::command::CommandError;
-use crate::store::EntryId;
+use crate::CommandError;
+use headcount_store::EntryId;
 use std::ops::RangeInclusive;
 
 const INVALID: CommandError =

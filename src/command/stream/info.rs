@@ -2,11 +2,11 @@
 
 use super::group::no_such_group;
 use super::reply::{reply_entries, reply_entry, reply_id};
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError, subcommand_refused};
-use crate::crdt::{Entry, GroupView, Stream};
-use crate::resp::ReplyWriter;
-use crate::store::EntryId;
+use crate::{Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Entry, GroupView, Stream};
+use headcount_resp::ReplyWriter;
+use headcount_store::EntryId;
 
 /// Number of entries that FULL lists by default.
 const COUNT: usize = 10;

@@ -21,8 +21,8 @@ pub use xread::{has_news, serve};
 
 use super::table::{Command, Flags, Group, KeySpec, Place, Route, help};
 use super::{Call, CommandError};
-use crate::command::shared::known_types;
-use crate::store::{EventClasses, KeyRef, Kind};
+use crate::shared::known_types;
+use headcount_store::{EventClasses, KeyRef, Kind};
 
 const READ: Flags = Flags::READONLY;
 const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);

@@ -4,8 +4,8 @@
 //! A node ends at `stream-node-max-entries` or before `stream-node-max-bytes`. Each entry counts
 //! with the average size in its chunk, so that XADD need not read the oldest entries every time.
 
-use crate::config::Config;
-use crate::crdt::{ChunkSize, Stream};
+use headcount_config::Config;
+use headcount_crdt::{ChunkSize, Stream};
 
 /// An entry takes about this many bytes more in Redis.
 const EXTRA_BYTES: usize = 7;

@@ -3,12 +3,12 @@
 use super::consume::no_group;
 use super::ids::{parse_ids, parse_range};
 use super::reply::reply_id;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::{GroupView, PartName};
-use crate::resp::ReplyWriter;
-use crate::store::{EntryId, Missing};
+use crate::{Args, Call, CommandError};
 use either::{Left, Right};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{GroupView, PartName};
+use headcount_resp::ReplyWriter;
+use headcount_store::{EntryId, Missing};
 use std::ops::RangeInclusive;
 
 pub(super) fn xack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -2,8 +2,8 @@
 
 use super::ids::parse_range;
 use super::reply::reply_entries;
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
 
 pub(super) fn xlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let length = call.keys.stream(call.key(1))?.map_or(0, |stream| stream.length());

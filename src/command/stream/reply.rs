@@ -1,8 +1,8 @@
 //! Writes entries into replies.
 
-use crate::crdt::Entry;
-use crate::resp::ReplyWriter;
-use crate::store::EntryId;
+use headcount_crdt::Entry;
+use headcount_resp::ReplyWriter;
+use headcount_store::EntryId;
 
 pub(super) fn reply_id(reply: &mut ReplyWriter<'_>, id: EntryId) {
     reply.bulk(id.to_string().as_bytes());

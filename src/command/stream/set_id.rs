@@ -2,10 +2,10 @@
 
 use super::ids::parse_id;
 use super::notify;
-use crate::base::number::parse_i64;
-use crate::command::{Call, CommandError};
-use crate::crdt::{PartKind, PartName};
-use crate::store::{EntryId, Missing};
+use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{PartKind, PartName};
+use headcount_store::{EntryId, Missing};
 
 const BELOW_DELETED: CommandError = CommandError::fixed(
     "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id",

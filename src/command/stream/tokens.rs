@@ -1,10 +1,10 @@
 //! Idempotency tokens of entries: the IDMP options of XADD, and XCFGSET.
 
 use super::ids::parse_id;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::crdt::{PartName, TokenSettings};
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{PartName, TokenSettings};
+use headcount_store::{EntryId, Missing, StreamEdit};
 use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_128;
 

@@ -3,11 +3,11 @@
 use super::ids::parse_id;
 use super::nodes::NodeLimits;
 use super::notify;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::config::Config;
-use crate::crdt::{PartName, Stream};
-use crate::store::{EntryId, Missing, StreamEdit};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_config::Config;
+use headcount_crdt::{PartName, Stream};
+use headcount_store::{EntryId, Missing, StreamEdit};
 
 const TWO_THRESHOLDS: CommandError = CommandError::fixed(
     "ERR syntax error, MAXLEN and MINID options at the same time are not compatible",

@@ -4,12 +4,12 @@ use super::consume::{Wanted, consume, no_group};
 use super::ids::parse_id;
 use super::notify;
 use super::reply::reply_entries;
-use crate::base::Name;
-use crate::base::number::parse_i64;
-use crate::command::blocking::wait;
-use crate::command::{Args, Call, CommandError};
-use crate::resp::{Protocol, ReplyWriter};
-use crate::store::{BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Reader, Waiter};
+use crate::blocking::wait;
+use crate::{Args, Call, CommandError};
+use headcount_base::Name;
+use headcount_base::number::parse_i64;
+use headcount_resp::{Protocol, ReplyWriter};
+use headcount_store::{BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Reader, Waiter};
 use std::sync::atomic::Ordering;
 
 const IN_XREADGROUP: &str = " in XREADGROUP with GROUP option";

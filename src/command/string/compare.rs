@@ -2,14 +2,14 @@
 //! what they can compare instead of a large value.
 
 use super::condition::{Condition, owned};
-use crate::base::comparison::{Comparison, Relation, digest};
-use crate::command::shared::linearizable_command::{
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, Translated,
 };
-use crate::command::table::KeyAccess;
-use crate::command::{Args, Call, CommandError};
-use crate::paxos::operation::Operation;
-use crate::store::Kind;
+use crate::table::KeyAccess;
+use crate::{Args, Call, CommandError};
+use headcount_base::comparison::{Comparison, Relation, digest};
+use headcount_paxos::operation::Operation;
+use headcount_store::Kind;
 
 const NOT_A_STRING: CommandError =
     CommandError::fixed("ERR Key should be of string type if conditions are specified");

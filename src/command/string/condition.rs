@@ -1,11 +1,11 @@
 //! The conditions under which SET and MSETEX write.
 
-use crate::base::comparison::{Comparison, Relation};
-use crate::command::CommandError;
-use crate::command::shared::linearizable_command::value;
-use crate::paxos::operation::SetIf;
-use crate::paxos::register::Value;
-use crate::store::{KeyRef, Keys};
+use crate::CommandError;
+use crate::shared::linearizable_command::value;
+use headcount_base::comparison::{Comparison, Relation};
+use headcount_paxos::operation::SetIf;
+use headcount_paxos::register::Value;
+use headcount_store::{KeyRef, Keys};
 use std::mem::discriminant;
 
 const NOT_A_DIGEST: CommandError =

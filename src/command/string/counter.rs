@@ -1,8 +1,8 @@
 //! INCR, DECR, INCRBY, DECRBY and INCRBYFLOAT.
 
-use crate::base::long_double::LongDouble;
-use crate::command::{Call, CommandError};
-use crate::store::EventClasses;
+use crate::{Call, CommandError};
+use headcount_base::long_double::LongDouble;
+use headcount_store::EventClasses;
 
 pub(super) const DECREMENT_OVERFLOW: CommandError =
     CommandError::fixed("ERR decrement would overflow");

@@ -1,8 +1,8 @@
 //! The direct functions of GET, MGET, INCR and their like.
 
-use crate::base::number::parse_i64;
-use crate::command::shared::direct::{DirectCall, DirectEffect};
-use crate::store::{AccessError, EventClasses};
+use crate::shared::direct::{DirectCall, DirectEffect};
+use headcount_base::number::parse_i64;
+use headcount_store::{AccessError, EventClasses};
 
 pub fn decr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     add(call, -1)

@@ -1,10 +1,10 @@
 //! Parses the expiry options `EX`, `PX`, `EXAT`, `PXAT`, `KEEPTTL` and `PERSIST` of SET, GETEX and
 //! INCREX, and the times of SETEX and PSETEX.
 
-use crate::base::number::parse_i64;
-use crate::command::CommandError;
-use crate::command::shared::time_unit::{TimeOption, invalid_expire_time};
-use crate::store::Deadline;
+use crate::CommandError;
+use crate::shared::time_unit::{TimeOption, invalid_expire_time};
+use headcount_base::number::parse_i64;
+use headcount_store::Deadline;
 
 /// Converts the number behind an option to a deadline in Unix milliseconds.
 ///

@@ -2,13 +2,13 @@
 
 use super::counter::DECREMENT_OVERFLOW;
 use super::set::SetOptions;
-use crate::base::Name;
-use crate::base::number::parse_i64;
-use crate::command::shared::linearizable_command::{
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, Translated, deadline, value,
 };
-use crate::command::{Args, CommandError};
-use crate::paxos::operation::{Deadline, Operation, SetIf};
+use crate::{Args, CommandError};
+use headcount_base::Name;
+use headcount_base::number::parse_i64;
+use headcount_paxos::operation::{Deadline, Operation, SetIf};
 
 pub fn get(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Get)

@@ -2,9 +2,9 @@
 
 use super::condition::Condition;
 use super::set::{SetOptions, write};
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{AccessError, Deadline, EventClasses};
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::{AccessError, Deadline, EventClasses};
 
 const INVALID_COUNT: CommandError = CommandError::fixed("ERR invalid numkeys value");
 const TOO_FEW_PAIRS: CommandError = CommandError::fixed("ERR wrong number of key-value pairs");

@@ -1,8 +1,8 @@
 //! APPEND, GETRANGE (also called SUBSTR) and SETRANGE.
 
 use super::size_limit;
-use crate::command::{Call, CommandError};
-use crate::store::{Deadline, EventClasses};
+use crate::{Call, CommandError};
+use headcount_store::{Deadline, EventClasses};
 use std::ops::Range;
 
 const OFFSET_OUT_OF_RANGE: CommandError = CommandError::fixed("ERR offset is out of range");

@@ -3,11 +3,11 @@
 use super::condition::Condition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
 use super::value::reply_text;
-use crate::base::comparison::Relation;
-use crate::command::shared::time_unit::TimeOption;
-use crate::command::table::KeyAccess;
-use crate::command::{Args, Call, CommandError};
-use crate::store::{Deadline, EventClasses, KeyRef, Keys};
+use crate::shared::time_unit::TimeOption;
+use crate::table::KeyAccess;
+use crate::{Args, Call, CommandError};
+use headcount_base::comparison::Relation;
+use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 
 /// The options behind the value.
 #[derive(Debug)]
@@ -128,8 +128,8 @@ pub(super) fn set_expiring(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::comparison::Comparison;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
+    use headcount_base::comparison::Comparison;
 
     #[test]
     fn set_reads_only_what_it_shows() {

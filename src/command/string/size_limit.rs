@@ -1,6 +1,6 @@
 //! The maximum length of strings.
 
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 
 const TOO_LONG: CommandError =
     CommandError::fixed("ERR string exceeds maximum allowed size (proto-max-bulk-len)");

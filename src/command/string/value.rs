@@ -1,9 +1,9 @@
 //! Commands that return a whole value. Some of them also delete or change the key.
 
 use super::expiry_options::ExpiryOptions;
-use crate::command::shared::key_deadline::end_at;
-use crate::command::{Call, CommandError};
-use crate::store::{Deadline, EventClasses, KeyRef};
+use crate::shared::key_deadline::end_at;
+use crate::{Call, CommandError};
+use headcount_store::{Deadline, EventClasses, KeyRef};
 
 /// Replies with the key's value or null, and returns whether the key exists.
 ///

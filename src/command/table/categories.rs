@@ -1,7 +1,7 @@
 //! The ACL categories of each command. Most follow from the command's table row.
 
-use crate::command::registry::{self, Entry};
-use crate::command::table::{Flags, Group, Reach};
+use crate::registry::{self, Entry};
+use crate::table::{Flags, Group, Reach};
 
 /// Every category, in the order in which Redis lists the categories of a command.
 pub const CATEGORIES: &[&str] = &[

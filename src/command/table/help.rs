@@ -1,7 +1,7 @@
 //! HELP, a subcommand of all commands with subcommands.
 
-use crate::command::table::{Command, Flags, Route};
-use crate::command::{Call, CommandError, registry};
+use crate::table::{Command, Flags, Route};
+use crate::{Call, CommandError, registry};
 
 /// The row of HELP, to which a container adds `since` and its group.
 pub const HELP: Command = Command {

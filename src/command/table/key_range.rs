@@ -1,6 +1,6 @@
 //! The keys of a command as a single range, for clients that do not support key specs.
 
-use crate::command::table::{Command, Place};
+use crate::table::{Command, Place};
 
 /// Returns the first key, the last one (negative counts from the end) and the step, or zeros if no
 /// range describes the keys. Adjacent specs form a single range, as in Redis.

@@ -1,7 +1,7 @@
 //! Generates docs/commands.md from the command table.
 
-use crate::command::registry::{self, Entry};
-use crate::command::table::{Flags, Group};
+use crate::registry::{self, Entry};
+use crate::table::{Flags, Group};
 use std::fmt::Write;
 
 const HEAD: &str = "# Commands

@@ -1,10 +1,10 @@
 //! The registry: an index of every command and subcommand of the table by name.
 
-use crate::command::request::key_positions::{KeyArgument, fixed_keys};
-use crate::command::table::{Command, Place, Reach};
-use crate::command::{Args, FAMILIES};
-use crate::config::RenamedCommand;
+use crate::request::key_positions::{KeyArgument, fixed_keys};
+use crate::table::{Command, Place, Reach};
+use crate::{Args, FAMILIES};
 use hashbrown::HashMap;
+use headcount_config::RenamedCommand;
 use std::sync::OnceLock;
 
 /// A row of the command table with its position in the registry.

@@ -2,10 +2,10 @@
 
 use super::Change::{AtRunTime, AtStart};
 use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, number, yes_no};
-use crate::config::cluster::{
+use crate::cluster::{
     CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_secret, show_node_id,
 };
-use crate::config::number::Unit;
+use crate::number::Unit;
 
 pub const CLUSTER: Section = Section {
     title: "Cluster",

@@ -3,9 +3,9 @@
 use super::Change::{AtRunTime, AtStart, Protected};
 use super::text::{path_bytes, path_of};
 use super::{Directive, Kind, LONG_MAX, Section, UINT_MAX, choice, number, yes_no};
-use crate::config::number::Unit;
-use crate::config::special::SAVE;
-use crate::config::{AppendFsync, Config};
+use crate::number::Unit;
+use crate::special::SAVE;
+use crate::{AppendFsync, Config};
 
 /// Range of a 32-bit integer.
 const INT_RANGE: std::ops::RangeInclusive<i128> = i32::MIN as i128..=i32::MAX as i128;

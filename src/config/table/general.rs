@@ -5,11 +5,11 @@ use std::path::Path;
 use super::Change::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::{Directive, INT_MAX, Kind, Section, Visibility, choice, number, optional_path, yes_no};
-use crate::config::choice::SyslogFacility;
-use crate::config::modules::LOAD_MODULE;
-use crate::config::number::Unit;
-use crate::config::signals::{ON_SIGINT, ON_SIGTERM};
-use crate::config::{Config, LogFormat, LogLevel, Supervised};
+use crate::choice::SyslogFacility;
+use crate::modules::LOAD_MODULE;
+use crate::number::Unit;
+use crate::signals::{ON_SIGINT, ON_SIGTERM};
+use crate::{Config, LogFormat, LogLevel, Supervised};
 
 pub const GENERAL: Section = Section {
     title: "General",

@@ -4,8 +4,8 @@ use super::Change::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::tls::bytes;
 use super::{Directive, Kind, Section, number, optional_path, yes_no};
-use crate::config::number::Unit;
-use crate::config::special::{HTTP_ALLOW_ORIGIN, HTTP_BIND};
+use crate::number::Unit;
+use crate::special::{HTTP_ALLOW_ORIGIN, HTTP_BIND};
 use std::path::Path;
 
 pub const HTTP: Section = Section {

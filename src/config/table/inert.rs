@@ -3,7 +3,7 @@
 
 use super::Change::{AtRunTime, AtStart};
 use super::{Directive, Kind, Section, Visibility};
-use crate::config::special::REPLICA_OF;
+use crate::special::REPLICA_OF;
 
 /// Defines a directive that accepts any value.
 const fn inert(name: &'static str, default: &'static str) -> Directive {

@@ -2,8 +2,8 @@
 
 use super::Change::{AtRunTime, AtStart};
 use super::{Directive, INT_MAX, Kind, Section, number};
-use crate::config::linearizable::{PREFIX, VOTERS};
-use crate::config::number::Unit;
+use crate::linearizable::{PREFIX, VOTERS};
+use crate::number::Unit;
 
 pub const LINEARIZABLE: Section = Section {
     title: "Linearizable keys",

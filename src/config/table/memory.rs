@@ -2,8 +2,8 @@
 
 use super::Change::AtRunTime;
 use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, ULONG_MAX, choice, number, yes_no};
-use crate::config::number::Unit;
-use crate::config::{MaxmemoryPolicy, Share};
+use crate::number::Unit;
+use crate::{MaxmemoryPolicy, Share};
 
 pub const MEMORY: Section = Section {
     title: "Memory",

@@ -2,9 +2,9 @@
 
 use super::Change::AtRunTime;
 use super::{Directive, Kind, LONG_MAX, Section, number, yes_no};
-use crate::config::latency::PERCENTILES;
-use crate::config::number::Unit;
-use crate::config::{Config, EventClasses};
+use crate::latency::PERCENTILES;
+use crate::number::Unit;
+use crate::{Config, EventClasses};
 
 pub const MONITORING: Section = Section {
     title: "Monitoring",

@@ -5,10 +5,8 @@ use std::path::Path;
 use super::Change::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, UINT_MAX, number, optional_path, yes_no};
-use crate::config::number::Unit;
-use crate::config::special::{
-    BIND, CLIENT_OUTPUT_BUFFER_LIMIT, set_source_address, show_source_address,
-};
+use crate::number::Unit;
+use crate::special::{BIND, CLIENT_OUTPUT_BUFFER_LIMIT, set_source_address, show_source_address};
 
 pub const NETWORK: Section = Section {
     title: "Network",

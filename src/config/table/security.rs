@@ -3,9 +3,9 @@
 use super::Change::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::{Directive, Kind, LONG_MAX, Section, Visibility, choice, number, optional_path};
-use crate::config::number::Unit;
-use crate::config::renaming::RENAME_COMMAND;
-use crate::config::{Permission, PubsubDefault, users};
+use crate::number::Unit;
+use crate::renaming::RENAME_COMMAND;
+use crate::{Permission, PubsubDefault, users};
 use std::path::Path;
 
 pub const SECURITY: Section = Section {

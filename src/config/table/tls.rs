@@ -3,8 +3,8 @@
 use super::Change::AtRunTime;
 use super::text::{path_bytes, path_of};
 use super::{Directive, Kind, Section, choice, number, optional_path};
-use crate::config::choice::{TlsAuthClients, TlsCluster};
-use crate::config::number::Unit;
+use crate::choice::{TlsAuthClients, TlsCluster};
+use crate::number::Unit;
 use std::path::Path;
 
 /// Defines the kind of a directive that is stored as bytes in `Config`.

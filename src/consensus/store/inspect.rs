@@ -5,12 +5,12 @@
 //! still be read are saved as commands.
 
 use super::{Stored, read_all, text};
-use crate::log::{Contents, Directory, check, find, repair};
-use crate::paxos::configuration::{Configuration, VoterSet};
-use crate::paxos::message::Record;
-use crate::paxos::register::{Change, State};
-use crate::paxos::settings::Settings;
-use crate::paxos::{Engine, NodeId, ProcessId, Range};
+use headcount_log::{Contents, Directory, check, find, repair};
+use headcount_paxos::configuration::{Configuration, VoterSet};
+use headcount_paxos::message::Record;
+use headcount_paxos::register::{Change, State};
+use headcount_paxos::settings::Settings;
+use headcount_paxos::{Engine, NodeId, ProcessId, Range};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};

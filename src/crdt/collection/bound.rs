@@ -6,8 +6,8 @@
 //! has forgotten. Each replica does this for its own dots, because it is sure to know all of them.
 
 use super::{Collection, MemberDeadline, Value};
-use crate::base::{Name, Stamp};
-use crate::crdt::Write;
+use crate::Write;
+use headcount_base::{Name, Stamp};
 
 /// Fewer tombstones than this are left to the garbage collection.
 const TOMBSTONES_MIN: usize = 2_048;

@@ -3,7 +3,7 @@
 
 use super::member::Member;
 use super::{Collection, Series, Value};
-use crate::crdt::{GcEpoch, ReplicaMap};
+use crate::{GcEpoch, ReplicaMap};
 
 impl<V: Value> Collection<V> {
     /// Forgets what is still live in the tombstones up to the GC epoch `upto`, before

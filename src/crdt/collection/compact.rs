@@ -2,12 +2,10 @@
 
 use super::purge_expired::after_expiry;
 use super::{Collection, MemberDeadline, Packed, Value};
-use crate::base::{Replica, SlimBox, Stamp};
-use crate::crdt::members::fingerprint_alone;
-use crate::crdt::wire::Encoder;
-use crate::crdt::{
-    Collections, DeadlineRegister, Kind, LocalContribution, Members, Tombstones, Write,
-};
+use crate::members::fingerprint_alone;
+use crate::wire::Encoder;
+use crate::{Collections, DeadlineRegister, Kind, LocalContribution, Members, Tombstones, Write};
+use headcount_base::{Replica, SlimBox, Stamp};
 
 /// A collection, packed as long as it is small and has no tombstones.
 #[derive(Clone, Debug)]

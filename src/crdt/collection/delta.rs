@@ -12,10 +12,10 @@ use super::tracking::Tracking;
 use super::unsent::Unsent;
 use super::wire::{Head, encode_member};
 use super::{Collection, Value};
-use crate::base::{Name, Replica, Tag};
-use crate::crdt::wire::Encoder;
-use crate::crdt::{Delivery, GcEpoch, Kind, LocalContribution, Missing};
+use crate::wire::Encoder;
+use crate::{Delivery, GcEpoch, Kind, LocalContribution, Missing};
 use either::Either::{Left, Right};
+use headcount_base::{Name, Replica, Tag};
 use std::borrow::Cow;
 
 impl<V: Value> Collection<V> {

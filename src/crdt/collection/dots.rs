@@ -9,7 +9,7 @@
 //! alive until a newer node sends the removal of this dot as well
 //! ([`Collection::forget_expired`](super::Collection::forget_expired)).
 
-use crate::base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp};
 use std::num::NonZeroU64;
 use std::ops::{Deref, DerefMut};
 

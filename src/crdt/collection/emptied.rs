@@ -8,13 +8,11 @@
 use super::tracking::Tracking;
 use super::wire::{decode_member, encode_member};
 use super::{Collection, Index, Tombstone, Value};
-use crate::base::codec::Malformed;
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::members::fingerprint_alone;
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{
-    Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, Members, Tombstones,
-};
+use crate::members::fingerprint_alone;
+use crate::wire::{Decoder, Encoder};
+use crate::{Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, Members, Tombstones};
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Replica, Stamp};
 use std::marker::PhantomData;
 
 /// A collection without live members.

@@ -4,8 +4,8 @@
 use super::dots::Dot;
 use super::tracking::Chain;
 use super::{Collection, Value};
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::GcEpoch;
+use crate::GcEpoch;
+use headcount_base::{Replica, Stamp, Tag};
 
 /// The latest dot of a replica beyond those that are all known.
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +62,7 @@ impl<V: Value> Collection<V> {
 
     /// For each replica with a gap that was noticed in the GC epoch `since` or later, the stamp up
     /// to which all of its dots are known.
-    pub(in crate::crdt) fn gaps_since(&self, since: GcEpoch) -> impl Iterator<Item = Tag> {
+    pub(crate) fn gaps_since(&self, since: GcEpoch) -> impl Iterator<Item = Tag> {
         self.tracking.iter().flat_map(move |tracking| {
             let recent = tracking.gaps.0.iter().filter(move |gap| gap.noticed >= since);
             recent.map(|gap| Tag::new(tracking.seen(gap.latest.replica), gap.latest.replica))
@@ -87,8 +87,8 @@ impl<V: Value> Collection<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crdt::collection::dots::DotState;
-    use crate::crdt::collection::member::Member;
+    use crate::collection::dots::DotState;
+    use crate::collection::member::Member;
 
     /// Number of gaps after merging one member with these dots, of replicas that are not known yet.
     fn gaps_after(dots: &[Dot]) -> usize {

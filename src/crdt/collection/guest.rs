@@ -3,8 +3,8 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, MemberDeadline, Value};
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::{GuestWrite, Kind, Tombstones, Write};
+use crate::{GuestWrite, Kind, Tombstones, Write};
+use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
     /// Adds a member, or changes the value that the guest has given it.
@@ -83,11 +83,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// The expired members that the guest has written: those among `names`, or else all.
-    pub(in crate::crdt) fn expired_of_guest(
-        &self,
-        node: u32,
-        names: Option<&[&[u8]]>,
-    ) -> Vec<Name> {
+    pub(crate) fn expired_of_guest(&self, node: u32, names: Option<&[&[u8]]>) -> Vec<Name> {
         let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.is_of_guest(node));
         match names {
             Some(names) => names.iter().copied().filter(is_meant).map(Name::from_slice).collect(),
@@ -96,7 +92,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Removes an expired member as a whole, because its expiry has ended all writes to it.
-    pub(in crate::crdt) fn remove_expired(&mut self, write: &Write, me: Replica, name: &[u8]) {
+    pub(crate) fn remove_expired(&mut self, write: &Write, me: Replica, name: &[u8]) {
         self.track(write.tombstones);
         self.begin_chain(me);
         if let Some(mut tombstone) = self.tombstones.remove(name) {
@@ -129,18 +125,18 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether the guest has written any live member.
-    pub(in crate::crdt) fn has_guest(&self, node: u32) -> bool {
+    pub(crate) fn has_guest(&self, node: u32) -> bool {
         self.live().any(|(_, known)| known.is_of_guest(node))
     }
 
     /// Whether a live member was written by anybody but the guest.
-    pub(in crate::crdt) fn has_other_writers(&self, node: u32) -> bool {
+    pub(crate) fn has_other_writers(&self, node: u32) -> bool {
         let is_other = |dot: &Dot| dot.is_addition() && dot.replica.node != node;
         self.live().any(|(_, known)| known.dots().iter().any(is_other))
     }
 
     /// Removes all that the guest has written.
-    pub(in crate::crdt) fn forget_guest(&mut self, write: &Write, me: Replica) {
+    pub(crate) fn forget_guest(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         let names = self.live().map(|(name, _)| name);
         let names = names.filter(|name| self.is_of_guest(name, node));

@@ -2,8 +2,8 @@
 
 use super::Value;
 use super::dots::{Dot, DotState, Dots};
-use crate::base::Stamp;
-use crate::crdt::ReplicaMap;
+use crate::ReplicaMap;
+use headcount_base::Stamp;
 
 /// The value of a member and its dots: one for each replica that ever added or changed the member,
 /// ordered by replica.

@@ -4,8 +4,8 @@ use super::dots::Dot;
 use super::member::Member;
 use super::series::Place;
 use super::{Collection, Index, Value};
-use crate::base::Name;
-use crate::crdt::{GcEpoch, Kind, Tombstones};
+use crate::{GcEpoch, Kind, Tombstones};
+use headcount_base::Name;
 
 impl<V: Value> Collection<V> {
     /// Merges the state of another replica, or a delta. Returns false when the delta does not

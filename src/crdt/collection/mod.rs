@@ -34,12 +34,12 @@ pub use series::Series;
 pub use value::{Index, Value};
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
-use crate::base::expiry_queue::ExpiryQueue;
-#[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::base::{Name, Replica, Stamp, Tag};
 use dots::DotState;
 use either::Either::{self, Left};
+use headcount_base::expiry_queue::ExpiryQueue;
+#[cfg(debug_assertions)]
+use headcount_base::planted::{self, Bug};
+use headcount_base::{Name, Replica, Stamp, Tag};
 use packed::table::{MemberRef, MemberTable};
 use packed::{BLOCK_BYTES_MAX, plain_bytes};
 use series::NameRef;
@@ -161,7 +161,7 @@ impl<V: Value> Collection<V> {
 
     /// The deadline that a replica has given to a live member, whether or not it is the one that
     /// counts.
-    pub(in crate::crdt) fn deadline_set_by(&self, member: &[u8], replica: Replica) -> Option<u64> {
+    pub(crate) fn deadline_set_by(&self, member: &[u8], replica: Replica) -> Option<u64> {
         match self.live_member(member)?.dots().iter().find(|dot| dot.replica == replica)?.state() {
             DotState::Live(at_ms) => at_ms,
             DotState::Dead => None,
@@ -191,7 +191,7 @@ impl<V: Value> Collection<V> {
         &self.index
     }
 
-    pub(in crate::crdt) fn index_mut(&mut self) -> &mut V::Index {
+    pub(crate) fn index_mut(&mut self) -> &mut V::Index {
         &mut self.index
     }
 

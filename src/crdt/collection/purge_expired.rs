@@ -3,8 +3,8 @@
 use super::packed::table::MemberRef;
 use super::series::Place;
 use super::{Collection, Index, Tombstone, Value};
-use crate::base::Name;
-use crate::crdt::Tombstones;
+use crate::Tombstones;
+use headcount_base::Name;
 
 /// Members expire one by one up to this fraction of the collection (1/32), and in any case up to
 /// `ONE_BY_ONE_MIN`; if more are due, one pass over all members removes them.

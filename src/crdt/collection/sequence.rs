@@ -1,8 +1,8 @@
 //! Access to members by their indexes in a sequence.
 
 use super::{Chunked, MemberRemoval, Packed, Value};
-use crate::base::Name;
-use crate::crdt::Write;
+use crate::Write;
+use headcount_base::Name;
 
 /// The names of a sequence, in order.
 pub trait Ordered {

@@ -8,8 +8,8 @@ use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
 use super::packed::table::{self, MemberRef};
 use super::{Collection, Value};
-use crate::base::{Name, Tag};
 use either::Either::{self, Left, Right};
+use headcount_base::{Name, Tag};
 use std::borrow::Cow;
 use std::fmt::Debug;
 

@@ -1,7 +1,7 @@
 //! Tells the store whether a collection has tombstones to collect.
 
 use super::{Collection, Value};
-use crate::crdt::Tombstones;
+use crate::Tombstones;
 use xxhash_rust::xxh3::Xxh3Default;
 
 impl<V: Value> Collection<V> {
@@ -32,7 +32,7 @@ impl<V: Value> Collection<V> {
 
     /// Makes the next [`Collection::take_delta`] return the whole collection, because no peer has
     /// received any of it.
-    pub(in crate::crdt) fn mark_all_unsent(&mut self, tombstones: Tombstones) {
+    pub(crate) fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
         if let Some(tracking) = &mut self.tracking {
             tracking.note_all();

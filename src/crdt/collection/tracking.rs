@@ -6,10 +6,10 @@ use super::dots::{Dot, DotState};
 use super::gaps::Gaps;
 use super::member::Member;
 use super::unsent::Unsent;
-use crate::base::codec::Malformed;
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{LocalContribution, ReplicaMap};
+use crate::wire::{Decoder, Encoder};
+use crate::{LocalContribution, ReplicaMap};
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Replica, Stamp, Tag};
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 

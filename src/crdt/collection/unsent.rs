@@ -1,6 +1,6 @@
 //! Which members of a collection the next delta has to report.
 
-use crate::base::Name;
+use headcount_base::Name;
 
 /// Members that this node has changed since the last delta.
 #[derive(Clone, Debug)]

@@ -4,9 +4,9 @@ use super::member::Member;
 use super::series::Place;
 use super::tracking::Tracking;
 use super::{Collection, Index, Tombstone, Value};
-use crate::base::hash::hash_name;
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::{LocalContribution, Tombstones};
+use crate::{LocalContribution, Tombstones};
+use headcount_base::hash::hash_name;
+use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
     /// Starts to track what peers need, unless tombstones are dropped.
@@ -25,7 +25,7 @@ impl<V: Value> Collection<V> {
 
     /// Sets the stamp at which the key became this type, for a collection that was built from
     /// existing data.
-    pub(in crate::crdt) fn set_created(&mut self, created: Stamp) {
+    pub(crate) fn set_created(&mut self, created: Stamp) {
         self.created = created;
     }
 

@@ -3,11 +3,11 @@
 use super::packed::MEMBERS_MAX;
 use super::series::Series;
 use super::{Collection, MemberDeadline, Packer, Unpacker};
-use crate::base::codec::Malformed;
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Delivery, InCollections, Key, LocalContribution, Write};
+use crate::wire::{Decoder, Encoder};
+use crate::{Delivery, InCollections, Key, LocalContribution, Write};
 use either::Either;
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Replica, Stamp, Tag};
 use std::fmt::Debug;
 
 /// The value of a member of a [`Collection`]: nothing in a set, a counter in a hash.

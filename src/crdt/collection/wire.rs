@@ -4,10 +4,10 @@ use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::tracking::{Chain, Tracking};
 use super::{Collection, Value};
-use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp};
-use crate::crdt::ReplicaMap;
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
+use crate::ReplicaMap;
+use crate::wire::{Decoder, Encoder, flag_if};
+use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp};
 
 // Flags in the first byte of a collection: which parts follow.
 const CREATED: u8 = 1;
@@ -76,7 +76,7 @@ pub(super) fn decode_member<V: Value>(from: &mut Decoder<'_>) -> Result<Member<V
 }
 
 impl<V: Value> Collection<V> {
-    pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         let head = Head {
             created: self.created,
             forgotten: Some(&self.forgotten),
@@ -88,7 +88,7 @@ impl<V: Value> Collection<V> {
         self.known().for_each(|(name, member)| encode_member(out, &name, &member));
     }
 
-    pub(in crate::crdt) fn decode(from: &mut Decoder<'_>) -> Result<Collection<V>, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Collection<V>, Malformed> {
         let flags = from.byte()?;
         let forgotten = if V::COUNTS { 0 } else { FORGOTTEN };
         if flags & !(CREATED | forgotten | SEEN | CHAIN) != 0 {

@@ -3,7 +3,7 @@
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
 use super::{Collection, Index, MemberDeadline, Series, Tombstone, Value};
-use crate::crdt::{ReplicaMap, Tombstones, Write};
+use crate::{ReplicaMap, Tombstones, Write};
 
 impl<V: Value> Collection<V> {
     /// Changes the value of a member by `edit`, which must leave it live, and adds the member if it

@@ -1,10 +1,8 @@
 //! Overlays of a counter: bits and HyperLogLog registers over its text.
 
 use super::Counter;
-use crate::base::Replica;
-use crate::crdt::{
-    Bits, GcEpoch, Overlays, Reading, Register, Registers, Tombstones, Visible, Write,
-};
+use crate::{Bits, GcEpoch, Overlays, Reading, Register, Registers, Tombstones, Visible, Write};
+use headcount_base::Replica;
 
 impl Counter {
     /// The bits over the text, if any are live.
@@ -76,7 +74,7 @@ impl Counter {
 
     /// Takes the delta for the replication stream of `me`: the whole counter, except those cells,
     /// and the base below them, that were sent before or that other nodes send.
-    pub(in crate::crdt) fn take_delta(&mut self, me: Replica) -> Counter {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Counter {
         let Some(overlays) = &mut self.overlays else { return self.clone() };
         let is_all = overlays.is_all_unsent();
         let part = overlays.take_delta(me);
@@ -95,7 +93,7 @@ impl Counter {
 
     /// The present state of the counter. Of bits, registers and the text beneath them it has only
     /// what `delta` has changed.
-    pub(in crate::crdt) fn part(&self, delta: &Counter) -> Counter {
+    pub(crate) fn part(&self, delta: &Counter) -> Counter {
         let Some(overlays) = &self.overlays else { return self.clone() };
         let part = delta.overlays.as_ref().map(|delta| overlays.part(delta));
         let has_base = delta.base != Register::default();
@@ -108,7 +106,7 @@ impl Counter {
         }
     }
 
-    pub(in crate::crdt) fn mark_overlays_unsent(&mut self) {
+    pub(crate) fn mark_overlays_unsent(&mut self) {
         self.overlays.iter_mut().for_each(|overlays| overlays.mark_all_unsent());
     }
 
@@ -119,7 +117,7 @@ impl Counter {
     }
 
     /// Forgets the bits and registers that this node has seen, but not the text below them.
-    pub(in crate::crdt) fn forget_cells(&mut self, tombstones: Tombstones) {
+    pub(crate) fn forget_cells(&mut self, tombstones: Tombstones) {
         self.overlays.iter_mut().for_each(|overlays| overlays.forget(tombstones));
         self.drop_blank_overlays();
     }
@@ -154,7 +152,7 @@ impl Counter {
     ///
     /// Counters with counts, or with both bits and registers, stay as they are: they hold parts
     /// that are hidden now, and that a merge may uncover.
-    pub(in crate::crdt) fn flatten(&mut self) {
+    pub(crate) fn flatten(&mut self) {
         if !self.is_overlaid() {
             self.overlays = None;
             return;

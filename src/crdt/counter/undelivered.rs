@@ -1,7 +1,7 @@
 //! The part of a counter that a removed node brings back when it rejoins.
 
 use super::Counter;
-use crate::crdt::{Delivery, FloatSlot, Slot, Tombstones};
+use crate::{Delivery, FloatSlot, Slot, Tombstones};
 
 impl Counter {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that

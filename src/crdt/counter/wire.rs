@@ -1,13 +1,11 @@
 //! Binary encoding of counters, for peers and for the disk.
 
 use super::Counter;
-use crate::base::codec::{Malformed, put_varint_128};
-use crate::base::decimal::Decimal;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
-use crate::crdt::{
-    DeadlineRegister, FloatSlot, Overlays, Plain, PlainSlot, Register, ReplicaMap, Slot,
-};
+use crate::wire::{Decoder, Encoder, flag_if};
+use crate::{DeadlineRegister, FloatSlot, Overlays, Plain, PlainSlot, Register, ReplicaMap, Slot};
+use headcount_base::codec::{Malformed, put_varint_128};
+use headcount_base::decimal::Decimal;
+use headcount_base::{Replica, Stamp, Tag};
 
 // Flags in the first byte of a counter: which parts follow.
 const CREATED: u8 = 1;
@@ -42,7 +40,7 @@ const SEQ_MAX: u64 = 1 << 63;
 const DECIMAL_BYTES_MAX: usize = 4_096;
 
 impl Counter {
-    pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         let base_tag = self.base.tag();
         let has_base = self.base != Register::default();
         let is_base_first = has_base && base_tag.stamp == self.created;
@@ -76,7 +74,7 @@ impl Counter {
         self.overlays.iter().for_each(|overlays| overlays.encode(out));
     }
 
-    pub(in crate::crdt) fn decode(from: &mut Decoder<'_>) -> Result<Counter, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Counter, Malformed> {
         let flags = from.byte()?;
         if flags & !(CREATED | BASE | NO_VALUE | BASE_AT_CREATION | SLOTS | FLOATS | OVERLAYS) != 0
         {
@@ -134,7 +132,7 @@ impl Counter {
 }
 
 impl Encoder {
-    pub(in crate::crdt) fn plain_counter(&mut self, plain: &Plain<'_>) {
+    pub(crate) fn plain_counter(&mut self, plain: &Plain<'_>) {
         let has_base = plain.base.is_some();
         self.byte(
             flag_if(plain.created != Stamp::NEVER, CREATED)
@@ -168,7 +166,7 @@ impl Encoder {
 
 impl<'a> Decoder<'a> {
     /// Reads the counter of a [`Plain`] key. Returns `None` if the counter has another shape.
-    pub(in crate::crdt) fn plain_counter(
+    pub(crate) fn plain_counter(
         &mut self,
         deadline: DeadlineRegister,
     ) -> Result<Option<Plain<'a>>, Malformed> {

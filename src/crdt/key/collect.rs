@@ -1,10 +1,10 @@
 //! Garbage collection of a key's tombstones.
 
 use super::Key;
-use crate::base::Tag;
 #[cfg(doc)]
-use crate::crdt::Collection;
-use crate::crdt::GcEpoch;
+use crate::Collection;
+use crate::GcEpoch;
+use headcount_base::Tag;
 
 impl Key {
     /// Whether [`Key::collect`] could drop anything.

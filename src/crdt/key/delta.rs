@@ -1,8 +1,8 @@
 //! Deltas: parts of a key's state, which peers merge into theirs.
 
 use super::Key;
-use crate::base::Replica;
-use crate::crdt::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, Value};
+use crate::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, Value};
+use headcount_base::Replica;
 
 impl Key {
     /// Takes the delta for the replication stream of `me`. It has the whole state of the key,

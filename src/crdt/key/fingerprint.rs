@@ -2,9 +2,9 @@
 //! to find the keys in which they differ.
 
 use super::Key;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::canonical::CanonicalForm;
-use crate::crdt::{DeadlineRegister, Kind, Slot};
+use crate::canonical::CanonicalForm;
+use crate::{DeadlineRegister, Kind, Slot};
+use headcount_base::{Replica, Stamp, Tag};
 
 impl Key {
     /// Returns a hash of the key's name and live state, which is 0 only if nothing is live. All

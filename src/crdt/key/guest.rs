@@ -15,11 +15,11 @@
 //! its DEL leaves all of it.
 
 use super::Key;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{
+use crate::{
     Collection, Counter, DeadlineRegister, Field, Incarnation, Item, Score, StreamPart, Taken,
     Tombstones, Value, Write,
 };
+use headcount_base::{Replica, Stamp, Tag};
 
 #[derive(Clone, Copy, Debug)]
 pub struct GuestWrite {

@@ -1,12 +1,12 @@
 //! Reads and writes members of a key's collections, over all incarnations of the key.
 
 use super::Key;
-use crate::base::decimal::Decimal;
-use crate::crdt::{
+use crate::{
     Collection, Field, Hash, Item, MemberDeadline, Reading, StreamPart, Value, Visible, Write,
     packed_field,
 };
 use either::{Left, Right};
+use headcount_base::decimal::Decimal;
 
 impl Key {
     /// Drops a member of a collection with all that is known of it.

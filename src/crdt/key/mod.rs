@@ -19,10 +19,10 @@ use super::{
     Collection, Collections, Counter, DeadlineRegister, Incarnation, Kind, MemberDeadline,
 };
 use super::{Reading, Set, Tombstones, Value, Visible, Write};
-use crate::base::decimal::Decimal;
+use headcount_base::decimal::Decimal;
 #[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::planted::{self, Bug};
+use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
 /// How a write affects the deadline of a key.

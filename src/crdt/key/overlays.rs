@@ -1,7 +1,7 @@
 //! Writes bits and HyperLogLog registers over the text of a key.
 
 use super::{Deadline, Key};
-use crate::crdt::{Incarnation, Write};
+use crate::{Incarnation, Write};
 
 impl Incarnation {
     /// Whether bits or registers are live.

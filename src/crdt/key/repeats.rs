@@ -1,7 +1,7 @@
 //! Cancels what a client has repeated on another node, in all incarnations of a key.
 
 use super::Key;
-use crate::crdt::{Cancel, Repeats, StreamPart, Tombstones, Write};
+use crate::{Cancel, Repeats, StreamPart, Tombstones, Write};
 
 impl Key {
     /// Cancels repeated counts of a string. Returns false if they were cancelled already.

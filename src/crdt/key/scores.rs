@@ -1,7 +1,7 @@
 //! Scores in a key's sorted sets, over all its incarnations.
 
 use super::Key;
-use crate::crdt::{MemberDeadline, Score, Write};
+use crate::{MemberDeadline, Score, Write};
 
 impl Key {
     /// The score of a member over all incarnations, or `None` if it does not exist.

@@ -1,8 +1,8 @@
 //! Tells the store which tombstones a key has.
 
 use super::Key;
-use crate::base::Tag;
-use crate::crdt::{Incarnation, Tombstones};
+use crate::{Incarnation, Tombstones};
+use headcount_base::Tag;
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::Xxh3Default;
 

@@ -1,8 +1,8 @@
 //! The part of a key that a removed node brings back when it rejoins.
 
 use super::Key;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{DeadlineRegister, Delivery, Incarnation, Missing, Tombstones};
+use crate::{DeadlineRegister, Delivery, Incarnation, Missing, Tombstones};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// The epoch in the tag of a deadline that a rejoining node has written again.
 const BROUGHT: u32 = u32::MAX;

@@ -1,12 +1,10 @@
 //! Binary encoding of keys, for peers and for the disk.
 
 use super::Key;
-use crate::base::codec::Malformed;
-use crate::base::{Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
-use crate::crdt::{
-    Collections, Counter, DeadlineRegister, Incarnation, Kind, Members, Plain, TextPatch,
-};
+use crate::wire::{Decoder, Encoder, flag_if};
+use crate::{Collections, Counter, DeadlineRegister, Incarnation, Kind, Members, Plain, TextPatch};
+use headcount_base::codec::Malformed;
+use headcount_base::{Stamp, Tag};
 use smallvec::SmallVec;
 
 // Flags in the first byte of an incarnation: which parts follow.

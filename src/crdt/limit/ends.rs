@@ -3,9 +3,9 @@
 use super::sum_tree::SumTree;
 use super::taken::Taken;
 use super::taker::Taker;
-use crate::base::limit::{Portion, Usage};
-use crate::base::{Name, Replica};
-use crate::crdt::Index;
+use crate::Index;
+use headcount_base::limit::{Portion, Usage};
+use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
 
 /// The index of a limit. No operation takes more than logarithmic time in the number of takers.
@@ -109,7 +109,7 @@ impl Index<Taken> for Ends {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Tag;
+    use headcount_base::Tag;
     use proptest::prelude::*;
     use proptest::sample::select;
 

@@ -1,7 +1,7 @@
 //! Amounts that end, as bytes.
 
-use crate::base::codec::{Reader, put_varint};
-use crate::base::limit::Portion;
+use headcount_base::codec::{Reader, put_varint};
+use headcount_base::limit::Portion;
 
 /// What a taker has taken until a time. DEL forgets as much of it as it has seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

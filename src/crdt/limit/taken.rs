@@ -4,11 +4,11 @@ use super::Limit;
 use super::ends::Ends;
 use super::portion::{Bucket, BucketWriter, Buckets, put_buckets};
 use super::taker::Taker;
-use crate::base::codec::Malformed;
-use crate::base::limit::Portion;
-use crate::base::{Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Delivery, Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
+use crate::wire::{Decoder, Encoder};
+use crate::{Delivery, Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
+use headcount_base::codec::Malformed;
+use headcount_base::limit::Portion;
+use headcount_base::{Stamp, Tag};
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// What a taker has taken, as of its latest write.

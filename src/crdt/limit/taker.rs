@@ -1,7 +1,7 @@
 //! The names of a limit's members.
 
-use crate::base::codec::{Reader, put_varint};
-use crate::base::{Name, Replica, Stamp};
+use headcount_base::codec::{Reader, put_varint};
+use headcount_base::{Name, Replica, Stamp};
 
 /// Who has taken something from a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

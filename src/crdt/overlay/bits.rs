@@ -2,9 +2,9 @@
 //! written bits exist, so a single bit at a high offset takes little memory.
 
 use super::{Cells, Later};
-use crate::base::Replica;
-use crate::base::codec::Malformed;
-use crate::crdt::wire::{Decoder, Encoder};
+use crate::wire::{Decoder, Encoder};
+use headcount_base::Replica;
+use headcount_base::codec::Malformed;
 use std::collections::BTreeMap;
 
 const WORDS: usize = 64;

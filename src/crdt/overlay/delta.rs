@@ -1,8 +1,8 @@
 //! Deltas: parts of an overlay, to be merged into what peers hold.
 
 use super::{Cells, Fresh, Overlay, is_within, raise};
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{Delivery, GcEpoch, ReplicaMap};
+use crate::{Delivery, GcEpoch, ReplicaMap};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// Changes of this node that it has not yet handed to its replication stream.
 #[derive(Clone, Debug)]

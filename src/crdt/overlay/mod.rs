@@ -19,8 +19,8 @@ pub use overlays::Overlays;
 pub use registers::Ranks;
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
-use crate::base::{Replica, Stamp, Tag};
 use delta::Pending;
+use headcount_base::{Replica, Stamp, Tag};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -62,7 +62,9 @@ pub trait Cells: Clone + Debug + Default + PartialEq + Eq {
     fn encode(&self, out: &mut super::wire::Encoder);
     /// # Errors
     /// The bytes were not written by `encode`.
-    fn decode(from: &mut super::wire::Decoder<'_>) -> Result<Self, crate::base::codec::Malformed>;
+    fn decode(
+        from: &mut super::wire::Decoder<'_>,
+    ) -> Result<Self, headcount_base::codec::Malformed>;
 }
 
 /// Which of two merged states has seen everything that the other has seen, and more.
@@ -206,7 +208,7 @@ impl<C: Cells> Overlay<C> {
     /// is forgotten. Sound only once all members of the cluster hold the cells.
     pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
         #[cfg(debug_assertions)]
-        let upto = match crate::base::planted::is(crate::base::planted::Bug::PlainTooEarly) {
+        let upto = match headcount_base::planted::is(headcount_base::planted::Bug::PlainTooEarly) {
             true => GcEpoch(u32::MAX),
             false => upto,
         };

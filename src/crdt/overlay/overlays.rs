@@ -1,10 +1,10 @@
 //! All overlays over one text.
 
 use super::{Bits, Registers};
-use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
-use crate::crdt::{Delivery, GcEpoch, Register, Tombstones};
+use crate::wire::{Decoder, Encoder, flag_if};
+use crate::{Delivery, GcEpoch, Register, Tombstones};
+use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp, Tag};
 
 // Flags in the first byte: which overlays follow.
 const BITS: u8 = 1;
@@ -128,7 +128,7 @@ impl Overlays {
         self.bits.heap_bytes() + self.registers.heap_bytes() + size_of::<Tag>()
     }
 
-    pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         let has_bits = self.bits != Bits::default();
         let has_registers = self.registers != Registers::default();
         out.byte(flag_if(has_bits, BITS) | flag_if(has_registers, REGISTERS));
@@ -140,7 +140,7 @@ impl Overlays {
         }
     }
 
-    pub(in crate::crdt) fn decode(from: &mut Decoder<'_>) -> Result<Overlays, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Overlays, Malformed> {
         let flags = from.byte()?;
         if flags & !(BITS | REGISTERS) != 0 {
             return Err(Malformed("an unknown kind of overlay"));

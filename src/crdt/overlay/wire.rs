@@ -1,9 +1,9 @@
 //! Binary encoding of overlays, for peers and for the disk.
 
 use super::{Cells, Overlay, join};
-use crate::base::Tag;
-use crate::base::codec::Malformed;
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
+use crate::wire::{Decoder, Encoder, flag_if};
+use headcount_base::Tag;
+use headcount_base::codec::Malformed;
 
 /// Flag of a fresh cell that is forgotten. It is encoded together with the cell's replica.
 const FORGOTTEN: u8 = 1;
@@ -17,7 +17,7 @@ impl<C: Cells> Overlay<C> {
     /// cells. Each consists of the distance from the previous cell's place, the replica, the stamp
     /// and, unless the cell is forgotten, the value. If any cell is plain, all visible cells
     /// follow.
-    pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         self.stamps().into_iter().for_each(|stamps| out.stamps(stamps));
         out.varint(self.fresh.len() as u64);
         let mut last = 0;
@@ -38,7 +38,7 @@ impl<C: Cells> Overlay<C> {
         }
     }
 
-    pub(in crate::crdt) fn decode(from: &mut Decoder<'_>) -> Result<Overlay<C>, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Overlay<C>, Malformed> {
         let mut overlay = Overlay::default();
         let seen = from.stamps()?;
         let plain = from.stamps()?;

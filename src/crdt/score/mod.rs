@@ -10,7 +10,7 @@ mod value;
 mod wire;
 
 use super::{Delivery, LocalScore, ReplicaMap};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 pub use order::ScoreOrder;
 use share::{Base, ScoreSlot, Share};
 use smallvec::SmallVec;

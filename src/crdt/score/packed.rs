@@ -2,11 +2,11 @@
 
 use super::share::{Base, ScoreSlot, Share};
 use super::{Form, Score, Sum, total};
-use crate::base::codec::Reader;
-use crate::base::{Replica, Tag};
-use crate::crdt::wire::flag_if;
-use crate::crdt::{PackedValue, Packer, ReplicaMap, Unpacker};
+use crate::wire::flag_if;
+use crate::{PackedValue, Packer, ReplicaMap, Unpacker};
 use either::Either;
+use headcount_base::codec::Reader;
+use headcount_base::{Replica, Tag};
 
 /// A score that was written with the member's latest dot.
 const WRITTEN: u8 = 0;

@@ -2,11 +2,11 @@
 
 use super::share::{ScoreSlot, Share};
 use super::{Score, Sum};
-use crate::crdt::{RepeatedSlot, Repeats, ReplicaMap};
+use crate::{RepeatedSlot, Repeats, ReplicaMap};
 
 impl Score {
     /// The state that cancels these counts when it is merged; `None` if they are cancelled already.
-    pub(in crate::crdt) fn cancellation(&self, repeats: &Repeats<f64>) -> Option<Score> {
+    pub(crate) fn cancellation(&self, repeats: &Repeats<f64>) -> Option<Score> {
         let RepeatedSlot { writer, opened, .. } = repeats.slot;
         let slot_of = |replica| {
             let share = self.shares(|shares| shares.get(replica).copied());

@@ -1,8 +1,8 @@
 //! The contribution of one replica to a score.
 
 use super::Sum;
-use crate::base::Stamp;
-use crate::crdt::LocalScore;
+use crate::LocalScore;
+use headcount_base::Stamp;
 
 /// The base that a replica wrote, and the slot in which it counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

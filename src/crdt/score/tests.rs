@@ -1,6 +1,6 @@
 use super::*;
-use crate::base::codec::Malformed;
-use crate::crdt::wire::{Decoder, Encoder};
+use crate::wire::{Decoder, Encoder};
+use headcount_base::codec::Malformed;
 use proptest::prelude::*;
 
 const A: Replica = Replica { node: 1, epoch: 7 };
@@ -187,9 +187,9 @@ fn a_small_whole_score_is_short_on_the_wire() {
 fn increments_that_were_delivered_and_deleted_do_not_come_back() {
     let mut score = written(1, A, 10.0);
     count(&mut score, 2, A, 1.0);
-    let (had, theirs) = (crate::crdt::Value::own(&score, A), score.clone());
+    let (had, theirs) = (crate::Value::own(&score, A), score.clone());
     count(&mut score, 5, A, 2.0);
-    let (upto, missing) = (tag(3, A).stamp, crate::crdt::Missing::Deleted);
+    let (upto, missing) = (tag(3, A).stamp, crate::Missing::Deleted);
     let delivered = Delivery { writer: A, upto, counts: Some(&had), missing };
     assert_eq!(joined(&theirs, &score.undelivered(&delivered, Some(&theirs))).get(), Some(13.0));
     assert_eq!(score.undelivered(&delivered, None).get(), Some(2.0));

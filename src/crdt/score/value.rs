@@ -1,13 +1,13 @@
 //! Scores as the values of a sorted set's members.
 
 use super::{Score, ScoreOrder};
-use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{
+use crate::wire::{Decoder, Encoder};
+use crate::{
     Collection, Delivery, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker, Value,
     Write,
 };
+use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp};
 
 /// A sorted set: members with scores, in the order of their scores.
 pub type SortedSet = Collection<Score>;

@@ -2,10 +2,10 @@
 
 use super::share::{Base, ScoreSlot, Share};
 use super::{Score, Sum};
-use crate::base::Stamp;
-use crate::base::codec::Malformed;
-use crate::crdt::ReplicaMap;
-use crate::crdt::wire::{Decoder, Encoder, flag_if};
+use crate::ReplicaMap;
+use crate::wire::{Decoder, Encoder, flag_if};
+use headcount_base::Stamp;
+use headcount_base::codec::Malformed;
 
 // Flags next to a replica.
 const SHARE_BITS: u32 = 5;
@@ -27,7 +27,7 @@ const WHOLE_MAX: f64 = (1u64 << 53) as f64;
 const ANY_DOUBLE: u64 = 1;
 
 impl Score {
-    pub(in crate::crdt) fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         self.shares(|shares| {
             out.varint(shares.len() as u64);
             for (replica, share) in shares.iter() {
@@ -44,7 +44,7 @@ impl Score {
         });
     }
 
-    pub(in crate::crdt) fn decode(from: &mut Decoder<'_>) -> Result<Score, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Score, Malformed> {
         let mut shares = ReplicaMap::default();
         for _ in 0..from.reader().count(SHARE_BYTES_MIN)? {
             let (replica, flags) = from.replica_and(SHARE_BITS)?;

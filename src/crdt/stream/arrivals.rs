@@ -6,8 +6,8 @@
 //! the late entries moved after that id. The notes exist only in memory.
 
 use super::{Entries, Entry, EntryId};
-use crate::base::Replica;
-use crate::crdt::Series;
+use crate::Series;
+use headcount_base::Replica;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Notes whose entries were all deleted are kept for the readers that have stopped at one of them.

@@ -2,9 +2,9 @@
 //! only append to them.
 
 use super::EntryId;
-use crate::base::codec::{Malformed, Reader, put_bytes, put_varint};
-use crate::base::{Name, Replica};
-use crate::crdt::ReplicaMap;
+use crate::ReplicaMap;
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
+use headcount_base::{Name, Replica};
 
 /// Many entries are not longer.
 const BODY_BYTES: usize = 128;

@@ -6,9 +6,9 @@
 
 use super::bodies::{put_id, read_id};
 use super::{EntryId, PartKind, Stream, StreamPart};
-use crate::base::Replica;
-use crate::base::codec::{Malformed, Reader, put_varint};
-use crate::crdt::ReplicaMap;
+use crate::ReplicaMap;
+use headcount_base::Replica;
+use headcount_base::codec::{Malformed, Reader, put_varint};
 
 /// What is left of deleted entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -44,7 +44,7 @@ pub use reading::GroupView;
 pub use token_index::TokenIndex;
 pub use validate::validate_part;
 
-pub use crate::base::EntryId;
+pub use headcount_base::EntryId;
 
 use super::Collection;
 

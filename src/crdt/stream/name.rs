@@ -1,8 +1,8 @@
 //! The names of a stream's parts. They sort by kind, and entries by their ids.
 
 use super::EntryId;
-use crate::base::Name;
-use crate::base::codec::{Reader, put_bytes};
+use headcount_base::Name;
+use headcount_base::codec::{Reader, put_bytes};
 
 /// What a part is. The numbers are the first bytes of the parts' names, which files and peers hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use super::ledger::Ledgers;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{Entries, Entry, EntryId, PartKind, PartName, StreamPart, TokenIndex};
-use crate::base::rank_tree::{RankTree, Ranks};
-use crate::base::{Name, Replica};
-use crate::crdt::{Index, ReplicaMap};
+use crate::{Index, ReplicaMap};
+use headcount_base::rank_tree::{RankTree, Ranks};
+use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
 
 /// The entries that one replica has added.

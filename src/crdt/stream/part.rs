@@ -1,10 +1,10 @@
 //! The value of a stream's part: a register.
 
 use super::{Entries, PartKind, Stream, StreamOrder};
-use crate::base::codec::Malformed;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Packer, Tombstones, Unpacker, Value, Write};
+use crate::wire::{Decoder, Encoder};
+use crate::{Packer, Tombstones, Unpacker, Value, Write};
+use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::Xxh3Default;
 

@@ -1,7 +1,7 @@
 //! The pending entries of all groups by consumer, by age and by id.
 
 use super::{EntryId, PartKind, PartName, Pending, StreamPart};
-use crate::base::{Name, Stamp};
+use headcount_base::{Name, Stamp};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::OnceLock;
 

@@ -6,9 +6,9 @@ use super::{
     Activity, Entry, EntryId, PartKind, PartName, Pending, Progress, Stream, StreamPart,
     TokenSettings,
 };
-use crate::base::rank_tree::Ranks;
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::crdt::{GcEpoch, Series};
+use crate::{GcEpoch, Series};
+use headcount_base::rank_tree::Ranks;
+use headcount_base::{Name, Replica, Stamp, Tag};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 

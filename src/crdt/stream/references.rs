@@ -1,8 +1,8 @@
 //! Which entries the groups of a stream still need.
 
 use super::{Delivered, EntryId, PartKind, PartName, Stream};
-use crate::base::Name;
-use crate::crdt::ReplicaMap;
+use crate::ReplicaMap;
+use headcount_base::Name;
 
 /// What every group has read.
 #[derive(Clone, Debug)]

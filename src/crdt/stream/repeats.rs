@@ -4,12 +4,12 @@
 //! Every node that has merged them removes the same ones: all but the latest.
 
 use super::{EntryId, PartKind, PartName, Stream};
-use crate::crdt::Tombstones;
+use crate::Tombstones;
 
 impl Stream {
     /// Removes the repeated entries of the tokens in the state that was just `merged`. Returns
     /// whether there were any.
-    pub(in crate::crdt) fn remove_repeated_entries(
+    pub(crate) fn remove_repeated_entries(
         &mut self,
         merged: &Stream,
         tombstones: Tombstones,

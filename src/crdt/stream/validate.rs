@@ -4,7 +4,7 @@
 use super::{
     Activity, EntryId, NodeLedger, PartKind, PartName, Pending, Progress, Stream, TokenSettings,
 };
-use crate::base::codec::{Malformed, Reader};
+use headcount_base::codec::{Malformed, Reader};
 
 impl Stream {
     /// Checks every write of every live part.

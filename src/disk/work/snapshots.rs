@@ -5,12 +5,12 @@
 //! and the end of the process: see `replication::journal::coverage`.
 
 use super::{LogWriterLoop, SCRIPT, SECOND};
-use crate::config::SavePoint;
-use crate::disk::snapshot::{self, Plan};
-use crate::log::Fault;
-use crate::node::clock::unix_ms;
-use crate::replication::without_states;
-use crate::store::ScriptsBlocked;
+use crate::snapshot::{self, Plan};
+use headcount_config::SavePoint;
+use headcount_log::Fault;
+use headcount_node::clock::unix_ms;
+use headcount_replication::without_states;
+use headcount_store::ScriptsBlocked;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 

@@ -3,7 +3,7 @@
 
 use super::table::{Kind, PEER_METRICS};
 use super::text::Exposition;
-use crate::resp::info_text::{field, numbered, part};
+use headcount_resp::info_text::{field, numbered, part};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
 pub fn write(text: &mut Exposition, info: &str) {

@@ -3,9 +3,9 @@
 
 use super::block::{Block, HEAD_BYTES, Head};
 use super::footer::{Footer, Totals};
-use crate::log::error::Problem;
-use crate::log::frame::Salted;
-use crate::log::header::{HEADER_BYTES, Header, Magic};
+use crate::error::Problem;
+use crate::frame::Salted;
+use crate::header::{HEADER_BYTES, Header, Magic};
 use std::io::{self, Read, Write};
 use thiserror::Error;
 
@@ -170,8 +170,8 @@ fn read_up_to(input: &mut impl Read, bytes: usize) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::header::Identity;
-    use crate::log::snapshot::Compression;
+    use crate::header::Identity;
+    use crate::snapshot::Compression;
 
     fn written() -> Vec<u8> {
         let header = Header { identity: Identity { node: 7, incarnation: 0 }, number: 9, salt: 3 };

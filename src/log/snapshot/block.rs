@@ -2,9 +2,9 @@
 //! head.
 
 use super::footer::{Footer, Totals};
-use crate::base::codec::Reader;
-use crate::log::error::Problem;
-use crate::log::frame::Salted;
+use crate::error::Problem;
+use crate::frame::Salted;
+use headcount_base::codec::Reader;
 
 /// Length of a block's head, and of the footer.
 pub(super) const HEAD_BYTES: usize = 24;

@@ -2,12 +2,12 @@
 
 use super::block::{Block, HEAD_BYTES, Head};
 use super::footer::{Footer, Totals};
-use crate::log::error::{Problem, ReadError};
-use crate::log::frame::Salted;
-use crate::log::header::{FileKind, Header};
-use crate::log::segment_reader;
-use crate::log::storage::{ReadAt, Storage};
-use crate::log::window::Window;
+use crate::error::{Problem, ReadError};
+use crate::frame::Salted;
+use crate::header::{FileKind, Header};
+use crate::segment_reader;
+use crate::storage::{ReadAt, Storage};
+use crate::window::Window;
 use std::sync::Arc;
 
 #[derive(Debug)]

@@ -3,12 +3,12 @@
 use super::block::{Block, Head};
 use super::footer::{Footer, Totals};
 use super::reader::SnapshotReader;
-use crate::log::error::ReadError;
-use crate::log::frame::Salted;
-use crate::log::header::{FileKind, Header};
-use crate::log::names::{file_name, unfinished};
-use crate::log::storage::{Append, Storage};
-use crate::log::writer::Fault;
+use crate::error::ReadError;
+use crate::frame::Salted;
+use crate::header::{FileKind, Header};
+use crate::names::{file_name, unfinished};
+use crate::storage::{Append, Storage};
+use crate::writer::Fault;
 use thiserror::Error;
 
 /// Reason why a snapshot could not be written.

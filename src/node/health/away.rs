@@ -5,7 +5,7 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{listed, names};
 use super::{NodeState, Problem, Severity};
-use crate::replication::{Health, PeerStatus, Service, Status};
+use headcount_replication::{Health, PeerStatus, Service, Status};
 
 pub const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
 /// Checks for problems that the other nodes cannot see themselves.

@@ -6,8 +6,8 @@ use super::overview::Overview;
 use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::{Problem, away, disk, groups, key_counts, memory, peers, service};
-use crate::node::Node;
-use crate::replication::{Remedy, Vitals, Worst};
+use crate::Node;
+use headcount_replication::{Remedy, Vitals, Worst};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -160,7 +160,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use headcount_config::Config;
 
     fn kinds(state: &State) -> Vec<(&str, u64)> {
         state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms)).collect()

@@ -127,7 +127,7 @@ fn memory_only(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Backups, Config};
+    use headcount_config::{Backups, Config};
 
     fn found(facts: &Facts) -> Vec<(std::borrow::Cow<'static, str>, Severity)> {
         let rises = Rises::default();

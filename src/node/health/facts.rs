@@ -3,11 +3,11 @@
 use super::away::is_away;
 use super::moves::{Move, Stall};
 use super::rises::Event;
-use crate::config::{Config, MaxmemoryPolicy};
-use crate::metrics::memory;
-use crate::node::clock::unix_ms;
-use crate::node::{ConsensusFigures, Node, ScriptKind, system};
-use crate::replication::{Details, KeyCounts, Status, Vitals};
+use crate::clock::unix_ms;
+use crate::{ConsensusFigures, Node, ScriptKind, system};
+use headcount_config::{Config, MaxmemoryPolicy};
+use headcount_replication::{Details, KeyCounts, Status, Vitals};
+use headcount_store::allocator;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -109,7 +109,7 @@ impl Facts {
         let disk = node.disk();
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let figures =
-            |read: fn(&crate::node::DiskFigures) -> u64| disk.map_or(0, |disk| read(&disk.figures));
+            |read: fn(&crate::DiskFigures) -> u64| disk.map_or(0, |disk| read(&disk.figures));
         let errors = node.stats.errors().1;
         let (me, own) =
             (cluster.as_ref().map_or(0, |it| it.node), vitals(node, cluster.as_ref(), measured));
@@ -127,9 +127,9 @@ impl Facts {
             busy_script: busy_script(node),
             clients: node.clients.len(),
             certificate_expires_s: node.tls.contexts().and_then(|contexts| contexts.expires_s),
-            used_bytes: memory::used_bytes(),
+            used_bytes: allocator::used_bytes(),
             uncounted_bytes: node.log_buffer_bytes(),
-            resident_bytes: memory::resident_bytes(),
+            resident_bytes: allocator::resident_bytes(),
             system_bytes: system::total_memory_bytes(),
             has_disk: disk.is_some(),
             log_failure: disk.and_then(|disk| disk.refusal()),
@@ -226,7 +226,7 @@ fn vitals(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals 
     };
     Vitals {
         commands_per_second: node.stats.rates().commands_per_second,
-        memory_bytes: memory::used_bytes(),
+        memory_bytes: allocator::used_bytes(),
         memory_max_bytes: node.config().maxmemory_bytes,
         clients: node.clients.len() as u64,
         problem: None,

@@ -7,8 +7,8 @@ use super::moves::Stall;
 use super::rises::Rises;
 use super::text::{grouped, name};
 use super::{Problem, Severity};
-use crate::base::{FIRST_GROUP, KEY_SLOTS};
-use crate::replication::{GroupStatus, Status};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS};
+use headcount_replication::{GroupStatus, Status};
 
 /// Checks whose problems come before those of single nodes.
 pub const OUTAGES: &[Check] = &[data_lost, group_down];
@@ -174,7 +174,7 @@ mod tests {
     use super::super::moves::{Tracker, tests::moving};
     use super::super::peers::tests::{facts, peer};
     use super::*;
-    use crate::replication::{PeerStatus, Service};
+    use headcount_replication::{PeerStatus, Service};
 
     fn found(facts: &Facts) -> Vec<Problem> {
         OUTAGES.iter().chain(CHECKS).filter_map(|check| check(facts, &Rises::default())).collect()

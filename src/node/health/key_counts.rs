@@ -3,9 +3,9 @@
 //! While slots move, two groups hold their keys, and the store has no count for each slot. So the
 //! parts are estimated from some shards, each of which is a random sample of a database.
 
-use crate::base::key_slot;
-use crate::replication::{Home, KeyCounts, MovingKeys, Status};
-use crate::store::Keyspace;
+use headcount_base::key_slot;
+use headcount_replication::{Home, KeyCounts, MovingKeys, Status};
+use headcount_store::Keyspace;
 use std::time::Duration;
 
 /// Number of keys after which a sample of a database takes no further shard.

@@ -5,7 +5,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
-use crate::config::MaxmemoryPolicy;
+use headcount_config::MaxmemoryPolicy;
 
 pub const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full];
 
@@ -100,7 +100,7 @@ fn machine_full(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use headcount_config::Config;
 
     fn found(used_mb: u64, limit_mb: u64, policy: MaxmemoryPolicy, cluster_port: u16) -> String {
         let config = Config {

@@ -7,7 +7,7 @@
 use super::away::{is_away, is_quiet};
 use super::facts::Facts;
 use super::text::name;
-use crate::replication::{Details, Home, Phase, Status};
+use headcount_replication::{Details, Home, Phase, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -222,8 +222,8 @@ fn phase(home: &Home) -> MovePhase {
 pub(super) mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
-    use crate::base::{Replica, Stamp};
-    use crate::replication::{KeyCounts, MovingKeys, PeerStatus};
+    use headcount_base::{Replica, Stamp};
+    use headcount_replication::{KeyCounts, MovingKeys, PeerStatus};
 
     /// Returns the facts of node 0 of `main`, which has 1,000 keys for nodes 1 and 2 of `b`.
     pub fn moving(now_s: u64, copied: [u64; 2]) -> Facts {

@@ -6,8 +6,8 @@ use super::away::state_of;
 use super::facts::Facts;
 use super::moves::Move;
 use super::problem::{Problems, Verdict};
-use crate::base::{FIRST_GROUP, KEY_SLOTS};
-use crate::replication::{ClientAddress, PeerStatus, Status};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS};
+use headcount_replication::{ClientAddress, PeerStatus, Status};
 use serde::{Deserialize, Serialize};
 
 /// The problems, nodes, groups and moves of a cluster. A server without peers is one node in one

@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::{listed, name, names, time};
 use super::{Problem, Severity};
-use crate::replication::{PeerStatus, Remedy, Service, Worst};
+use headcount_replication::{PeerStatus, Remedy, Service, Worst};
 
 pub const CHECKS: &[Check] = &[
     forgotten,
@@ -257,7 +257,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::replication::{ClientAddress, Details, Health, Status, Vitals};
+    use headcount_replication::{ClientAddress, Details, Health, Status, Vitals};
 
     pub fn peer(node: u32) -> PeerStatus {
         PeerStatus {

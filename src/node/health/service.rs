@@ -5,7 +5,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
-use crate::node::ScriptKind;
+use crate::ScriptKind;
 
 pub const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
 

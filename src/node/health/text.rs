@@ -1,6 +1,6 @@
 //! Numbers and names in texts for operators.
 
-use crate::replication::PeerStatus;
+use headcount_replication::PeerStatus;
 
 /// Formats a size in the units of 1,024 bytes that directives use.
 pub fn size(bytes: u64) -> String {

@@ -1,9 +1,9 @@
 //! The table of channels and their subscribers.
 
 use super::Subscribers;
-use crate::base::hash::hash_name;
-use crate::node::ClientHandle;
+use crate::ClientHandle;
 use hashbrown::HashTable;
+use headcount_base::hash::hash_name;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

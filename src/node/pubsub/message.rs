@@ -1,7 +1,7 @@
 //! Encoding of published messages for subscribers.
 
-use crate::resp::{Protocol, ReplyWriter};
 use bytes::Bytes;
+use headcount_resp::{Protocol, ReplyWriter};
 use smallvec::{SmallVec, smallvec};
 
 /// A published message, encoded at most once per protocol.

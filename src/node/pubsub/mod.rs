@@ -14,9 +14,9 @@ pub use subscriptions::{Space, Subscriptions};
 
 use super::client_flag as flag;
 use super::{ClientHandle, Node};
-use crate::config::BufferLimit;
-use crate::replication::Post;
 use channels::Channels;
+use headcount_config::BufferLimit;
+use headcount_replication::Post;
 use indexmap::IndexMap;
 use message::Encoded;
 use patterns::Patterns;

@@ -2,9 +2,9 @@
 
 use super::message::Encoded;
 use super::{Subscribers, deliver};
-use crate::base::glob;
-use crate::config::BufferLimit;
-use crate::node::ClientHandle;
+use crate::ClientHandle;
+use headcount_base::glob;
+use headcount_config::BufferLimit;
 use indexmap::IndexMap;
 use parking_lot::RwLock;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::node::NewClient;
+use crate::NewClient;
 
 const LIMIT: BufferLimit = BufferLimit { hard_bytes: 1 << 20, soft_bytes: 0, soft_s: 0 };
 

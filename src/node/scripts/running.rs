@@ -3,8 +3,8 @@
 //! At most one script or function runs at a time. It can be killed until its first write. After
 //! that, killing it would leave the data half changed.
 
-use crate::config::Config;
-use crate::store::Overrun;
+use headcount_config::Config;
+use headcount_store::Overrun;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Release};

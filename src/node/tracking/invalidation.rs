@@ -1,7 +1,7 @@
 //! Encoded invalidation messages of CLIENT TRACKING.
 
-use crate::resp::{Protocol, ReplyWriter};
 use bytes::Bytes;
+use headcount_resp::{Protocol, ReplyWriter};
 use std::cell::OnceCell;
 
 /// The channel by which RESP2 clients receive invalidations that are redirected to them.

@@ -14,8 +14,8 @@ pub use prefixes::Overlap;
 
 use super::client_flag as flag;
 use super::{ClientHandle, Clients, ConfigCell};
-use crate::resp::Protocol;
 use bytes::Bytes;
+use headcount_resp::Protocol;
 use invalidation::{Invalidation, broken};
 use parking_lot::Mutex;
 use prefixes::{Changed, Prefixes};

@@ -29,7 +29,7 @@ pub struct TrackingOptions {
 
 impl TrackingOptions {
     /// Memory of the options and prefixes, in bytes.
-    pub(in crate::node) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         size_of::<TrackingOptions>() + self.prefix_bytes
     }
 }

@@ -4,7 +4,7 @@
 //! collected by prefix, so that a client gets one message per prefix for all that a thread has
 //! changed in one turn of its event loop.
 
-use crate::base::Name;
+use headcount_base::Name;
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::{Included, Unbounded};

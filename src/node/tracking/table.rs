@@ -1,9 +1,9 @@
 //! The keys that clients have read and may have cached. As in Redis, keys are tracked by name
 //! alone, whatever their database.
 
-use crate::base::Name;
-use crate::base::hash::hash_name;
 use hashbrown::HashTable;
+use headcount_base::Name;
+use headcount_base::hash::hash_name;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

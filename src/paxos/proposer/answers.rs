@@ -5,29 +5,29 @@ use super::lease_detour::LeaseDetour;
 use super::proposal_chain::ProposalChain;
 use super::queue::{Queue, Register};
 use super::reading::Progress;
-use crate::base::Name;
-use crate::paxos::lease::Lease;
-use crate::paxos::message::{Held, Part, RequestId, Verdict};
-use crate::paxos::register::State;
-use crate::paxos::settings::Now;
-use crate::paxos::shared::{Outcome, Shared};
-use crate::paxos::times;
-use crate::paxos::{Ballot, NodeId, Version};
+use crate::lease::Lease;
+use crate::message::{Held, Part, RequestId, Verdict};
+use crate::register::State;
+use crate::settings::Now;
+use crate::shared::{Outcome, Shared};
+use crate::times;
+use crate::{Ballot, NodeId, Version};
+use headcount_base::Name;
 
 /// A voter's promise of a ballot.
-pub(in crate::paxos) struct Promise {
-    pub(in crate::paxos) ballot: Ballot,
+pub(crate) struct Promise {
+    pub(crate) ballot: Ballot,
     /// The request that the voter replies to.
-    pub(in crate::paxos) request: RequestId,
+    pub(crate) request: RequestId,
     /// Highest version among the tombstones that the voter has collected in the range.
-    pub(in crate::paxos) floor: Version,
+    pub(crate) floor: Version,
     /// The states that the voter stores for the requested keys.
-    pub(in crate::paxos) held: Vec<(Name, Held)>,
+    pub(crate) held: Vec<(Name, Held)>,
 }
 
 impl Proposer {
     /// Handles a voter's promise of the ballot, with the states that the voter stores.
-    pub(in crate::paxos) fn promised(
+    pub(crate) fn promised(
         &mut self,
         from: NodeId,
         promise: Promise,
@@ -60,7 +60,7 @@ impl Proposer {
 
     /// Handles a voter's verdicts on an accept, which either proposed a state with the own ballot
     /// or wrote back the state that a read had found.
-    pub(in crate::paxos) fn accepted(
+    pub(crate) fn accepted(
         &mut self,
         from: NodeId,
         ballot: Ballot,
@@ -102,20 +102,14 @@ impl Proposer {
     }
 
     /// Handles a voter's grant of the lease requested at `sent_ms`.
-    pub(in crate::paxos) fn leased(
-        &mut self,
-        from: NodeId,
-        ballot: Ballot,
-        sent_ms: u64,
-        shared: &Shared,
-    ) {
+    pub(crate) fn leased(&mut self, from: NodeId, ballot: Ballot, sent_ms: u64, shared: &Shared) {
         if self.ballot == Some(ballot) {
             self.lease.granted(from, sent_ms, &shared.settings);
         }
     }
 
     /// Handles the states that a voter returned for a read.
-    pub(in crate::paxos) fn values(
+    pub(crate) fn values(
         &mut self,
         from: NodeId,
         request: RequestId,
@@ -138,7 +132,7 @@ impl Proposer {
 
     /// Handles a voter's refusal of `ballot`. Only a higher promise deposes this proposer. A voter
     /// that must wait, for a lease or after its start, counts as one that has not answered.
-    pub(in crate::paxos) fn refused(
+    pub(crate) fn refused(
         &mut self,
         from: NodeId,
         ballot: Ballot,
@@ -177,7 +171,7 @@ impl Proposer {
     }
 
     /// Starts over after a change of voters: earlier promises, leases and replies no longer count.
-    pub(in crate::paxos) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.ballot = None;
         self.lease = Lease::default();
         self.collecting.clear();
@@ -287,7 +281,7 @@ impl Queue {
         };
         for voter in voters {
             let entries = vec![entry.clone()];
-            let range = crate::paxos::Range::of(key);
+            let range = crate::Range::of(key);
             shared.outbox.send(voter, Part::Accept { range, ballot, entries });
         }
     }

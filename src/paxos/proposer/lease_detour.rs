@@ -1,7 +1,7 @@
 //! Finds a detour to a leaseholder that this node cannot reach. When the link between two nodes is
 //! cut, both may still reach a third one.
 
-use crate::paxos::NodeId;
+use crate::NodeId;
 
 /// A lease counts as renewed if its end moves by at least this much. Smaller differences arise
 /// because voters grant the lease at different times.

@@ -2,14 +2,14 @@
 //! one before (rules 6 and 7 in docs/design/paxos.md).
 
 use super::queue::Pending;
-use crate::base::Name;
-use crate::paxos::configuration::Configuration;
-use crate::paxos::message::Entry;
-use crate::paxos::operation::Reply;
-use crate::paxos::register::{Change, Delta, Fate, Lineage, State};
-use crate::paxos::settings::{Now, Settings};
-use crate::paxos::shared::{Outcome, Shared};
-use crate::paxos::{NodeId, Version, times};
+use crate::configuration::Configuration;
+use crate::message::Entry;
+use crate::operation::Reply;
+use crate::register::{Change, Delta, Fate, Lineage, State};
+use crate::settings::{Now, Settings};
+use crate::shared::{Outcome, Shared};
+use crate::{NodeId, Version, times};
+use headcount_base::Name;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -167,7 +167,7 @@ impl ProposalChain {
     /// The state to build on. With the last *chosen* state, the proposals in flight would be lost.
     fn basis(&self) -> &State {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::BuildsOnChosen) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::BuildsOnChosen) {
             return &self.chosen;
         }
         &self.state

@@ -3,9 +3,9 @@
 use super::proposal_chain::ProposalChain;
 use super::reading::ReadRound;
 use super::recovery::Recovery;
-use crate::paxos::Version;
-use crate::paxos::operation::{Reply, Request};
-use crate::paxos::shared::{OperationId, Outcome, Shared};
+use crate::Version;
+use crate::operation::{Reply, Request};
+use crate::shared::{OperationId, Outcome, Shared};
 use std::collections::VecDeque;
 
 /// An operation that was proposed this many times without being chosen ends as
@@ -14,20 +14,20 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// An unfinished operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(in crate::paxos) struct Pending {
-    pub(in crate::paxos) id: OperationId,
-    pub(in crate::paxos) request: Request,
-    /// Deadline in terms of [`Now::elapsed_ms`](crate::paxos::settings::Now).
-    pub(in crate::paxos) deadline_ms: u64,
+pub(crate) struct Pending {
+    pub(crate) id: OperationId,
+    pub(crate) request: Request,
+    /// Deadline in terms of [`Now::elapsed_ms`](crate::settings::Now).
+    pub(crate) deadline_ms: u64,
     /// The versions in which the operation was proposed, each with the reply it would have had. At
     /// most one of them is ever chosen. Reads have no attempts, because they can simply run again.
-    pub(in crate::paxos) attempts: Vec<(Version, Reply)>,
+    pub(crate) attempts: Vec<(Version, Reply)>,
     /// Whether the voters have changed since the first attempt.
-    pub(in crate::paxos) voters_changed: bool,
+    pub(crate) voters_changed: bool,
 }
 
 impl Pending {
-    pub(in crate::paxos) fn new(id: OperationId, request: Request, deadline_ms: u64) -> Pending {
+    pub(crate) fn new(id: OperationId, request: Request, deadline_ms: u64) -> Pending {
         Pending { id, request, deadline_ms, attempts: Vec::new(), voters_changed: false }
     }
 

@@ -1,11 +1,11 @@
 //! Reads without a ballot, which depose no proposer (rule 8 of docs/design/paxos.md).
 
 use super::queue::Pending;
-use crate::base::Name;
-use crate::paxos::configuration::Configuration;
-use crate::paxos::message::{Entry, Held, RequestId, Verdict};
-use crate::paxos::register::{Change, State};
-use crate::paxos::{Ballot, NodeId, Version};
+use crate::configuration::Configuration;
+use crate::message::{Entry, Held, RequestId, Verdict};
+use crate::register::{Change, State};
+use crate::{Ballot, NodeId, Version};
+use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -151,7 +151,7 @@ impl ReadRound {
 
 fn writes_back() -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::ReadWithoutWriteBack) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::ReadWithoutWriteBack) {
         return false;
     }
     true

@@ -1,9 +1,9 @@
 //! Recovers the state of a register at the start of a ballot (rule 6).
 
-use crate::paxos::configuration::Configuration;
-use crate::paxos::message::{Held, RequestId};
-use crate::paxos::settings::Now;
-use crate::paxos::{NodeId, Version};
+use crate::configuration::Configuration;
+use crate::message::{Held, RequestId};
+use crate::settings::Now;
+use crate::{NodeId, Version};
 use std::collections::BTreeMap;
 
 /// The replies of voters that had promised exactly this ballot when they answered.

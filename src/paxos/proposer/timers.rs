@@ -3,11 +3,11 @@
 use super::Proposer;
 use super::proposal_chain::ProposalChain;
 use super::queue::Register;
-use crate::base::Name;
-use crate::paxos::NodeId;
-use crate::paxos::message::{Entry, Part};
-use crate::paxos::settings::Now;
-use crate::paxos::shared::Shared;
+use crate::NodeId;
+use crate::message::{Entry, Part};
+use crate::settings::Now;
+use crate::shared::Shared;
+use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// The requests to resend.
@@ -30,7 +30,7 @@ impl Resent {
 }
 
 impl Proposer {
-    pub(in crate::paxos) fn tick(&mut self, shared: &mut Shared, now: Now) {
+    pub(crate) fn tick(&mut self, shared: &mut Shared, now: Now) {
         // At almost any moment, nearly all of the 256 proposers are idle.
         if !self.is_idle() {
             self.check_busy(shared, now);

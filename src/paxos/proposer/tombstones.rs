@@ -2,12 +2,12 @@
 
 use super::queue::Register;
 use super::{Proposer, Queue};
-use crate::base::Name;
-use crate::paxos::collection::{self, Collecting, Step};
-use crate::paxos::message::{Entry, Part};
-use crate::paxos::settings::Now;
-use crate::paxos::shared::Shared;
-use crate::paxos::{NodeId, Version};
+use crate::collection::{self, Collecting, Step};
+use crate::message::{Entry, Part};
+use crate::settings::Now;
+use crate::shared::Shared;
+use crate::{NodeId, Version};
+use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// Maximum number of tombstones collected at a time in one range. The next sweep takes up the
@@ -37,7 +37,7 @@ impl Proposer {
 
     /// Takes over a tombstone whose proposer has ended or lost its ballot: once it is chosen again
     /// under this proposer's ballot, this proposer can collect it.
-    pub(in crate::paxos) fn sweep(&mut self, key: &Name) {
+    pub(crate) fn sweep(&mut self, key: &Name) {
         if self.collecting.contains_key(key) || self.sweeping.len() >= COLLECTING_MAX {
             return;
         }
@@ -71,7 +71,7 @@ impl Proposer {
     }
 
     /// Notes that a voter has done a step for these keys.
-    pub(in crate::paxos) fn collected(
+    pub(crate) fn collected(
         &mut self,
         from: NodeId,
         step: Step,

@@ -1,15 +1,15 @@
 //! Bootstrap: how the voters named in the configuration files agree on the first configuration.
 //!
-//! Before a voter sends its first [`Hello`](crate::paxos::envelope::Hello), it writes a hash of the
+//! Before a voter sends its first [`Hello`](crate::envelope::Hello), it writes a hash of the
 //! voters' addresses to its log, and so is bound to that list. But addresses do not identify
 //! voters: one that is wiped returns to its address as another node. So once a node has met all
 //! voters, it durably promises a configuration of exactly these nodes, and never promises another
 //! one. The configuration takes effect when all of its voters have promised it. Therefore no two
 //! first configurations share a voter.
 
-use crate::base::Name;
-use crate::paxos::NodeId;
-use crate::paxos::configuration::{Configuration, VoterSet};
+use crate::NodeId;
+use crate::configuration::{Configuration, VoterSet};
+use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -25,7 +25,7 @@ pub struct BootstrapConfig {
 
 impl BootstrapConfig {
     /// The hash that nodes compare; see
-    /// [`Hello::bootstrap_config`](crate::paxos::envelope::Hello::bootstrap_config).
+    /// [`Hello::bootstrap_config`](crate::envelope::Hello::bootstrap_config).
     pub fn hash(&self) -> u64 {
         let voters: Vec<&[u8]> = self.voters.iter().map(|it| &**it).collect();
         xxh3_64(format!("{voters:?} {} {}", self.read, self.write).as_bytes())

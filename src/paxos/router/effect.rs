@@ -1,9 +1,9 @@
 //! What the protocol asks of its runtime.
 
 use super::{BatchId, PeerId};
-use crate::paxos::envelope::Envelope;
-use crate::paxos::message::Record;
-use crate::paxos::{Outcome, Position};
+use crate::envelope::Envelope;
+use crate::message::Record;
+use crate::{Outcome, Position};
 
 /// An instruction to the runtime. The effects of one call may be executed in any order or
 /// concurrently, but batches of records must be written in order.

@@ -2,8 +2,8 @@
 //! reachable proposer of their range.
 
 use super::{HOPS_MAX, Place, PlacedRequest, Router};
-use crate::paxos::Engine;
-use crate::paxos::settings::Now;
+use crate::Engine;
+use crate::settings::Now;
 use std::collections::BTreeMap;
 
 /// An operation that this node's engine executes.

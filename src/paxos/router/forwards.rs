@@ -3,8 +3,8 @@
 
 use super::peers::PeerId;
 use super::request_batches::Place;
-use crate::base::Name;
-use crate::paxos::operation::Request;
+use crate::operation::Request;
+use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// Operations that were forwarded in one message.

@@ -1,12 +1,12 @@
 //! How nodes learn about each other and adopt a common configuration.
 
 use super::{Effect, PeerId, Router};
-use crate::base::Name;
-use crate::paxos::configuration::Configuration;
-use crate::paxos::envelope::{Envelope, Hello};
-use crate::paxos::message::Record;
-use crate::paxos::settings::Now;
-use crate::paxos::{Engine, NodeId, Position};
+use crate::configuration::Configuration;
+use crate::envelope::{Envelope, Hello};
+use crate::message::Record;
+use crate::settings::Now;
+use crate::{Engine, NodeId, Position};
+use headcount_base::Name;
 
 impl Router {
     pub(super) fn hello(&mut self, from: PeerId, hello: Hello, now: Now) {

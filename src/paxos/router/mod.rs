@@ -28,10 +28,10 @@ use super::message::Record;
 use super::operation::Request;
 use super::settings::{Now, Settings};
 use super::{Ballot, Engine, NodeId, OperationId, Outcome, Position, ProcessId, Range};
-use crate::base::Name;
 use bootstrap::Bootstrap;
 use forwarding::LocalOperation;
 use forwards::{Forwarded, Forwards};
+use headcount_base::Name;
 use peers::{HELLO_MS, Peers, choose_proposer};
 use request_batches::{Place, RequestBatches, Submitter};
 use std::collections::BTreeMap;
@@ -456,7 +456,7 @@ impl Router {
 
 fn repeats_all() -> bool {
     #[cfg(debug_assertions)]
-    if crate::base::planted::is(crate::base::planted::Bug::ForwardedAgain) {
+    if headcount_base::planted::is(headcount_base::planted::Bug::ForwardedAgain) {
         return true;
     }
     false

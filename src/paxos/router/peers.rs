@@ -1,8 +1,8 @@
 //! The other nodes, and which of them are reachable.
 
-use crate::base::Name;
-use crate::paxos::envelope::Hello;
-use crate::paxos::{NodeId, Range};
+use crate::envelope::Hello;
+use crate::{NodeId, Range};
+use headcount_base::Name;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 

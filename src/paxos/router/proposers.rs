@@ -1,8 +1,8 @@
 //! The proposer of each range of key slots, for INFO.
 
 use super::{PeerId, Router};
-use crate::paxos::settings::Now;
-use crate::paxos::{Ballot, Range};
+use crate::settings::Now;
+use crate::{Ballot, Range};
 
 /// Where the proposer of a range runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

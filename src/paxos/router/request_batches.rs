@@ -1,9 +1,9 @@
 //! Batches of operations that were submitted together and are answered together.
 
 use super::peers::PeerId;
-use crate::base::Name;
-use crate::paxos::Outcome;
-use crate::paxos::operation::Request;
+use crate::Outcome;
+use crate::operation::Request;
+use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// The driver's id of a batch.
@@ -77,7 +77,7 @@ impl RequestBatches {
     /// [`Outcome::NoQuorum`].
     pub(super) fn mark_uncertain(&mut self, place: Place) {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::UncertaintyForgotten) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::UncertaintyForgotten) {
             return;
         }
         if let Some(batch) = self.request_batches.get_mut(&place.batch) {

@@ -1,11 +1,11 @@
 //! Changes of the voters, which operators request by address or node id.
 
 use super::{BatchId, Router};
-use crate::base::Name;
-use crate::paxos::NodeId;
-use crate::paxos::change::{Change, ChangeError};
-use crate::paxos::configuration::{Configuration, MissingQuorum};
-use crate::paxos::settings::Now;
+use crate::NodeId;
+use crate::change::{Change, ChangeError};
+use crate::configuration::{Configuration, MissingQuorum};
+use crate::settings::Now;
+use headcount_base::Name;
 use thiserror::Error;
 
 /// A change of the voters that an operator has requested.

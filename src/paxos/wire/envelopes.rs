@@ -1,14 +1,14 @@
 //! Encoding of envelopes and operations.
 
 use super::{Coded, fields, variants};
-use crate::base::codec::{Malformed, Reader};
-use crate::base::comparison::{Comparison, Relation};
-use crate::base::limit::{LimitRequest, Portion};
-use crate::base::throttle::ThrottleRequest;
-use crate::paxos::Outcome;
-use crate::paxos::envelope::{Envelope, Hello};
-use crate::paxos::operation::{AddWithin, Deadline, ExpireIf, Operation, Request, SetIf};
-use crate::paxos::register::Value;
+use crate::Outcome;
+use crate::envelope::{Envelope, Hello};
+use crate::operation::{AddWithin, Deadline, ExpireIf, Operation, Request, SetIf};
+use crate::register::Value;
+use headcount_base::codec::{Malformed, Reader};
+use headcount_base::comparison::{Comparison, Relation};
+use headcount_base::limit::{LimitRequest, Portion};
+use headcount_base::throttle::ThrottleRequest;
 
 fields!(Hello { node, start, address, rules, bootstrap_config, configuration });
 fields!(Request { operation, token });

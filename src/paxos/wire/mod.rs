@@ -9,8 +9,8 @@ mod states;
 use super::configuration::Configuration;
 use super::envelope::Envelope;
 use super::message::{Message, Record};
-use crate::base::Name;
-use crate::base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
+use headcount_base::Name;
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
 use std::sync::Arc;
 
 /// Version of the encoding.

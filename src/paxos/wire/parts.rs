@@ -1,11 +1,11 @@
 //! Encoding of messages, their parts, and records.
 
 use super::{Coded, fields, variants};
-use crate::base::codec::{Malformed, Reader};
-use crate::paxos::collection::Step;
-use crate::paxos::configuration::{Configuration, Member, VoterSet};
-use crate::paxos::message::{Entry, Message, Part, Record, RequestId, Verdict};
-use crate::paxos::{Ballot, NodeId, ProcessId, Range, Version};
+use crate::collection::Step;
+use crate::configuration::{Configuration, Member, VoterSet};
+use crate::message::{Entry, Message, Part, Record, RequestId, Verdict};
+use crate::{Ballot, NodeId, ProcessId, Range, Version};
+use headcount_base::codec::{Malformed, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 
 fields!(Message { configuration, parts });

@@ -1,10 +1,10 @@
 //! Encoding of register states and their deltas.
 
 use super::{Coded, fields, variants};
-use crate::base::codec::{Malformed, Reader};
-use crate::paxos::operation::{Error, Reply};
-use crate::paxos::register::{Change, Delta, LINEAGE_MAX, Lineage, State};
-use crate::paxos::tokens::{Remembered, Token, Tokens};
+use crate::operation::{Error, Reply};
+use crate::register::{Change, Delta, LINEAGE_MAX, Lineage, State};
+use crate::tokens::{Remembered, Token, Tokens};
+use headcount_base::codec::{Malformed, Reader};
 use std::sync::Arc;
 
 fields!(State { value, deadline_ms, stamp_ms, tokens, lineage });

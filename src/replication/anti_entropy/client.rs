@@ -10,10 +10,10 @@
 //! it fetches a large state; a peer that hears none closes its connections. Requesting several
 //! portions keeps a distant peer busy.
 
-use crate::replication::wire::message::{Ask, Message, Question, Reply};
-use crate::replication::wire::{SealedFrame, VersionVector};
-use crate::store::{Keyspace, SlotSet};
+use crate::wire::message::{Ask, Message, Question, Reply};
+use crate::wire::{SealedFrame, VersionVector};
 use foldhash::fast::FixedState;
+use headcount_store::{Keyspace, SlotSet};
 use std::collections::{HashSet, VecDeque};
 
 /// Number of this node's own entries that one step of a round looks at.

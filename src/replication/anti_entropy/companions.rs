@@ -7,10 +7,10 @@
 //! a key that was merged together with others also has the states of the others, read at the same
 //! moment, and the receiver merges an answer as a whole.
 
-use crate::base::Name;
-use crate::replication::wire::batch::Received;
-use crate::replication::wire::{VersionVector, vector};
+use crate::wire::batch::Received;
+use crate::wire::{VersionVector, vector};
 use foldhash::fast::FixedState;
+use headcount_base::Name;
 use std::collections::{HashSet, VecDeque};
 
 /// Memory limit in bytes. Older merges are forgotten, and an answer may contain only some of their
@@ -95,8 +95,8 @@ impl<'a> Lacked<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Replica;
-    use crate::crdt::Key;
+    use headcount_base::Replica;
+    use headcount_crdt::Key;
 
     fn states(names: &[&str]) -> Vec<Received> {
         let state = |name: &&str| {

@@ -3,11 +3,11 @@
 
 use super::client::SyncClient;
 use super::server::SyncServer;
-use crate::replication::caller::Now;
-use crate::replication::wire::batch::{Of, StatesHead};
-use crate::replication::wire::message::{Answer, Ask, Message, Question};
-use crate::replication::wire::{SealedFrame, VersionVector};
-use crate::store::Keyspace;
+use crate::caller::Now;
+use crate::wire::batch::{Of, StatesHead};
+use crate::wire::message::{Answer, Ask, Message, Question};
+use crate::wire::{SealedFrame, VersionVector};
+use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
 /// A round is given up if the peer still sends other things this long after the last step, because

@@ -1,13 +1,13 @@
 //! The answering side of an anti-entropy round. The protocol is described in `client`.
 
 use super::companions::{Companions, Lacked};
-use crate::base::{Name, Stamp, key_slot};
-use crate::crdt::Key;
-use crate::replication::garbage::{Collector, Keys};
-use crate::replication::wire::batch::{Deltas, Of, StatesHead};
-use crate::replication::wire::message::{Ask, KIND_STATES, Question, Reply};
-use crate::replication::wire::{SealedFrame, VersionVector, vector};
-use crate::store::{Keyspace, SlotSet, TOKENS, is_hidden};
+use crate::garbage::{Collector, Keys};
+use crate::wire::batch::{Deltas, Of, StatesHead};
+use crate::wire::message::{Ask, KIND_STATES, Question, Reply};
+use crate::wire::{SealedFrame, VersionVector, vector};
+use headcount_base::{Name, Stamp, key_slot};
+use headcount_crdt::Key;
+use headcount_store::{Keyspace, SlotSet, TOKENS, is_hidden};
 use std::collections::HashSet;
 
 /// Number of entries that are looked at for one page of fingerprints.
@@ -323,9 +323,9 @@ fn slots(db: u16, known: Known<'_>) -> impl Iterator<Item = (u16, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Replica;
-    use crate::replication::caller::Now;
-    use crate::store::{ChangeHistory, KeyRef, Mode};
+    use crate::caller::Now;
+    use headcount_base::Replica;
+    use headcount_store::{ChangeHistory, KeyRef, Mode};
 
     /// What a node without peers knows besides its keys.
     #[derive(Default)]

@@ -2,20 +2,18 @@
 
 use super::identity::Cause;
 use super::{Departure, Engine};
-use crate::base::Name;
-use crate::base::clock::MedianClock;
-use crate::base::decimal::Decimal;
-use crate::crdt::Key;
-use crate::replication::caller::Now;
-use crate::replication::outbound::AsOf;
-use crate::replication::peers::Peer;
-use crate::replication::settings::Settings;
-use crate::replication::status::{CounterReport, Health, PeerStatus, Status};
-use crate::replication::wire::message::Message;
-use crate::replication::wire::{
-    ClientAddress, KnownStream, Origin, Payload, Standing, Vitals, vector,
-};
-use crate::store::Keyspace;
+use crate::caller::Now;
+use crate::outbound::AsOf;
+use crate::peers::Peer;
+use crate::settings::Settings;
+use crate::status::{CounterReport, Health, PeerStatus, Status};
+use crate::wire::message::Message;
+use crate::wire::{ClientAddress, KnownStream, Origin, Payload, Standing, Vitals, vector};
+use headcount_base::Name;
+use headcount_base::clock::MedianClock;
+use headcount_base::decimal::Decimal;
+use headcount_crdt::Key;
+use headcount_store::Keyspace;
 use rand::RngExt;
 use std::collections::BTreeMap;
 

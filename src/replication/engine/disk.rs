@@ -2,17 +2,17 @@
 //! thread calls most of this.
 
 use super::Engine;
-use crate::base::Stamp;
-#[cfg(debug_assertions)]
-use crate::base::planted;
-use crate::replication::caller::Now;
-use crate::replication::journal::{
+use crate::caller::Now;
+use crate::journal::{
     Announced, CannotResume, Claims, Group, Journal, Record, ReplicaState, first_stamp,
 };
-use crate::replication::rejoin::Rejoining;
-use crate::replication::settings::Settings;
-use crate::replication::versions::Versions;
-use crate::store::Keyspace;
+use crate::rejoin::Rejoining;
+use crate::settings::Settings;
+use crate::versions::Versions;
+use headcount_base::Stamp;
+#[cfg(debug_assertions)]
+use headcount_base::planted;
+use headcount_store::Keyspace;
 use rand::RngExt;
 
 impl Engine {

@@ -2,17 +2,17 @@
 //! new incarnation after it was forgotten or reset (R8).
 
 use super::Engine;
-use crate::base::Replica;
-use crate::replication::caller::Now;
-use crate::replication::identity::Decision;
-use crate::replication::journal::Anew;
-use crate::replication::members::{FailureDetector, View};
-use crate::replication::outbound::{Drain, Extent, SharedPrefix};
-use crate::replication::rejoin::{Fetched, OwnStreams, Return};
-use crate::replication::versions::{VersionReports, Versions};
-use crate::replication::wire::batch::Deltas;
-use crate::replication::wire::{Away, Forgotten, KnownStream};
-use crate::store::Keyspace;
+use crate::caller::Now;
+use crate::identity::Decision;
+use crate::journal::Anew;
+use crate::members::{FailureDetector, View};
+use crate::outbound::{Drain, Extent, SharedPrefix};
+use crate::rejoin::{Fetched, OwnStreams, Return};
+use crate::versions::{VersionReports, Versions};
+use crate::wire::batch::Deltas;
+use crate::wire::{Away, Forgotten, KnownStream};
+use headcount_base::Replica;
+use headcount_store::Keyspace;
 use rand::RngExt;
 
 /// Why a node continues as a new incarnation.

@@ -2,21 +2,19 @@
 //! this.
 
 use super::Engine;
-use crate::base::{Replica, Stamp};
-use crate::replication::anti_entropy::{Found, Known};
-use crate::replication::caller::{Fault, LinkId, Now};
-use crate::replication::groups::SlotMap;
-use crate::replication::merging::Merged;
-use crate::replication::peers::Peer;
-use crate::replication::versions::VersionReports;
-use crate::replication::wire::batch::{Of, Received};
-use crate::replication::wire::message::{
-    Answer, Ask, Holds, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message,
-};
-use crate::replication::wire::{
+use crate::anti_entropy::{Found, Known};
+use crate::caller::{Fault, LinkId, Now};
+use crate::groups::SlotMap;
+use crate::merging::Merged;
+use crate::peers::Peer;
+use crate::versions::VersionReports;
+use crate::wire::batch::{Of, Received};
+use crate::wire::message::{Answer, Ask, Holds, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message};
+use crate::wire::{
     Entry, Frame, Marked, Marks, Notice, Service, Standing, VersionVector, Vitals, batch,
 };
-use crate::store::Keyspace;
+use headcount_base::{Replica, Stamp};
+use headcount_store::Keyspace;
 
 impl Engine {
     /// Handles a frame that has arrived on an accepted connection.

@@ -2,17 +2,17 @@
 //! The peers' thread calls this.
 
 use super::{Engine, REPLACED_AFTER_MS};
-use crate::replication::caller::{Dial, LinkId, Now};
-use crate::replication::journal::Journal;
-use crate::replication::outbound::Reader;
-use crate::replication::peers::Peer;
-use crate::replication::progress::Confirmed;
-use crate::replication::rejoin;
-use crate::replication::wire::message::{Appended, Holds, Message};
-use crate::replication::wire::{
+use crate::caller::{Dial, LinkId, Now};
+use crate::journal::Journal;
+use crate::outbound::Reader;
+use crate::peers::Peer;
+use crate::progress::Confirmed;
+use crate::rejoin;
+use crate::wire::message::{Appended, Holds, Message};
+use crate::wire::{
     Awaiting, Entry, Forgotten, Greeting, Refusal, Resume, SealedFrame, Standing, vector,
 };
-use crate::store::Keyspace;
+use headcount_store::Keyspace;
 
 /// A connection is closed after this time without a sign of life, in which the peer has missed
 /// several heartbeats. If a third of `cluster-node-timeout` is longer, that counts instead.
@@ -385,14 +385,14 @@ impl Engine {
 
 #[cfg(test)]
 mod tests {
-    use crate::base::Replica;
-    use crate::replication::caller::Now;
-    use crate::replication::engine::Engine;
-    use crate::replication::identity::Identity;
-    use crate::replication::settings::Settings;
-    use crate::replication::wire::message::{KIND_CONTROL, Message, Question};
-    use crate::replication::wire::{ClientAddress, Resume};
-    use crate::store::{ChangeHistory, Keyspace};
+    use crate::caller::Now;
+    use crate::engine::Engine;
+    use crate::identity::Identity;
+    use crate::settings::Settings;
+    use crate::wire::message::{KIND_CONTROL, Message, Question};
+    use crate::wire::{ClientAddress, Resume};
+    use headcount_base::Replica;
+    use headcount_store::{ChangeHistory, Keyspace};
 
     const OUT: u64 = 1;
     const INCOMING: u64 = 2;

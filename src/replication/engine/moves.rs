@@ -6,16 +6,16 @@
 //! consent of all.
 
 use super::Engine;
-use crate::base::key_slot;
+use crate::caller::Now;
+use crate::groups::{Division, HandingOver, Home, Phase, SlotMap, Stage};
+use crate::journal::Journal;
+use crate::wire::VersionVector;
+use crate::wire::batch::Received;
+use crate::wire::message::MoveProgress;
+use headcount_base::key_slot;
 #[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::replication::caller::Now;
-use crate::replication::groups::{Division, HandingOver, Home, Phase, SlotMap, Stage};
-use crate::replication::journal::Journal;
-use crate::replication::wire::VersionVector;
-use crate::replication::wire::batch::Received;
-use crate::replication::wire::message::MoveProgress;
-use crate::store::{Keyspace, Kind, SlotSet, is_hidden};
+use headcount_base::planted::{self, Bug};
+use headcount_store::{Keyspace, Kind, SlotSet, is_hidden};
 
 /// How far this node has come with the present step.
 #[derive(Debug, Default)]

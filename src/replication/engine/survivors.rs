@@ -8,11 +8,11 @@
 //! nodes, the operator has to state the loss.
 
 use super::Engine;
-use crate::base::Stamp;
-use crate::replication::caller::Now;
-use crate::replication::garbage::{LiveNode, Survivors};
-use crate::replication::groups::Home;
-use crate::replication::wire::message::{EmptyStart, Finding};
+use crate::caller::Now;
+use crate::garbage::{LiveNode, Survivors};
+use crate::groups::Home;
+use crate::wire::message::{EmptyStart, Finding};
+use headcount_base::Stamp;
 use std::collections::BTreeMap;
 
 impl Engine {

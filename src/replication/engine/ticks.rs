@@ -1,6 +1,6 @@
 //! When the engine was last called, and when its housekeeping is due.
 
-use crate::replication::caller::Now;
+use crate::caller::Now;
 
 /// Interval of housekeeping: garbage collection, forgetting absent members, ending stalled rounds.
 const HOUSEKEEPING_MS: u64 = 1_000;

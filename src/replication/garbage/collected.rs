@@ -6,12 +6,12 @@
 //! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
 
 use super::survivors::{Loss, Survivors};
-use crate::base::Replica;
-use crate::crdt::GcEpoch;
-use crate::replication::caller::Now;
-use crate::replication::wire::vector::{covers, join};
-use crate::replication::wire::{Origin, Payload, VersionVector};
-use crate::store::MERGING_MS;
+use crate::caller::Now;
+use crate::wire::vector::{covers, join};
+use crate::wire::{Origin, Payload, VersionVector};
+use headcount_base::Replica;
+use headcount_crdt::GcEpoch;
+use headcount_store::MERGING_MS;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use thiserror::Error;
@@ -116,19 +116,19 @@ impl Collected {
     }
 
     /// Whether [`Collected::admit_after_loss`] has admitted a payload since this node started.
-    pub(in crate::replication) fn has_restored(&self) -> bool {
+    pub(crate) fn has_restored(&self) -> bool {
         self.0.lock().has_restored
     }
 
     /// Whether a payload was merged so recently that more of the same backup may follow, which has
     /// to find the conditions that its first keys found.
-    pub(in crate::replication) fn is_merging(&self, now: Now) -> bool {
+    pub(crate) fn is_merging(&self, now: Now) -> bool {
         let merged_ms = self.0.lock().merged_ms;
         merged_ms.is_some_and(|merged_ms| now.mono_ms < merged_ms.saturating_add(MERGING_MS))
     }
 
     /// Records that a GC epoch with the upper bound `may` is about to be collected.
-    pub(in crate::replication) fn note(&self, gc_epoch: GcEpoch, may: &VersionVector) {
+    pub(crate) fn note(&self, gc_epoch: GcEpoch, may: &VersionVector) {
         let mut inner = self.0.lock();
         let mut upto = inner.gc_epochs.back().map(|(_, may)| may.clone()).unwrap_or_default();
         join(&mut upto, may);
@@ -140,7 +140,7 @@ impl Collected {
 
     /// Returns the upper bound of all that was ever collected, here or, as far as is known,
     /// elsewhere.
-    pub(in crate::replication) fn all(&self) -> VersionVector {
+    pub(crate) fn all(&self) -> VersionVector {
         let inner = self.0.lock();
         let mut all = inner.floor.clone();
         inner.gc_epochs.back().iter().for_each(|(_, may)| join(&mut all, may));
@@ -148,19 +148,19 @@ impl Collected {
     }
 
     /// Adds what was collected earlier by this node, or by another member.
-    pub(in crate::replication) fn learn(&self, collected: &VersionVector) {
+    pub(crate) fn learn(&self, collected: &VersionVector) {
         join(&mut self.0.lock().floor, collected);
     }
 
     /// Takes the upper bound of the payloads that were merged since the last call.
-    pub(in crate::replication) fn take_merged(&self) -> VersionVector {
+    pub(crate) fn take_merged(&self) -> VersionVector {
         std::mem::take(&mut self.0.lock().merged)
     }
 
     /// Updates what commands see of the other members. `is_known` indicates whether all of them
     /// have reported what they had collected. `forgotten` has the latest forgotten incarnation of
     /// each node.
-    pub(in crate::replication) fn note_members(
+    pub(crate) fn note_members(
         &self,
         is_known: bool,
         forgotten: impl Iterator<Item = (u32, u64)>,
@@ -174,7 +174,7 @@ impl Collected {
 
     /// Carries the record over to an emptied store, whose shards no longer know what was collected
     /// in them.
-    pub(in crate::replication) fn start_anew(&self) {
+    pub(crate) fn start_anew(&self) {
         let all = self.all();
         let mut inner = self.0.lock();
         (inner.floor, inner.is_known) = (all, false);

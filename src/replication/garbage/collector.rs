@@ -13,11 +13,11 @@
 //! new. It is dropped when all members have sealed it.
 
 use super::collected::Collected;
-use crate::crdt::GcEpoch;
-use crate::replication::caller::Now;
-use crate::replication::wire::VersionVector;
-use crate::replication::wire::vector::{covers, join};
-use crate::store::{KeyTombstones, Keyspace};
+use crate::caller::Now;
+use crate::wire::VersionVector;
+use crate::wire::vector::{covers, join};
+use headcount_crdt::GcEpoch;
+use headcount_store::{KeyTombstones, Keyspace};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -294,8 +294,8 @@ impl Closed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Name, Replica, Stamp, Tag};
-    use crate::store::{ChangeHistory, KeyRef, Mode};
+    use headcount_base::{Name, Replica, Stamp, Tag};
+    use headcount_store::{ChangeHistory, KeyRef, Mode};
 
     /// Members that never seal anything.
     struct Unsealed {
@@ -363,7 +363,7 @@ mod tests {
     /// A node that is still fetching may get an expired incarnation that it has not sealed.
     #[test]
     fn only_what_is_held_is_announced_as_sealed() {
-        let stream = crate::base::Replica { node: 2, epoch: 1 };
+        let stream = headcount_base::Replica { node: 2, epoch: 1 };
         let [holds, may] = [3, 7].map(|seq| VersionVector::from([(stream, seq)]));
         let mut collector = Collector::default();
         collector.close(

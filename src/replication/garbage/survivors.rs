@@ -3,8 +3,8 @@
 //! The deletions since the payload were lost with the data, so such a group cannot respect them,
 //! and merges the payload whatever was collected. docs/design/backup.md has the argument.
 
-use crate::base::Replica;
-use crate::replication::wire::Payload;
+use crate::wire::Payload;
+use headcount_base::Replica;
 
 /// What the sender of a payload says about the group that is to merge it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,8 +55,8 @@ impl Survivors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crdt::Key;
-    use crate::replication::wire::Origin;
+    use crate::wire::Origin;
+    use headcount_crdt::Key;
 
     /// Node 1 is in another group than node 2.
     fn survivors(lost_ms: Option<u64>) -> Survivors {

@@ -2,8 +2,8 @@
 //! groups need.
 
 use super::slot_map::{Home, Phase, SlotMap};
-use crate::base::key_slot;
-use crate::store::{SlotSet, is_hidden};
+use headcount_base::key_slot;
+use headcount_store::{SlotSet, is_hidden};
 
 /// The key slots by what this node has to do with them.
 #[derive(Clone, Debug, PartialEq, Eq)]

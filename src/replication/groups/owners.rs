@@ -1,7 +1,7 @@
 //! A snapshot of which group answers for each key slot, as one node sees it.
 
 use super::slot_map::{Home, Phase, SlotMap};
-use crate::base::FIRST_GROUP;
+use headcount_base::FIRST_GROUP;
 
 /// Who has sent a request to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub enum Stage {
 
 impl Stage {
     /// Whether the nodes of `group` execute the requests of this sender for a slot.
-    pub(in crate::replication) fn answers(self, home: &Home, group: &str, sender: Sender) -> bool {
+    pub(crate) fn answers(self, home: &Home, group: &str, sender: Sender) -> bool {
         match (home.phase(), self, sender) {
             (Phase::HandingOver, Stage::Announced, Sender::Client) => home.from() == group,
             // Another node may know already that the new group answers.

@@ -6,10 +6,10 @@
 //! next step together, once all members have done the present one. Any node that notices this
 //! begins the next step.
 
-use crate::base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
-use crate::replication::wire::SealedFrame;
-use crate::replication::wire::message::Message;
-use crate::store::SlotSet;
+use crate::wire::SealedFrame;
+use crate::wire::message::Message;
+use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
+use headcount_store::SlotSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

@@ -3,8 +3,8 @@
 
 use super::owners::{Owners, Sender, Stage};
 use super::slot_map::SlotMap;
-use crate::base::KEY_SLOTS;
-use crate::store::SlotSet;
+use headcount_base::KEY_SLOTS;
+use headcount_store::SlotSet;
 use parking_lot::RwLock;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -84,7 +84,7 @@ impl SlotTable {
     }
 
     /// Tells commands for which slots a node of `group` answers.
-    pub(in crate::replication) fn publish(&self, slot_map: &SlotMap, stage: Stage, group: &str) {
+    pub(crate) fn publish(&self, slot_map: &SlotMap, stage: Stage, group: &str) {
         let slots = |sender| slot_map.slots(|home| stage.answers(home, group, sender));
         let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
         // The bits change under the lock, so that no reader gets owners that are ahead of them.

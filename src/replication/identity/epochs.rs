@@ -10,8 +10,8 @@
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
 //! writes in a closed epoch: see [`Proposal`](super::Proposal).
 
-use crate::base::Stamp;
-use crate::replication::outbound::SharedPrefix;
+use crate::outbound::SharedPrefix;
+use headcount_base::Stamp;
 use serde::{Deserialize, Serialize};
 
 /// The epochs of one incarnation of a node.

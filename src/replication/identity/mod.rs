@@ -13,9 +13,9 @@ use super::caller::Now;
 use super::outbound::SharedPrefix;
 use super::settings::Settings;
 use super::wire::{ClientAddress, Entry, Greeting, Run};
-use crate::base::Replica;
+use headcount_base::Replica;
 #[cfg(debug_assertions)]
-use crate::base::planted;
+use headcount_base::planted;
 
 pub use epochs::Epochs;
 

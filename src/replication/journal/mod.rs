@@ -18,10 +18,10 @@ use super::garbage::Ended;
 use super::progress::Progress;
 use super::wire::vector::covers;
 use super::wire::{SealedFrame, VersionVector};
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::store::{KeyTombstones, SlotSet};
 use coverage::{Coverage, suspended};
 use group_count::GroupCount;
+use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_store::{KeyTombstones, SlotSet};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -105,7 +105,7 @@ pub fn has_states(kind: u8) -> bool {
 /// Records that are appended to the log together, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// Identifies the group in [`Engine::kept`](crate::replication::Engine::kept). Numbers are
+    /// Identifies the group in [`Engine::kept`](crate::Engine::kept). Numbers are
     /// consecutive.
     pub number: u64,
     pub records: Vec<Record>,

@@ -7,13 +7,13 @@ use super::{
     REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, SEALED, STATE_IN_SAME_GROUPS,
     STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
 };
-use crate::base::codec::Malformed;
-use crate::base::{Name, Replica};
-use crate::crdt::GcEpoch;
-use crate::replication::caller::Fault;
-use crate::replication::wire::batch::{FRAME_BYTES_MAX, States};
-use crate::replication::wire::{batch, decompress};
-use crate::store::{KeyRef, Keyspace, Loaded, Part, SlotSet};
+use crate::caller::Fault;
+use crate::wire::batch::{FRAME_BYTES_MAX, States};
+use crate::wire::{batch, decompress};
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Replica};
+use headcount_crdt::GcEpoch;
+use headcount_store::{KeyRef, Keyspace, Loaded, Part, SlotSet};
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
 use std::collections::BTreeSet;

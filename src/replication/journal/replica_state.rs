@@ -4,47 +4,47 @@
 use super::{
     DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record, STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES,
 };
+use crate::groups::SlotMap;
+use crate::identity::Epochs;
+use crate::members::Keepers;
+use crate::rejoin::UnreplicatedKeys;
+use crate::versions::Inbound;
+use crate::wire::{Entry, VersionVector, vector};
 #[cfg(debug_assertions)]
-use crate::base::planted;
-use crate::base::{Replica, Stamp};
-use crate::replication::groups::SlotMap;
-use crate::replication::identity::Epochs;
-use crate::replication::members::Keepers;
-use crate::replication::rejoin::UnreplicatedKeys;
-use crate::replication::versions::Inbound;
-use crate::replication::wire::{Entry, VersionVector, vector};
+use headcount_base::planted;
+use headcount_base::{Replica, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// What a node knows about its state. It is kept together with that state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReplicaState {
-    pub(in crate::replication) node: u32,
-    pub(in crate::replication) incarnation: u64,
-    pub(in crate::replication) holds: VersionVector,
-    pub(in crate::replication) may: VersionVector,
-    pub(in crate::replication) inbound: BTreeMap<Replica, Inbound>,
-    pub(in crate::replication) view: Vec<Entry>,
-    pub(in crate::replication) ends: VersionVector,
-    pub(in crate::replication) quorum: Vec<u32>,
-    pub(in crate::replication) unreplicated: UnreplicatedKeys,
+    pub(crate) node: u32,
+    pub(crate) incarnation: u64,
+    pub(crate) holds: VersionVector,
+    pub(crate) may: VersionVector,
+    pub(crate) inbound: BTreeMap<Replica, Inbound>,
+    pub(crate) view: Vec<Entry>,
+    pub(crate) ends: VersionVector,
+    pub(crate) quorum: Vec<u32>,
+    pub(crate) unreplicated: UnreplicatedKeys,
     /// Upper bound of the state that this node has collected.
-    pub(in crate::replication) collected: VersionVector,
+    pub(crate) collected: VersionVector,
     /// The node has given no stamp after this one.
-    pub(in crate::replication) reserved: Stamp,
-    pub(in crate::replication) epochs: Epochs,
+    pub(crate) reserved: Stamp,
+    pub(crate) epochs: Epochs,
     /// Number of groups of journal records that count, up to the one that contains this state.
-    pub(in crate::replication) groups: u64,
+    pub(crate) groups: u64,
     /// This and the slot map follow the other fields, in a record of its own kind.
     #[serde(skip)]
-    pub(in crate::replication) keepers: Keepers,
+    pub(crate) keepers: Keepers,
     /// Which group has which keys.
     #[serde(skip)]
-    pub(in crate::replication) slot_map: SlotMap,
+    pub(crate) slot_map: SlotMap,
     /// When the state was that of the files on disk (Unix ms), if the node keeps no log and did not
     /// end with a snapshot. Later writes are missing.
     #[serde(skip)]
-    pub(in crate::replication) stale_since_ms: Option<u64>,
+    pub(crate) stale_since_ms: Option<u64>,
 }
 
 /// Why a node cannot continue with the data in its directory.
@@ -69,7 +69,7 @@ impl ReplicaState {
     }
 
     /// The record with which a start continues from this state.
-    pub(in crate::replication) fn record(&self) -> Record {
+    pub(crate) fn record(&self) -> Record {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
             return Record { kind: REPLICA_STATE, payload };
@@ -80,7 +80,7 @@ impl ReplicaState {
     }
 
     /// Like [`ReplicaState::record`], for a log whose last record of a state is that of `before`.
-    pub(in crate::replication) fn record_after(&self, before: Option<&ReplicaState>) -> Record {
+    pub(crate) fn record_after(&self, before: Option<&ReplicaState>) -> Record {
         let has_same_groups = |before: &ReplicaState| {
             before.slot_map == self.slot_map && before.keepers == self.keepers
         };
@@ -101,11 +101,7 @@ impl ReplicaState {
 
     /// Completes the state from a record of this `kind` by what the record leaves out, because it
     /// is the same as `before`.
-    pub(in crate::replication) fn completed(
-        mut self,
-        kind: u8,
-        before: &ReplicaState,
-    ) -> ReplicaState {
+    pub(crate) fn completed(mut self, kind: u8, before: &ReplicaState) -> ReplicaState {
         if kind == STATE_WITH_SAME_WRITES {
             self.unreplicated = before.unreplicated.clone();
         }
@@ -114,13 +110,13 @@ impl ReplicaState {
 
     /// Completes a state that was recorded without a slot map: the node is in the same group as
     /// `before`, and knows no other.
-    pub(in crate::replication) fn stay_in_group_of(&mut self, before: &ReplicaState) {
+    pub(crate) fn stay_in_group_of(&mut self, before: &ReplicaState) {
         let group = before.slot_map.group_of(before.node);
         self.slot_map.join_group(self.node, self.incarnation, group);
     }
 
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
-    pub(in crate::replication) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
+    pub(crate) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
         let ((state, keepers), slot_map): ((ReplicaState, Keepers), _) =
             postcard::take_from_bytes(payload).ok()?;
         Some(ReplicaState { keepers, slot_map: SlotMap::read(slot_map)?, ..state })
@@ -132,7 +128,7 @@ impl ReplicaState {
     }
 
     /// Whether `later` has the same identity of the node, and the same members.
-    pub(in crate::replication) fn has_identity_of(&self, later: &ReplicaState) -> bool {
+    pub(crate) fn has_identity_of(&self, later: &ReplicaState) -> bool {
         (self.node, self.incarnation) == (later.node, later.incarnation)
             && self.view == later.view
             && self.slot_map == later.slot_map
@@ -143,7 +139,7 @@ impl ReplicaState {
 
     /// Takes the identity of the node and the members from a later record. What the node held by
     /// then is lost.
-    pub(in crate::replication) fn adopt_identity(&mut self, later: ReplicaState) {
+    pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
         let is_member = |view: &[Entry], node: u32| {
             view.iter().any(|entry| entry.node == node && entry.is_member())
         };
@@ -165,29 +161,24 @@ impl ReplicaState {
     }
 
     /// Records that states were pulled, whose upper bound is `may`.
-    pub(in crate::replication) fn note_states(&mut self, may: &VersionVector) {
+    pub(crate) fn note_states(&mut self, may: &VersionVector) {
         vector::join(&mut self.may, may);
     }
 
     /// Records that the node has added a batch to its own stream.
-    pub(in crate::replication) fn note_own_batch(&mut self, stream: Replica, seq: u64) {
+    pub(crate) fn note_own_batch(&mut self, stream: Replica, seq: u64) {
         vector::raise(&mut self.may, stream, seq);
         vector::raise(&mut self.holds, stream, seq);
     }
 
     /// Records that the state may contain something of a peer's batch.
-    pub(in crate::replication) fn expect_batch(&mut self, stream: Replica, seq: u64) {
+    pub(crate) fn expect_batch(&mut self, stream: Replica, seq: u64) {
         vector::raise(&mut self.may, stream, seq);
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that some of its states did not
     /// fit.
-    pub(in crate::replication) fn note_batch(
-        &mut self,
-        stream: Replica,
-        seq: u64,
-        incomplete: bool,
-    ) {
+    pub(crate) fn note_batch(&mut self, stream: Replica, seq: u64, incomplete: bool) {
         let inbound = self.inbound.entry(stream).or_default();
         if inbound.is_news(seq) {
             inbound.merged(seq, incomplete);
@@ -197,7 +188,7 @@ impl ReplicaState {
     }
 
     /// The same state, if writes of the node may be missing from it since `since_ms` (Unix ms).
-    pub(in crate::replication) fn stale_since(self, since_ms: Option<u64>) -> ReplicaState {
+    pub(crate) fn stale_since(self, since_ms: Option<u64>) -> ReplicaState {
         ReplicaState { stale_since_ms: since_ms, ..self }
     }
 

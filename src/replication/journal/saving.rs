@@ -1,11 +1,11 @@
 //! The states of a snapshot, in the form in which [`Replay`](super::replay::Replay) reads them.
 
 use super::{ExpiredIncarnations, Record, SEALED};
-use crate::base::{Name, Stamp, Tag};
-use crate::crdt::Key;
-use crate::replication::caller::Fault;
-use crate::replication::wire::batch::Deltas;
-use crate::store::{KeyTombstones, Keyspace};
+use crate::caller::Fault;
+use crate::wire::batch::Deltas;
+use headcount_base::{Name, Stamp, Tag};
+use headcount_crdt::Key;
+use headcount_store::{KeyTombstones, Keyspace};
 
 /// Record kind, in snapshots only: the approximate number of keys in each database, as pairs of
 /// database and number.

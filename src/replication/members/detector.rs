@@ -5,10 +5,10 @@
 //! Protocol" (2002). foca does no I/O: the packets that it wants to send, and its timers, are
 //! collected here.
 
-use crate::replication::caller::Now;
-use crate::replication::settings::Settings;
-use crate::replication::status::Health;
-use crate::replication::wire::Greeting;
+use crate::caller::Now;
+use crate::settings::Settings;
+use crate::status::Health;
+use crate::wire::Greeting;
 use foca::{Foca, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -177,9 +177,9 @@ fn config(node_timeout_ms: u64) -> foca::Config {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::identity::Identity;
-    use crate::replication::wire::message::Message;
-    use crate::replication::wire::{ClientAddress, Notice, Service};
+    use crate::identity::Identity;
+    use crate::wire::message::Message;
+    use crate::wire::{ClientAddress, Notice, Service};
 
     #[test]
     fn a_notice_is_no_packet_of_the_failure_detector() {

@@ -5,8 +5,8 @@
 //! maximum, so nodes that have heard of the same events agree. Each node confirms under the hash of
 //! its view.
 
-use crate::replication::groups::SlotMap;
-use crate::replication::wire::{Entry, Standing};
+use crate::groups::SlotMap;
+use crate::wire::{Entry, Standing};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
@@ -315,7 +315,7 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::wire::Run;
+    use crate::wire::Run;
 
     fn entry(node: u32, incarnation: u64, standing: Standing) -> Entry {
         let entry = Entry::member(node, incarnation, "");
@@ -378,11 +378,7 @@ mod tests {
         let others: Vec<u32> = brief.iter().skip(50).map(|entry| entry.node).collect();
         assert_eq!(others, (51..=1_050).collect::<Vec<u32>>(), "the latest memories");
         let bytes = postcard::to_stdvec(&brief).expect("bytes");
-        assert!(
-            bytes.len() < crate::replication::wire::handshake::HANDSHAKE_LIMIT_BYTES,
-            "{}",
-            bytes.len()
-        );
+        assert!(bytes.len() < crate::wire::handshake::HANDSHAKE_LIMIT_BYTES, "{}", bytes.len());
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! What this node had contributed to keys before a batch changed them.
 
-use crate::base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
-use crate::base::{Name, Stamp};
-use crate::crdt::LocalContribution;
-use crate::replication::wire::batch::DbKey;
+use crate::wire::batch::DbKey;
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
+use headcount_base::{Name, Stamp};
+use headcount_crdt::LocalContribution;
 use serde::{Deserialize, Serialize};
 
 /// What this node had contributed to a key before a batch.
@@ -88,7 +88,7 @@ fn read<'o>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crdt::Kind;
+    use headcount_crdt::Kind;
 
     #[test]
     fn baselines_come_back_as_they_were_noted() {

@@ -2,16 +2,16 @@
 
 use super::Outbound;
 use super::baselines::{Baseline, Baselines};
+use crate::caller::Now;
+use crate::groups::Division;
+use crate::progress::Progress;
+use crate::wire::batch::Deltas;
+use crate::wire::{Marks, SealedFrame, VersionVector, vector};
 #[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::base::{Replica, Stamp};
-use crate::crdt::{Delta, Key};
-use crate::replication::caller::Now;
-use crate::replication::groups::Division;
-use crate::replication::progress::Progress;
-use crate::replication::wire::batch::Deltas;
-use crate::replication::wire::{Marks, SealedFrame, VersionVector, vector};
-use crate::store::{Drained, Keyspace};
+use headcount_base::planted::{self, Bug};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::{Delta, Key};
+use headcount_store::{Drained, Keyspace};
 
 /// Size at which a batch is cut, even between keys that one command has written.
 const BATCH_BYTES_MAX: usize = 64 << 20;

@@ -2,7 +2,7 @@
 //! out not to have them.
 
 use super::baselines::{Baseline, Baselines};
-use crate::replication::wire::batch::DbKey;
+use crate::wire::batch::DbKey;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 

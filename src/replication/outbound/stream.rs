@@ -3,10 +3,10 @@
 
 use super::baselines::{Baseline, Baselines};
 use super::overflow::Overflow;
-use crate::base::{Name, Stamp};
-use crate::crdt::{Kind, LocalContribution};
-use crate::replication::wire::SealedFrame;
-use crate::replication::wire::batch::DbKey;
+use crate::wire::SealedFrame;
+use crate::wire::batch::DbKey;
+use headcount_base::{Name, Stamp};
+use headcount_crdt::{Kind, LocalContribution};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -333,7 +333,7 @@ impl Batch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crdt::Kind;
+    use headcount_crdt::Kind;
 
     fn own(added: u64) -> LocalContribution {
         LocalContribution { added: added.into(), ..LocalContribution::default() }

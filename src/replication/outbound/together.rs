@@ -15,11 +15,11 @@
 //! has joined them since, for as long as confirmations lag. So marks count how often a state has
 //! been forwarded, and it is forgotten once it can have passed every node.
 
-use crate::base::Name;
-use crate::crdt::{Key, Tombstones};
-use crate::replication::wire::batch::DbKey;
-use crate::replication::wire::{Marked, VersionVector};
+use crate::wire::batch::DbKey;
+use crate::wire::{Marked, VersionVector};
 use foldhash::fast::FixedState;
+use headcount_base::Name;
+use headcount_crdt::{Key, Tombstones};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 /// Memory limit for what not all members have. Beyond it the oldest is forgotten, and a peer may
@@ -133,7 +133,7 @@ impl Together {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::wire::batch::Received;
+    use crate::wire::batch::Received;
 
     /// Two nodes write to one of two keys in turn, and no member confirms anything.
     #[test]

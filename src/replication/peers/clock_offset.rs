@@ -1,8 +1,8 @@
 //! Measures how far a peer's wall clock is from this node's, by round trips as in NTP (RFC 5905,
 //! section 8).
 
-use crate::replication::caller::Now;
-use crate::replication::wire::message::Ack;
+use crate::caller::Now;
+use crate::wire::message::Ack;
 use std::collections::VecDeque;
 
 /// Number of samples that are kept; the one with the shortest round trip is the most accurate.

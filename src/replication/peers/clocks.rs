@@ -7,10 +7,10 @@
 use super::Peers;
 use super::clock_offset::ClockOffset;
 use super::peer::Peer;
-use crate::base::Stamp;
-use crate::base::clock::MedianClock;
-use crate::replication::caller::{Fault, Now};
-use crate::store::Keyspace;
+use crate::caller::{Fault, Now};
+use headcount_base::Stamp;
+use headcount_base::clock::MedianClock;
+use headcount_store::Keyspace;
 
 /// What this node knows of a peer's clock, and what it has logged about it.
 #[derive(Debug, Default)]

@@ -1,11 +1,11 @@
 //! The connections between this node and a peer: one that this node dialled, on which it sends, and
 //! one that the peer dialled.
 
-use crate::base::Replica;
-use crate::replication::caller::{LinkId, Now};
-use crate::replication::outbound::{Reader, Stream};
-use crate::replication::wire::message::{Ack, Holds, Message};
-use crate::replication::wire::{Marks, Refusal, SealedFrame};
+use crate::caller::{LinkId, Now};
+use crate::outbound::{Reader, Stream};
+use crate::wire::message::{Ack, Holds, Message};
+use crate::wire::{Marks, Refusal, SealedFrame};
+use headcount_base::Replica;
 use std::collections::VecDeque;
 
 /// Longest time between two acknowledgements to a peer, which serve as heartbeats.

@@ -2,8 +2,8 @@
 
 use super::Peers;
 use super::peer::Peer;
-use crate::replication::caller::{Dial, LinkId, Now};
-use crate::replication::wire::{Entry, Greeting, SealedFrame};
+use crate::caller::{Dial, LinkId, Now};
+use crate::wire::{Entry, Greeting, SealedFrame};
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 

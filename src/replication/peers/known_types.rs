@@ -1,7 +1,7 @@
 //! Which data types all peers know. A node closes the connection if it receives a type that it does
 //! not know, so nobody may create such keys during an upgrade.
 
-use crate::crdt::Kind;
+use headcount_crdt::Kind;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The peer that knows the fewest data types. Commands read it without the engine's lock.

@@ -21,8 +21,8 @@ pub use peer::{ArrivedReport, Peer};
 use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
 use super::wire::{Entry, SealedFrame, Vitals};
-use crate::base::{Name, Replica};
 use dial_scheduler::DialScheduler;
+use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

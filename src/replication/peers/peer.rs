@@ -5,16 +5,16 @@ mod status;
 use super::clocks::PeerClock;
 use super::connection::{Incoming, Outgoing};
 use super::stream_copy::StreamCopy;
-use crate::base::Replica;
-use crate::replication::anti_entropy::{Found, Known, PeerSync};
-use crate::replication::caller::{LinkId, Now};
-use crate::replication::outbound::{Reader, Stream};
-use crate::replication::wire::message::{Ack, Answer, Ask, Holds};
-use crate::replication::wire::{
+use crate::anti_entropy::{Found, Known, PeerSync};
+use crate::caller::{LinkId, Now};
+use crate::outbound::{Reader, Stream};
+use crate::wire::message::{Ack, Answer, Ask, Holds};
+use crate::wire::{
     ClientAddress, Entry, FIRST_TYPES, Greeting, Marks, Notice, Refusal, Run, SealedFrame, Service,
     Vitals,
 };
-use crate::store::Keyspace;
+use headcount_base::Replica;
+use headcount_store::Keyspace;
 use std::ops::RangeInclusive;
 
 /// Age at which vitals say nothing any more. Nodes send them more often.

@@ -2,10 +2,10 @@
 
 use super::Peers;
 use super::peer::Peer;
-use crate::replication::caller::Now;
-use crate::replication::wire::VersionVector;
-use crate::replication::wire::batch::{Of, StatesHead};
-use crate::store::Keyspace;
+use crate::caller::Now;
+use crate::wire::VersionVector;
+use crate::wire::batch::{Of, StatesHead};
+use headcount_store::Keyspace;
 
 impl Peers {
     /// Begins a round with the peer whose turn it is, if none is under way. Two rounds at once

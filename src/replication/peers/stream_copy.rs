@@ -1,8 +1,8 @@
 //! How much of this node's stream a peer has.
 
+use crate::wire::message::Ack;
 #[cfg(debug_assertions)]
-use crate::base::planted;
-use crate::replication::wire::message::Ack;
+use headcount_base::planted;
 use std::ops::RangeInclusive;
 
 /// A peer's copy of this node's stream, as far as this node knows it without version reports.

@@ -15,9 +15,9 @@ use super::peers::Peers;
 use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{Run, VersionVector};
-use crate::base::{Replica, key_slot};
-use crate::crdt::{Key, Missing};
-use crate::store::{Keyspace, is_hidden};
+use headcount_base::{Replica, key_slot};
+use headcount_crdt::{Key, Missing};
+use headcount_store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
 use unreplicated::UnreplicatedKey;
 

@@ -5,14 +5,12 @@
 //! data: neither the old incarnation itself, nor a node that met it on the other side of a network
 //! partition and that the members which forgot it had never heard of.
 
-use crate::base::Replica;
+use crate::peers::{Peer, Peers};
+use crate::versions::VersionReports;
+use crate::wire::{Awaiting, Away, Forgotten, Greeting, KnownStream, Refusal, Standing};
+use headcount_base::Replica;
 #[cfg(debug_assertions)]
-use crate::base::planted;
-use crate::replication::peers::{Peer, Peers};
-use crate::replication::versions::VersionReports;
-use crate::replication::wire::{
-    Awaiting, Away, Forgotten, Greeting, KnownStream, Refusal, Standing,
-};
+use headcount_base::planted;
 use std::cmp::Ordering;
 
 /// Maximum number of former members that a refusal names beside all members: it has to fit in a

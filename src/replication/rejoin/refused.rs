@@ -1,10 +1,10 @@
 //! What a node does that the members have forgotten and therefore refuse.
 
 use super::Rejoining;
-use crate::replication::caller::Now;
-use crate::replication::members::View;
-use crate::replication::versions::VersionReports;
-use crate::replication::wire::{Away, Entry, Forgotten};
+use crate::caller::Now;
+use crate::members::View;
+use crate::versions::VersionReports;
+use crate::wire::{Away, Entry, Forgotten};
 use std::cmp::Reverse;
 
 /// How long a removed node waits for the members to meet the nodes that only it knows.

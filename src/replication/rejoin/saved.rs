@@ -1,16 +1,16 @@
 //! Serde encodings for those parts of a `ReplicaState` whose types have
 //! none.
 
-use crate::base::Stamp;
-use crate::base::codec::Malformed;
-use crate::crdt::Key;
-use crate::crdt::wire::{Decoder, Encoder};
+use headcount_base::Stamp;
+use headcount_base::codec::Malformed;
+use headcount_crdt::Key;
+use headcount_crdt::wire::{Decoder, Encoder};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Encodes the name of a key.
 pub mod name {
-    use crate::base::Name;
+    use headcount_base::Name;
     use serde::{Deserialize, Deserializer, Serializer};
 
     pub fn serialize<S: Serializer>(name: &Name, serializer: S) -> Result<S::Ok, S::Error> {

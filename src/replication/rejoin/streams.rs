@@ -1,14 +1,14 @@
 //! Finds the keys to which a node has written since the last batches that the members had.
 
 use super::unreplicated::UnreplicatedKey;
-use crate::base::{Replica, Stamp};
-use crate::crdt::LocalContribution;
-use crate::replication::identity::Identity;
-use crate::replication::outbound::{Baseline, Stream};
-use crate::replication::versions::Versions;
-use crate::replication::wire::KnownStream;
-use crate::replication::wire::batch::DbKey;
-use crate::store::{Keys, Undrained};
+use crate::identity::Identity;
+use crate::outbound::{Baseline, Stream};
+use crate::versions::Versions;
+use crate::wire::KnownStream;
+use crate::wire::batch::DbKey;
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::LocalContribution;
+use headcount_store::{Keys, Undrained};
 use std::collections::BTreeMap;
 
 /// The streams that this node has written, which it gives up.

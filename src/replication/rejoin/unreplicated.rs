@@ -2,10 +2,10 @@
 //! were away for too long" in docs/design/replication.md.
 
 use super::saved::{self, EncodedKey};
-use crate::base::{Name, Replica};
-use crate::crdt::{Delivery, Key, Missing};
-use crate::replication::outbound::Baseline;
-use crate::store::{KeyRef, Keys, once_tokens};
+use crate::outbound::Baseline;
+use headcount_base::{Name, Replica};
+use headcount_crdt::{Delivery, Key, Missing};
+use headcount_store::{KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -107,8 +107,8 @@ impl UnreplicatedKeys {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Stamp, Tag};
-    use crate::crdt::{LocalContribution, Tombstones, Write};
+    use headcount_base::{Stamp, Tag};
+    use headcount_crdt::{LocalContribution, Tombstones, Write};
 
     fn counted(epoch: u32) -> Key {
         let (tag, mut key) = (Tag::new(Stamp(9), Replica { node: 1, epoch }), Key::default());

@@ -1,7 +1,7 @@
 //! Keeps the peers informed of whether this node answers clients, and where clients reach it.
 
-use crate::replication::caller::Now;
-use crate::replication::wire::{ClientAddress, Notice, SealedFrame, Service};
+use crate::caller::Now;
+use crate::wire::{ClientAddress, Notice, SealedFrame, Service};
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]

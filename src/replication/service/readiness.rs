@@ -6,7 +6,7 @@
 //! they may hold writes of this node that a crash took from its disk. But no node refuses clients
 //! for long: one that can reach no peer answers with what it has.
 
-use crate::replication::caller::Now;
+use crate::caller::Now;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,8 +1,8 @@
 //! The part of COUNTER.INFO that follows from the state of a key alone.
 
 use super::CounterReport;
-use crate::base::decimal::Decimal;
-use crate::crdt::{Counter, Field, Incarnation, Key, Kind, Reading, Tombstones, Visible};
+use headcount_base::decimal::Decimal;
+use headcount_crdt::{Counter, Field, Incarnation, Key, Kind, Reading, Tombstones, Visible};
 use std::collections::BTreeMap;
 
 impl CounterReport {
@@ -63,8 +63,8 @@ fn contributions(counters: &[&Counter]) -> BTreeMap<u32, Decimal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Replica, Stamp, Tag};
-    use crate::crdt::{Deadline, Tombstones, Write};
+    use headcount_base::{Replica, Stamp, Tag};
+    use headcount_crdt::{Deadline, Tombstones, Write};
 
     /// Creates a write by the given replica with the given stamp.
     fn write(node: u32, epoch: u32, stamp: u64) -> Write {

@@ -1,8 +1,8 @@
 //! The groups of nodes, and how many key slots each of them has.
 
 use super::Status;
-use crate::replication::groups::Home;
-use crate::replication::wire::Service;
+use crate::groups::Home;
+use crate::wire::Service;
 use std::collections::BTreeSet;
 
 /// A group of nodes.
@@ -89,7 +89,7 @@ impl Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Replica, Stamp};
+    use headcount_base::{Replica, Stamp};
 
     #[test]
     fn slots_belong_to_the_old_group_until_it_hands_them_over() {

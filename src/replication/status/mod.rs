@@ -7,7 +7,7 @@ pub use groups::GroupStatus;
 
 use super::groups::SlotMap;
 use super::wire::{ClientAddress, Service};
-use crate::base::decimal::Decimal;
+use headcount_base::decimal::Decimal;
 use std::collections::BTreeMap;
 
 /// The failure detector's opinion of a member.

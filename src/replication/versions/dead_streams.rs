@@ -8,8 +8,8 @@
 //! connected with each other's present runs.
 
 use super::reports::VersionReports;
-use crate::base::Replica;
-use crate::replication::caller::Now;
+use crate::caller::Now;
+use headcount_base::Replica;
 use std::collections::BTreeMap;
 
 /// A gap: this node does not hold an ended stream as far as some member may have it.

@@ -10,7 +10,7 @@ pub use inbound::Inbound;
 pub use reports::VersionReports;
 
 use super::wire::{VersionVector, vector};
-use crate::base::Replica;
+use headcount_base::Replica;
 use std::collections::BTreeMap;
 
 /// How far this node has each stream, for certain and at most.

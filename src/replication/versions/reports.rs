@@ -1,14 +1,14 @@
 //! What the members confirm to have of all streams, by their latest version reports.
 
 use super::Versions;
-use crate::base::Replica;
-use crate::replication::garbage::Members;
-use crate::replication::identity::Identity;
-use crate::replication::members::View;
-use crate::replication::peers::{ArrivedReport, Peer, Peers};
-use crate::replication::wire::message::{Holds, MoveProgress};
-use crate::replication::wire::vector::{covers, join};
-use crate::replication::wire::{Run, VersionVector};
+use crate::garbage::Members;
+use crate::identity::Identity;
+use crate::members::View;
+use crate::peers::{ArrivedReport, Peer, Peers};
+use crate::wire::message::{Holds, MoveProgress};
+use crate::wire::vector::{covers, join};
+use crate::wire::{Run, VersionVector};
+use headcount_base::Replica;
 
 /// The latest version reports of the other members, beside what this node has itself.
 #[derive(Clone, Copy)]
@@ -179,7 +179,7 @@ impl<'a> VersionReports<'a> {
     /// what the report confirms. So may a batch of an ended stream, which only rounds bring.
     fn has_heard(&self) -> bool {
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::GapCollects) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::GapCollects) {
             return true;
         }
         let has_all = |node| {
@@ -199,7 +199,7 @@ impl<'a> VersionReports<'a> {
             arrived.is_some_and(|arrived| arrived.report.view == view && is_met(arrived))
         };
         #[cfg(debug_assertions)]
-        if crate::base::planted::is(crate::base::planted::Bug::MajorityCollects) {
+        if headcount_base::planted::is(headcount_base::planted::Bug::MajorityCollects) {
             let (yes, no): (Vec<_>, Vec<_>) = self.members().partition(|member| confirms(*member));
             return yes.len() + 1 > no.len();
         }

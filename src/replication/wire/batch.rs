@@ -2,11 +2,11 @@
 
 use super::frame::SealedFrame;
 use super::vector::VersionVector;
-use crate::base::codec::Malformed;
-use crate::base::{Name, Stamp};
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Delta, Key};
-use crate::replication::caller::Fault;
+use crate::caller::Fault;
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Stamp};
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_crdt::{Delta, Key};
 use serde::{Deserialize, Serialize};
 
 /// Maximum payload that a node reads. It has room for a full batch and one more state.
@@ -269,9 +269,9 @@ impl From<Malformed> for Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Replica;
-    use crate::crdt::Deadline;
-    use crate::store::{ChangeHistory, KeyRef, Keyspace, Mode};
+    use headcount_base::Replica;
+    use headcount_crdt::Deadline;
+    use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
     #[test]
     fn a_state_that_is_too_large_leaves_no_trace() {

@@ -1,7 +1,7 @@
 //! The handshake messages: the identity of a node, and the reason for refusing a connection.
 
 use super::member::{Entry, Run};
-use crate::base::Replica;
+use headcount_base::Replica;
 use serde::{Deserialize, Serialize};
 
 /// The identity of a node, as sent in the handshake.

@@ -1,7 +1,7 @@
 //! What nodes tell each other about the members of the cluster.
 
 #[cfg(debug_assertions)]
-use crate::base::planted;
+use headcount_base::planted;
 use serde::{Deserialize, Serialize};
 
 /// Identifies one run of a node's program to its peers.

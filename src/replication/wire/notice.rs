@@ -9,7 +9,7 @@
 use super::frame::SealedFrame;
 use super::greeting::ClientAddress;
 use super::message::Message;
-use crate::crdt::Kind;
+use headcount_crdt::Kind;
 use serde::{Deserialize, Serialize};
 
 /// No packet of the failure detector begins with these bytes: its first field is a node id, a

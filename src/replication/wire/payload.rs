@@ -2,10 +2,10 @@
 //! every byte.
 
 use super::vector::VersionVector;
-use crate::base::Stamp;
-use crate::base::codec::Malformed;
-use crate::crdt::Key;
-use crate::crdt::wire::{Decoder, Encoder};
+use headcount_base::Stamp;
+use headcount_base::codec::Malformed;
+use headcount_crdt::Key;
+use headcount_crdt::wire::{Decoder, Encoder};
 use thiserror::Error;
 
 const MAGIC: &[u8; 4] = b"HCKY";

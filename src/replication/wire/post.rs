@@ -9,7 +9,7 @@
 //! | space | 0: a channel, 1: a shard channel |
 //! | channel, payload | bytes behind their length |
 
-use crate::base::codec::{Malformed, Reader, put_bytes};
+use headcount_base::codec::{Malformed, Reader, put_bytes};
 
 /// A pub/sub message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

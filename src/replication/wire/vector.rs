@@ -1,6 +1,6 @@
 //! Version vectors over replication streams.
 
-use crate::base::Replica;
+use headcount_base::Replica;
 use std::collections::BTreeMap;
 
 /// A batch number for each stream. Every replica writes one stream.

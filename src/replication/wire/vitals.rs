@@ -97,7 +97,7 @@ impl Vitals {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::wire::notice::Notice;
+    use crate::wire::notice::Notice;
 
     #[test]
     fn details_are_appended_to_what_earlier_releases_send() {

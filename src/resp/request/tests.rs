@@ -24,7 +24,7 @@ fn error_of(input: &[u8]) -> Option<String> {
 fn error_within(input: &[u8], limits: &Limits) -> Option<String> {
     let mut out = Vec::new();
     let (_, error) = parse(input, limits);
-    error?.write(&mut crate::resp::ReplyWriter::new(&mut out, crate::resp::Protocol::Resp2));
+    error?.write(&mut crate::ReplyWriter::new(&mut out, crate::Protocol::Resp2));
     Some(out.escape_ascii().to_string())
 }
 

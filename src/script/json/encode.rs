@@ -1,9 +1,9 @@
 //! Implements `cjson.encode`.
 
 use super::{DEPTH_MAX, Invalid, JsonSettings};
-use crate::script::format::general;
-use crate::script::interrupt::Interrupt;
-use crate::script::outcome::type_name;
+use crate::format::general;
+use crate::interrupt::Interrupt;
+use crate::outcome::type_name;
 use mlua::{Result, Table, Value};
 
 /// Nothing, or the text of an error.

@@ -2,11 +2,11 @@
 
 use super::waiting::elapsed;
 use super::{Connection, End};
-use crate::command::{Args, ReplyMode, blocking};
-use crate::node::clients::flag;
-use crate::node::{ClientHandle, Node, Unblock, clock};
-use crate::resp::{Protocol, ReplyWriter, Words};
-use crate::store::Waiter;
+use headcount_command::{Args, ReplyMode, blocking};
+use headcount_node::clients::flag;
+use headcount_node::{ClientHandle, Node, Unblock, clock};
+use headcount_resp::{Protocol, ReplyWriter, Words};
+use headcount_store::Waiter;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
 use std::time::{Duration, Instant};

@@ -6,13 +6,13 @@
 use super::exchange::Writes;
 use super::waiting::elapsed;
 use super::{Connection, End};
-use crate::command::AwaitConfirmed;
-use crate::command::request::merge::integers;
-use crate::command::request::round::Part;
-use crate::node::Unblock;
-use crate::node::clients::flag;
-use crate::resp::ReplyWriter;
-use crate::server::link::{Channel, Received};
+use crate::link::{Channel, Received};
+use headcount_command::AwaitConfirmed;
+use headcount_command::request::merge::integers;
+use headcount_command::request::round::Part;
+use headcount_node::Unblock;
+use headcount_node::clients::flag;
+use headcount_resp::ReplyWriter;
 use std::rc::Rc;
 use std::time::Instant;
 

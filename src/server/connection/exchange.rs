@@ -5,13 +5,13 @@
 //! none of them writes.
 
 use super::{Connection, End};
-use crate::command::request::merge::NOTHING_DONE;
-use crate::command::request::round::{Holder, Part};
-use crate::node::clients::flag;
-use crate::node::{Listing, Presence, Unblock};
-use crate::replication::Owners;
-use crate::resp::Protocol;
-use crate::server::link::{Channel, Context, Ending, Link, PATIENCE};
+use crate::link::{Channel, Context, Ending, Link, PATIENCE};
+use headcount_command::request::merge::NOTHING_DONE;
+use headcount_command::request::round::{Holder, Part};
+use headcount_node::clients::flag;
+use headcount_node::{Listing, Presence, Unblock};
+use headcount_replication::Owners;
+use headcount_resp::Protocol;
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};

@@ -6,15 +6,15 @@
 use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, Failure};
 use super::{Connection, End, WRITE_BYTES};
-use crate::command::request::merge::{NOTHING_DONE, error_text, is_error};
-use crate::command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
-use crate::command::table::{Needs, Route};
-use crate::command::{ABORTED_BECAUSE, After, Batch};
-use crate::node::Unblock;
-use crate::node::clock::unix_ms;
-use crate::replication::Owners;
-use crate::resp::{Protocol, ReplyWriter};
-use crate::server::link::{Ending, Received};
+use crate::link::{Ending, Received};
+use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
+use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
+use headcount_command::table::{Needs, Route};
+use headcount_command::{ABORTED_BECAUSE, After, Batch};
+use headcount_node::Unblock;
+use headcount_node::clock::unix_ms;
+use headcount_replication::Owners;
+use headcount_resp::{Protocol, ReplyWriter};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

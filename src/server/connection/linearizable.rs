@@ -1,14 +1,14 @@
 //! Waits for the outcomes of commands on linearizable keys and of changes of voters.
 
 use super::{Connection, End};
-use crate::base::Name;
-use crate::node::Asked;
-use crate::node::clients::flag;
-use crate::paxos::Outcome;
-use crate::paxos::change::ChangeError;
-use crate::paxos::operation::Request;
-use crate::paxos::router::MembershipChangeError;
-use crate::resp::ReplyWriter;
+use headcount_base::Name;
+use headcount_node::Asked;
+use headcount_node::clients::flag;
+use headcount_paxos::Outcome;
+use headcount_paxos::change::ChangeError;
+use headcount_paxos::operation::Request;
+use headcount_paxos::router::MembershipChangeError;
+use headcount_resp::ReplyWriter;
 use std::time::Duration;
 use tokio::sync::oneshot;
 

@@ -1,8 +1,8 @@
 //! Sends messages from other clients (channels, MONITOR, invalidations) to this one.
 
 use super::{Connection, End, WRITE_BYTES};
-use crate::node::ClientHandle;
-use crate::store::{Stage, Waiter};
+use headcount_node::ClientHandle;
+use headcount_store::{Stage, Waiter};
 
 impl Connection<'_> {
     /// Sends the messages in the inbox. With `appendfsync always`, a message waits for the disk as

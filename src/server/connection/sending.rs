@@ -1,10 +1,10 @@
 //! Sends replies, and keeps what the client does not take, within its limits.
 
 use super::{Connection, End, add};
-use crate::config::BufferLimit;
-use crate::node::clients::flag;
-use crate::server::output::{OutputBuffer, Stuck};
-use crate::server::queue::yield_to_ready_tasks;
+use crate::output::{OutputBuffer, Stuck};
+use crate::queue::yield_to_ready_tasks;
+use headcount_config::BufferLimit;
+use headcount_node::clients::flag;
 use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;

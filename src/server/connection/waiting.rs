@@ -5,13 +5,13 @@
 
 use super::blocked::encode;
 use super::{Connection, End, add};
-use crate::command::{After, SHUTDOWN_REFUSED};
-use crate::config::AppendFsync;
-use crate::node::clients::flag;
-use crate::node::{Disk, Unblock};
-use crate::resp::ReplyWriter;
-use crate::server::io_buffers::append_input;
-use crate::server::link::ServedChannel;
+use crate::io_buffers::append_input;
+use crate::link::ServedChannel;
+use headcount_command::{After, SHUTDOWN_REFUSED};
+use headcount_config::AppendFsync;
+use headcount_node::clients::flag;
+use headcount_node::{Disk, Unblock};
+use headcount_resp::ReplyWriter;
 use std::future::{pending, poll_fn};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};

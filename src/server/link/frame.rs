@@ -3,7 +3,7 @@
 //! A frame is its kind (1 byte), its channel and the length of its payload (8 bytes each, little
 //! endian), and the payload.
 
-use crate::script::Digest;
+use headcount_script::Digest;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use std::io;

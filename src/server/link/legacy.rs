@@ -6,16 +6,16 @@
 
 use super::frame::Context;
 use super::target::{Executor, ServedChannel};
-use crate::command::registry::{self, Entry};
-use crate::command::request::permission;
-use crate::command::shared::script_lookup::find_by_digest;
-use crate::command::shared::sort_options::has_patterns;
-use crate::command::table::{Flags, Group, Reach, ScriptName};
-use crate::command::{Args, ResolvedRequest};
-use crate::net::Stream;
-use crate::node::{Account, Node};
-use crate::peer::open_session;
-use crate::resp::{Limits, Protocol, ReplyScanner, ReplyWriter, RequestParser};
+use headcount_command::registry::{self, Entry};
+use headcount_command::request::permission;
+use headcount_command::shared::script_lookup::find_by_digest;
+use headcount_command::shared::sort_options::has_patterns;
+use headcount_command::table::{Flags, Group, Reach, ScriptName};
+use headcount_command::{Args, ResolvedRequest};
+use headcount_net::Stream;
+use headcount_node::{Account, Node};
+use headcount_peer::open_session;
+use headcount_resp::{Limits, Protocol, ReplyScanner, ReplyWriter, RequestParser};
 use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;

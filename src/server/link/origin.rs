@@ -2,12 +2,12 @@
 
 use super::frame::{Context, Digests, Frame, Permissions, WINDOW_BYTES, kind};
 use super::pipe::{Duplex, Pipe};
-use crate::acl::User;
-use crate::command::request::permission::catalog;
-use crate::node::Account;
-use crate::resp::ReplyScanner;
-use crate::script::Script;
 use hashbrown::HashMap;
+use headcount_acl::User;
+use headcount_command::request::permission::catalog;
+use headcount_node::Account;
+use headcount_resp::ReplyScanner;
+use headcount_script::Script;
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::{Rc, Weak};

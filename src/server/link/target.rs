@@ -3,11 +3,11 @@
 
 use super::frame::{Context, Frame, Permissions, WINDOW_BYTES, kind};
 use super::pipe::{Duplex, Pipe};
-use crate::acl::{RuleContext, User};
-use crate::command::request::permission::catalog;
-use crate::node::{Account, ClientHandle, Node};
-use crate::script::{Digest, Script};
 use hashbrown::HashMap;
+use headcount_acl::{RuleContext, User};
+use headcount_command::request::permission::catalog;
+use headcount_node::{Account, ClientHandle, Node};
+use headcount_script::{Digest, Script};
 use std::cell::{Cell, RefCell};
 use std::future::{pending, poll_fn};
 use std::io;

@@ -1,8 +1,8 @@
 //! When and how often keys were used, and reads that do not count as accesses.
 
-use crate::store::forms::AccessError;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::AccessError;
+use crate::key::KeyRef;
+use crate::scope::Keys;
 
 impl Keys<'_> {
     /// Notes an access; returns false if there is no such key.

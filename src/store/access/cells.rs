@@ -3,11 +3,11 @@
 //! If no other node has the data, bits are changed in place. Otherwise they are cells layered over
 //! the text, which merge one by one. So are the [registers](super::registers) of HyperLogLogs.
 
-use crate::base::Tag;
-use crate::crdt::{Deadline, Key, Kind, LayeredBase, Reading, Write};
-use crate::store::forms::{AccessError, Change, Entry, State, Text, TextForm, extend};
-use crate::store::key::KeyRef;
-use crate::store::scope::{Keys, Outcome};
+use crate::forms::{AccessError, Change, Entry, State, Text, TextForm, extend};
+use crate::key::KeyRef;
+use crate::scope::{Keys, Outcome};
+use headcount_base::Tag;
+use headcount_crdt::{Deadline, Key, Kind, LayeredBase, Reading, Write};
 use std::ops::{ControlFlow, Range};
 
 /// How much of a text is read at once: a piece fits into the L1 cache.

@@ -5,12 +5,12 @@
 
 use super::members::Missing;
 use super::once_tokens;
-use crate::base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::crdt::{Field, MemberDeadline, RepeatedSlot, Score, Value};
-use crate::store::forms::{Entry, Stored};
-use crate::store::key::{KeyRef, TOKENS};
-use crate::store::scope::Keys;
+use crate::forms::{Entry, Stored};
+use crate::key::{KeyRef, TOKENS};
+use crate::scope::Keys;
+use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
+use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_crdt::{Field, MemberDeadline, RepeatedSlot, Score, Value};
 use smallvec::SmallVec;
 
 /// The format of the notes of earlier releases, whose names have no epoch. There the node that has

@@ -1,13 +1,13 @@
 //! Operations on whole databases: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB, SWAPDB.
 
 use super::value_snapshot::ValueSnapshot;
-use crate::base::hash::hash_name;
-use crate::base::{Name, key_slot};
-use crate::crdt::Kind;
-use crate::store::forms::Entry;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
-use crate::store::table::{Shard, db_of, lock_number};
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use crate::table::{Shard, db_of, lock_number};
+use headcount_base::hash::hash_name;
+use headcount_base::{Name, key_slot};
+use headcount_crdt::Kind;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -126,7 +126,7 @@ impl Keys<'_> {
     }
 
     /// Visits every visible entry of a database.
-    pub(in crate::store) fn for_each_entry(&self, db: u16, visit: &mut dyn FnMut(&Entry)) {
+    pub(crate) fn for_each_entry(&self, db: u16, visit: &mut dyn FnMut(&Entry)) {
         for lock in self.keyspace.locks_of(db) {
             self.with_shard(lock, |shard| {
                 shard.iter_visible().filter(|entry| self.is_visible(entry)).for_each(&mut *visit);

@@ -3,12 +3,12 @@
 //! The construction is that of Redis (debug.c, computeDatasetDigest), so that a test can compare a
 //! data set with that of a real Redis server.
 
-use crate::base::double::format_f64_long;
-use crate::base::limit::Portion;
-use crate::crdt::{EntryId, Field, Limit, Score, StreamPart, Taken, Taker};
-use crate::store::forms::Entry;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::double::format_f64_long;
+use headcount_base::limit::Portion;
+use headcount_crdt::{EntryId, Field, Limit, Score, StreamPart, Taken, Taker};
 use sha1::{Digest as _, Sha1};
 
 /// A SHA-1 digest, which DEBUG DIGEST prints in hex.

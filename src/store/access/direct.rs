@@ -5,11 +5,11 @@
 //! such as a missing counter or expired data, is left to a scope.
 
 use super::set::SetView;
-use crate::config::EventClasses;
-use crate::store::forms::{AccessError, AccessTime, Entry, Text};
-use crate::store::key::KeyRef;
-use crate::store::locks::sync::RwLockReadGuard;
-use crate::store::table::{Keyspace, SHARDS, Shard};
+use crate::forms::{AccessError, AccessTime, Entry, Text};
+use crate::key::KeyRef;
+use crate::locks::sync::RwLockReadGuard;
+use crate::table::{Keyspace, SHARDS, Shard};
+use headcount_config::EventClasses;
 use smallvec::SmallVec;
 use std::hint::black_box;
 

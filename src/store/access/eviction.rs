@@ -1,14 +1,14 @@
 //! Eviction when `maxmemory` is reached, approximated by sampling as in Redis.
 
-use crate::base::Replica;
-use crate::config::{Config, EventClasses, MaxmemoryPolicy};
-use crate::crdt::Kind;
-use crate::metrics::memory::used_bytes;
-use crate::store::forms::{AccessTime, Entry, NEVER_DUE};
-use crate::store::key::{KeyRef, is_hidden};
-use crate::store::locks::WaitPolicy;
-use crate::store::scope::{Keys, Mode};
-use crate::store::table::{Candidate, ChangeHistory, Counts, Garbage, Keyspace, Pool, Shard};
+use crate::allocator::used_bytes;
+use crate::forms::{AccessTime, Entry, NEVER_DUE};
+use crate::key::{KeyRef, is_hidden};
+use crate::locks::WaitPolicy;
+use crate::scope::{Keys, Mode};
+use crate::table::{Candidate, ChangeHistory, Counts, Garbage, Keyspace, Pool, Shard};
+use headcount_base::Replica;
+use headcount_config::{Config, EventClasses, MaxmemoryPolicy};
+use headcount_crdt::Kind;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::sync::atomic::Ordering;

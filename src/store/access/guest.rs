@@ -5,15 +5,15 @@ use super::guest_lists::{pop, put_element, splice};
 use super::guest_names::{NameEdit, edit_names};
 use super::stream_value::write_parts_as_guest;
 use super::value_snapshot::Value;
-use crate::base::number::parse_i64;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{
-    self, Compact, End, Field, GuestWrite, Key, Kind, List, MemberDeadline, Members, PlainPart,
-    Score, Write, Writer,
+use crate::forms::{AccessError, State, Stored, TextForm, named_writer};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::number::parse_i64;
+use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::{
+    Compact, End, Field, GuestWrite, Key, Kind, List, MemberDeadline, Members, PlainPart, Score,
+    Write, Writer,
 };
-use crate::store::forms::{AccessError, State, Stored, TextForm, named_writer};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
 use std::sync::atomic::Ordering;
 
 /// A guest that writes a key.
@@ -400,7 +400,7 @@ impl GuestChange<'_> {
             GuestChange::WriteFields { fields } => key.edit_members_as_guest(write, |hash| {
                 for (name, text) in fields {
                     let edit = |field: &mut Field| {
-                        field.write(guest.tag_after(crdt::Value::max_stamp(field)), text)
+                        field.write(guest.tag_after(headcount_crdt::Value::max_stamp(field)), text)
                     };
                     hash.write_as_guest(guest, me, name, MemberDeadline::Set(None), edit);
                 }

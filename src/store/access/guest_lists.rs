@@ -1,7 +1,7 @@
 //! What a guest does to the elements of its lists.
 
-use crate::base::Replica;
-use crate::crdt::{Collection, End, Item, List, MemberDeadline, Side, Write, Writer};
+use headcount_base::Replica;
+use headcount_crdt::{Collection, End, Item, List, MemberDeadline, Side, Write, Writer};
 
 /// Adds an element at a place.
 pub fn put_element(list: &mut List, write: &Write, me: Replica, place: &[u8], text: &[u8]) {

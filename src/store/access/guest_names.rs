@@ -1,7 +1,7 @@
 //! What a guest does to members that it only names: it removes them, or changes their deadlines.
 
-use crate::base::Replica;
-use crate::crdt::{self, Field, Key, Kind, MemberDeadline, Score, StreamPart, Write};
+use headcount_base::Replica;
+use headcount_crdt::{Field, Key, Kind, MemberDeadline, Score, StreamPart, Write};
 
 #[derive(Clone, Copy)]
 pub(super) enum NameEdit {
@@ -17,7 +17,7 @@ pub(super) fn edit_names(
     names: &[&[u8]],
     edit: NameEdit,
 ) {
-    fn each<V: crdt::Value>(
+    fn each<V: headcount_crdt::Value>(
         key: &mut Key,
         write: &Write,
         me: Replica,

@@ -1,13 +1,13 @@
 //! Access to hashes.
 
 use super::members::{Edit, Missing, Target, View};
-use crate::base::decimal::Decimal;
-use crate::base::number::parse_i64;
-use crate::crdt::{Field, MemberDeadline, PackedValue, Reading, Visible};
-use crate::store::forms::{AccessError, Entry, Text};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{AccessError, Entry, Text};
+use crate::key::KeyRef;
+use crate::scope::Keys;
 use either::{Either, Left, Right};
+use headcount_base::decimal::Decimal;
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Field, MemberDeadline, PackedValue, Reading, Visible};
 
 /// A hash as a reader sees it.
 pub type HashView<'a> = View<'a, Field>;
@@ -33,7 +33,7 @@ impl Keys<'_> {
     }
 
     /// Replaces the key by a hash of these fields, each with its value and its deadline.
-    pub(in crate::store) fn put_hash<'m>(
+    pub(crate) fn put_hash<'m>(
         &mut self,
         key: KeyRef<'_>,
         fields: impl Iterator<Item = (&'m [u8], &'m [u8], Option<u64>)>,

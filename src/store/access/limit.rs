@@ -1,13 +1,13 @@
 //! Access to limits.
 
 use super::members::{Edit, Missing, Target, View};
-use crate::base::Name;
-use crate::base::limit::{Answer, LimitRequest, Portion, Usage};
-use crate::crdt::{MemberDeadline, Packed, Taken, Taker, Write};
-use crate::store::forms::AccessError;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::AccessError;
+use crate::key::KeyRef;
+use crate::scope::Keys;
 use either::{Left, Right};
+use headcount_base::Name;
+use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
+use headcount_crdt::{MemberDeadline, Packed, Taken, Taker, Write};
 
 /// A limit as a reader sees it.
 pub type LimitView<'a> = View<'a, Taken>;

@@ -2,13 +2,13 @@
 
 use super::list_view::{ListView, view};
 use super::members::Missing;
-use crate::base::{Name, Replica};
-use crate::crdt::{
+use crate::forms::{AccessError, Entry, State};
+use crate::key::KeyRef;
+use crate::scope::{Edited, Keys, LoggedRemovals};
+use headcount_base::{Name, Replica};
+use headcount_crdt::{
     Compact, End, Item, Key, Kind, Members, Ordered, Sequence, Side, Tombstones, Write, Writer,
 };
-use crate::store::forms::{AccessError, Entry, State};
-use crate::store::key::KeyRef;
-use crate::store::scope::{Edited, Keys, LoggedRemovals};
 use std::ops::Range;
 
 /// A list being changed.
@@ -59,11 +59,7 @@ impl Keys<'_> {
     }
 
     /// Replaces the key by a list of these elements.
-    pub(in crate::store) fn put_list<'t>(
-        &mut self,
-        key: KeyRef<'_>,
-        texts: impl Iterator<Item = &'t [u8]>,
-    ) {
+    pub(crate) fn put_list<'t>(&mut self, key: KeyRef<'_>, texts: impl Iterator<Item = &'t [u8]>) {
         self.vacate(key);
         let put = |list: &mut ListEdit<'_>| texts.for_each(|text| list.push(End::Right, text));
         // The key was just deleted, so it cannot have another type.

@@ -1,8 +1,8 @@
 //! Lists as readers see them.
 
-use crate::base::Name;
-use crate::crdt::{Compact, Item, Key, Kind, List, LongList, Ordered, Packed};
-use crate::store::forms::{AccessError, Elements, Entry, State};
+use crate::forms::{AccessError, Elements, Entry, State};
+use headcount_base::Name;
+use headcount_crdt::{Compact, Item, Key, Kind, List, LongList, Ordered, Packed};
 use std::ops::Range;
 
 /// A list as a reader sees it.
@@ -37,7 +37,7 @@ pub fn view(key: &Key, now_ms: u64) -> ListView<'_> {
 
 impl<'a> ListView<'a> {
     /// The list in a state that holds nothing else.
-    pub(in crate::store) fn of(state: &'a State) -> Option<ListView<'a>> {
+    pub(crate) fn of(state: &'a State) -> Option<ListView<'a>> {
         match state {
             State::List(Compact::Packed(packed)) => Some(ListView::Packed(packed)),
             State::List(Compact::Full(full)) => Some(ListView::One(full)),

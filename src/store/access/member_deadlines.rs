@@ -1,10 +1,10 @@
 //! Deadlines of members, whether the key is a set, a hash or a sorted set.
 
 use super::members::{Edit, Missing};
-use crate::crdt::{Field, Kind, Score, Value};
-use crate::store::forms::{AccessError, Entry, Stored};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{AccessError, Entry, Stored};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_crdt::{Field, Kind, Score, Value};
 
 /// When a member expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! Access to collections (sets, hashes and sorted sets), whatever their members carry.
 
-use crate::base::Replica;
-use crate::crdt::{
+use crate::forms::{AccessError, Entry, State, Stored};
+use crate::key::KeyRef;
+use crate::scope::{Edited, Keys, LoggedRemovals};
+use either::{Either, Left, Right, for_both as either};
+use headcount_base::Replica;
+use headcount_crdt::{
     Collection, Compact, Deadline, Key, Kind, MemberDeadline, Members, Packed, Tombstones, Value,
     Write,
 };
-use crate::store::forms::{AccessError, Entry, State, Stored};
-use crate::store::key::KeyRef;
-use crate::store::scope::{Edited, Keys, LoggedRemovals};
-use either::{Either, Left, Right, for_both as either};
 use std::cell::OnceCell;
 
 /// Whether `Keys::edit_members` creates a key that does not exist.

@@ -11,8 +11,8 @@
 //! Older releases know only the text. So it is written whenever it is free, and they recognise a
 //! command that a client repeats there.
 
-use crate::base::hash::hash_name;
-use crate::store::key::{KeyRef, REPEATS, TOKENS};
+use crate::key::{KeyRef, REPEATS, TOKENS};
+use headcount_base::hash::hash_name;
 
 /// What the names of the hashes begin with, before the token.
 const OF_USERS: &[u8] = b"\0tokens of users\0";

@@ -1,10 +1,10 @@
 //! Access to the registers of a HyperLogLog.
 
-use crate::base::hll::{self, Form, HllError};
-use crate::crdt::{Key, Write};
-use crate::store::forms::{AccessError, Change, State};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{AccessError, Change, State};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::hll::{self, Form, HllError};
+use headcount_crdt::{Key, Write};
 
 /// Up to this number, raised registers are written one by one, so that a log records only these.
 const LOGGED_ALONE_MAX: usize = 16;

@@ -1,10 +1,10 @@
 //! DEBUG RELOAD: encodes every key and decodes it again.
 
-use crate::crdt::wire::{Decoder, Encoder};
-use crate::crdt::{Key, Tombstones};
-use crate::store::forms::TextForm;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::TextForm;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_crdt::{Key, Tombstones};
 
 impl Keys<'_> {
     /// Encodes every visible key as for the disk and for peers, and decodes it again. As after a

@@ -5,12 +5,12 @@
 //! and nodes of earlier releases send that error as they would any stored reply.
 
 use super::members::Missing;
-use crate::base::Name;
-use crate::config::Config;
-use crate::crdt::{Deadline, MemberDeadline};
-use crate::store::key::{KeyRef, TOKENS};
-use crate::store::scope::{Keys, Mode};
-use crate::store::table::{Keyspace, RECORD_HEAD_BYTES, is_large_record, is_record_field};
+use crate::key::{KeyRef, TOKENS};
+use crate::scope::{Keys, Mode};
+use crate::table::{Keyspace, RECORD_HEAD_BYTES, is_large_record, is_record_field};
+use headcount_base::Name;
+use headcount_config::Config;
+use headcount_crdt::{Deadline, MemberDeadline};
 
 /// The reply to a retry whose first reply was dropped. Its code is not `ERR`, because after other
 /// errors nothing was done.

@@ -9,12 +9,12 @@
 use super::count_note::{Amount, Note, Repeat};
 use super::members::Missing;
 use super::once_tokens;
-use crate::base::Name;
-use crate::crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedSlot, Repeats, Score};
-use crate::store::forms::Stored;
-use crate::store::key::{KeyRef, TOKENS};
-use crate::store::scope::{Keys, Mode, Scope};
-use crate::store::table::Keyspace;
+use crate::forms::Stored;
+use crate::key::{KeyRef, TOKENS};
+use crate::scope::{Keys, Mode, Scope};
+use crate::table::Keyspace;
+use headcount_base::Name;
+use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedSlot, Repeats, Score};
 use std::collections::BTreeMap;
 
 /// Number of tokens that one step of a scan looks at, and of slots that one step compares.

@@ -1,10 +1,10 @@
 //! Access to sets.
 
 use super::members::{Edit, Missing, Target, View};
-use crate::crdt::MemberDeadline;
-use crate::store::forms::AccessError;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::AccessError;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_crdt::MemberDeadline;
 
 /// A set as a reader sees it.
 pub type SetView<'a> = View<'a, ()>;
@@ -42,7 +42,7 @@ impl Keys<'_> {
     }
 
     /// Replaces the key by a set of these members, each with its deadline.
-    pub(in crate::store) fn put_set<'m>(
+    pub(crate) fn put_set<'m>(
         &mut self,
         key: KeyRef<'_>,
         members: impl Iterator<Item = (&'m [u8], Option<u64>)>,

@@ -2,11 +2,11 @@
 
 use super::members::{Edit, Missing, Target, View};
 use super::set::SetView;
-use crate::crdt::{Kind, MemberDeadline, Score};
-use crate::store::forms::{AccessError, Entry};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{AccessError, Entry};
+use crate::key::KeyRef;
+use crate::scope::Keys;
 use either::{Left, Right};
+use headcount_crdt::{Kind, MemberDeadline, Score};
 use std::ops::Range;
 
 /// A sorted set as a reader sees it.
@@ -59,7 +59,7 @@ impl Keys<'_> {
     }
 
     /// Replaces the key by a sorted set of these members, each with its score and its deadline.
-    pub(in crate::store) fn put_sorted<'m>(
+    pub(crate) fn put_sorted<'m>(
         &mut self,
         key: KeyRef<'_>,
         members: impl Iterator<Item = (&'m [u8], f64, Option<u64>)>,

@@ -1,14 +1,14 @@
 //! Access to streams.
 
 use super::members::{Edit, Missing, Target, View};
-use crate::base::Replica;
-use crate::crdt::{
+use crate::forms::AccessError;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use either::{Left, Right};
+use headcount_base::Replica;
+use headcount_crdt::{
     EntryId, GcEpoch, Ledger, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
 };
-use crate::store::forms::AccessError;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
-use either::{Left, Right};
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 

@@ -3,18 +3,18 @@
 use super::members::Missing;
 use super::stream::StreamEdit;
 use super::value_snapshot::Value;
-use crate::base::{Name, Replica};
-use crate::crdt::{
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::{Name, Replica};
+use headcount_crdt::{
     Activity, EntryId, Key, Ledger, MemberDeadline, PartName, Pending, PlainPart, Progress,
     StreamPart, TokenSettings, Write,
 };
-use crate::rdb::StreamElement;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use headcount_rdb::StreamElement;
 
 impl Keys<'_> {
     /// Replaces the key by a stream of these parts.
-    pub(in crate::store) fn put_stream(&mut self, key: KeyRef<'_>, parts: &[PlainPart]) {
+    pub(crate) fn put_stream(&mut self, key: KeyRef<'_>, parts: &[PlainPart]) {
         self.vacate(key);
         let put = |stream: &mut StreamEdit<'_>| {
             parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));

@@ -1,14 +1,12 @@
 //! Access to strings and counters.
 
-use crate::base::Replica;
-use crate::base::decimal::Decimal;
-use crate::base::number::parse_i64;
-use crate::crdt::{Deadline, Key, Kind, Tombstones, Write};
-use crate::store::forms::{
-    AccessError, AtomicCounter, Change, Entry, State, Text, TextForm, extend,
-};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{AccessError, AtomicCounter, Change, Entry, State, Text, TextForm, extend};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::Replica;
+use headcount_base::decimal::Decimal;
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 
 impl Keys<'_> {
     /// The visible text.
@@ -92,7 +90,7 @@ impl Keys<'_> {
         Ok(self.entry(key)?.map(|entry| entry.form))
     }
 
-    pub(in crate::store) fn set_form(&mut self, key: KeyRef<'_>, form: TextForm) {
+    pub(crate) fn set_form(&mut self, key: KeyRef<'_>, form: TextForm) {
         self.change(key, |entry, _| entry.form = form);
     }
 

@@ -5,11 +5,11 @@ use super::list_view::ListView;
 use super::members::View;
 use super::set::SetView;
 use super::sorted_set::SortedView;
-use crate::base::Replica;
-use crate::crdt::{self, Deadline, Field, Key, PlainPart, Score, StreamPart, Tombstones};
-use crate::store::forms::{Entry, State, TextForm};
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::{Entry, State, TextForm};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::Replica;
+use headcount_crdt::{Deadline, Field, Key, PlainPart, Score, StreamPart, Tombstones};
 
 /// A visible value and its deadline.
 pub struct ValueSnapshot {
@@ -36,7 +36,7 @@ pub enum Value {
 
 impl Keys<'_> {
     /// Copies the visible value of a key; `None` if there is none.
-    pub(in crate::store) fn value_snapshot(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
+    pub(crate) fn value_snapshot(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
         self.purge_expired(key);
         let ends_ms = self.deadline(key).ok()??;
         let form = self.text_form(key).ok()??;
@@ -88,7 +88,7 @@ impl Keys<'_> {
     }
 
     /// Replaces a key by a copied value, by new writes.
-    pub(in crate::store) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot) {
+    pub(crate) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot) {
         match &value_snapshot.value {
             Value::Text(text) => {
                 let ends = value_snapshot.ends_ms.map_or(Deadline::Clear, Deadline::At);
@@ -240,7 +240,9 @@ impl Value {
 }
 
 /// Returns a function that finds the deadline of a member, at no cost if there are no deadlines.
-fn deadlines<'v, V: crdt::Value>(view: &'v View<'_, V>) -> impl Fn(&[u8]) -> Option<u64> + 'v {
+fn deadlines<'v, V: headcount_crdt::Value>(
+    view: &'v View<'_, V>,
+) -> impl Fn(&[u8]) -> Option<u64> + 'v {
     let has_deadlines = view.has_deadlines();
     move |name| has_deadlines.then(|| view.deadline(name).flatten()).flatten()
 }

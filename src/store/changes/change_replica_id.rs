@@ -1,11 +1,11 @@
 //! Changing the replica id under which the node writes.
 
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::{Key, LocalContribution};
-use crate::store::forms::{DIRTY, GROUPED, State};
-use crate::store::key::{KeyRef, REPEATS};
-use crate::store::scope::{Guards, Keys};
-use crate::store::table::{Garbage, Keyspace, db_of};
+use crate::forms::{DIRTY, GROUPED, State};
+use crate::key::{KeyRef, REPEATS};
+use crate::scope::{Guards, Keys};
+use crate::table::{Garbage, Keyspace, db_of};
+use headcount_base::{Name, Replica, Stamp};
+use headcount_crdt::{Key, LocalContribution};
 use parking_lot::MutexGuard;
 
 /// A key that changed since the last drain.

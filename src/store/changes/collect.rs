@@ -5,11 +5,11 @@
 //! the epoch. Expired incarnations take two more steps: the caller *seals* them, and *drops* them
 //! once all members have sealed theirs.
 
-use crate::base::{Name, Replica, Tag};
-use crate::crdt::GcEpoch;
-use crate::store::forms::{DIRTY, Entry};
-use crate::store::key::KeyRef;
-use crate::store::table::{Account, Garbage, Keyspace};
+use crate::forms::{DIRTY, Entry};
+use crate::key::KeyRef;
+use crate::table::{Account, Garbage, Keyspace};
+use headcount_base::{Name, Replica, Tag};
+use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

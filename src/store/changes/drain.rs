@@ -1,11 +1,11 @@
 //! Draining: taking the keys that have changed, for the stream that peers follow and for the disk.
 
 use super::merge::{MultiKeyBlocked, is_ended};
-use crate::base::{Replica, Stamp};
-use crate::crdt::{DeadlineRegister, Delta, Key, LocalContribution};
-use crate::store::forms::{DIRTY, Entry, GROUPED, State};
-use crate::store::locks::sync::leave_to_others;
-use crate::store::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
+use crate::forms::{DIRTY, Entry, GROUPED, State};
+use crate::locks::sync::leave_to_others;
+use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::{DeadlineRegister, Delta, Key, LocalContribution};
 
 /// Number of changed members of a large collection that are drained before others can lock its
 /// shard. Each request on that shard may wait for one such step.
@@ -100,7 +100,7 @@ impl Keyspace {
         locks.into_iter().for_each(drain);
     }
 
-    pub(in crate::store) fn drain_shard(
+    pub(crate) fn drain_shard(
         &self,
         db: u16,
         shard: &mut Shard,
@@ -114,7 +114,7 @@ impl Keyspace {
     ///
     /// Returns false if a collection has more than `max` changes. Then only so many of them were
     /// drained, and the caller has to call this again, after it has let others lock the shard.
-    pub(in crate::store) fn drain_shard_alone(
+    pub(crate) fn drain_shard_alone(
         &self,
         db: u16,
         shard: &mut Shard,

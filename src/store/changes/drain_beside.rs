@@ -6,9 +6,9 @@
 //! only between two such drains, so none of them reports half of its changes.
 
 use super::drain::Drained;
-use crate::crdt::Delta;
-use crate::store::locks::sync::RwLockWriteGuard;
-use crate::store::table::{Keyspace, Shard, db_of, lock_number};
+use crate::locks::sync::RwLockWriteGuard;
+use crate::table::{Keyspace, Shard, db_of, lock_number};
+use headcount_crdt::Delta;
 
 impl Keyspace {
     /// As [`Keyspace::drain`], for a caller that cannot wait for a running script. Shards that the

@@ -4,11 +4,11 @@
 //! The result is that of [`Keyspace::merge_delta`] for one state after the other.
 
 use super::Readers;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{Key, KeyDelta, Plain, TextPatch};
-use crate::store::forms::{Change, Entry, PAST, State, named_writer};
-use crate::store::key::KeyRef;
-use crate::store::table::{Account, Keyspace, SHARDS, Shard, lock_number};
+use crate::forms::{Change, Entry, PAST, State, named_writer};
+use crate::key::KeyRef;
+use crate::table::{Account, Keyspace, SHARDS, Shard, lock_number};
+use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::{Key, KeyDelta, Plain, TextPatch};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The state of a key that was read from disk.

@@ -1,14 +1,14 @@
 //! Merging the states of other replicas, and reading the states to send to them.
 
-use crate::base::{Replica, Tag};
-use crate::crdt::{
+use crate::forms::{Entry, State};
+use crate::key::{KeyRef, TOKENS};
+use crate::locks::sync::RwLockWriteGuard;
+use crate::scope::Keys;
+use crate::table::{Account, Keyspace, Shard, may_show_retry};
+use headcount_base::{Replica, Tag};
+use headcount_crdt::{
     Collections, Compact, Counter, DeadlineRegister, Incarnation, Item, Key, Packed, Tombstones,
 };
-use crate::store::forms::{Entry, State};
-use crate::store::key::{KeyRef, TOKENS};
-use crate::store::locks::sync::RwLockWriteGuard;
-use crate::store::scope::Keys;
-use crate::store::table::{Account, Keyspace, Shard, may_show_retry};
 use std::sync::atomic::Ordering;
 
 /// Number of members of a large collection that are read under one lock.
@@ -95,7 +95,7 @@ impl Keyspace {
 
     /// As [`Keyspace::merge_delta`], for a key whose shard is held. The caller has observed the
     /// stamps.
-    pub(in crate::store) fn merge_locked(
+    pub(crate) fn merge_locked(
         &self,
         shard: &mut Shard,
         key: KeyRef<'_>,
@@ -140,7 +140,7 @@ impl Keyspace {
 
     /// Merges a state into an entry. Also returns the fingerprint if there are peers. Leaves it to
     /// the caller to see whether that is news.
-    pub(in crate::store) fn merge_entry(
+    pub(crate) fn merge_entry(
         &self,
         entry: &mut Entry,
         theirs: &Key,

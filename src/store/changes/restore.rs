@@ -1,10 +1,10 @@
 //! Merging a state from a backup: RESTORE … MERGE.
 
-use crate::base::Replica;
-use crate::crdt::{GcEpoch, Key, Tombstones};
-use crate::store::forms::State;
-use crate::store::key::KeyRef;
-use crate::store::scope::Keys;
+use crate::forms::State;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::Replica;
+use headcount_crdt::{GcEpoch, Key, Tombstones};
 
 /// Why a state was not merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Reading the whole keyspace for a snapshot, while commands change it.
 
-use crate::base::{Name, Tag};
-use crate::crdt::Key;
-use crate::store::key::KeyRef;
-use crate::store::table::{Keyspace, SHARDS, lock_number};
+use crate::key::KeyRef;
+use crate::table::{Keyspace, SHARDS, lock_number};
+use headcount_base::{Name, Tag};
+use headcount_crdt::Key;
 
 /// Number of keys that are read under one lock.
 const AT_ONCE: usize = 64;

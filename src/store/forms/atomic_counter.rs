@@ -2,9 +2,9 @@
 
 use super::access_error::AccessError;
 use super::rising_counter::RisingCounter;
-use crate::base::Stamp;
-use crate::crdt::Slot;
-use crate::store::locks::sync::{AtomicI64, AtomicU64, Ordering};
+use crate::locks::sync::{AtomicI64, AtomicU64, Ordering};
+use headcount_base::Stamp;
+use headcount_crdt::Slot;
 
 /// Above this sum an add under a shared lock is refused, and the exclusive path with 128-bit sums
 /// takes over. The limit is far enough below 2⁶⁴ that no number of concurrent adds can wrap.

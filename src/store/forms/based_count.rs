@@ -4,8 +4,8 @@ use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin, own_of};
 use super::text::Text;
-use crate::base::{Stamp, Tag};
-use crate::crdt::{Counter, LocalContribution, Slot};
+use headcount_base::{Stamp, Tag};
+use headcount_crdt::{Counter, LocalContribution, Slot};
 use std::hint::black_box;
 
 #[derive(Debug)]

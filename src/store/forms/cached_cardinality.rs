@@ -1,6 +1,6 @@
 //! The cardinality of a HyperLogLog, beside its registers.
 
-use crate::store::locks::sync::{AtomicU64, Ordering};
+use crate::locks::sync::{AtomicU64, Ordering};
 
 const UNKNOWN: u64 = u64::MAX;
 

@@ -1,7 +1,7 @@
 //! The parts of a long text that have changed since the last drain: a log records only these.
 
-use crate::base::{Replica, Stamp};
-use crate::crdt::TextPatch;
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::TextPatch;
 use smallvec::SmallVec;
 use std::ops::Range;
 

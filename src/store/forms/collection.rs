@@ -2,8 +2,8 @@
 
 use super::entry::NEVER_DUE;
 use super::form::Form;
-use crate::base::Replica;
-use crate::crdt::{Collections, Compact, Kind, Members, Value};
+use headcount_base::Replica;
+use headcount_crdt::{Collections, Compact, Kind, Members, Value};
 use std::hint::black_box;
 
 /// A collection with more members takes long to free.

@@ -5,8 +5,8 @@ use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin};
 use super::text::Text;
 use super::whole::Whole;
-use crate::base::Replica;
-use crate::crdt::{Key, Kind, LocalContribution, Visible};
+use headcount_base::Replica;
+use headcount_crdt::{Key, Kind, LocalContribution, Visible};
 use std::hint::black_box;
 
 #[derive(Debug)]

@@ -3,9 +3,9 @@
 use super::form::{Form, Origin, own_of};
 use super::state::State;
 #[cfg(debug_assertions)]
-use crate::base::planted::{self, Bug};
-use crate::base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
-use crate::crdt::{Counter, Kind, LocalContribution, PlainSlot};
+use headcount_base::planted::{self, Bug};
+use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
+use headcount_crdt::{Counter, Kind, LocalContribution, PlainSlot};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A counter that one replica had incremented, and that was deleted.

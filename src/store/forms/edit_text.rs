@@ -4,8 +4,8 @@ use super::entry::{Entry, TextForm};
 use super::flags::ENDS_WITH_TEXT;
 use super::growing_text::Change;
 use super::state::State;
-use crate::base::{Replica, Stamp};
-use crate::crdt::TextPatch;
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::TextPatch;
 
 impl Entry {
     /// Changes the text in the write with this stamp. Returns `None`, and does nothing, if the

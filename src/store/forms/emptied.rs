@@ -3,10 +3,10 @@
 use super::collection::LARGE;
 use super::form::Form;
 use super::state::State;
-use crate::base::Replica;
+use headcount_base::Replica;
 #[cfg(doc)]
-use crate::crdt::Emptied;
-use crate::crdt::{Collections, Kind, Members};
+use headcount_crdt::Emptied;
+use headcount_crdt::{Collections, Kind, Members};
 use std::fmt;
 
 /// An emptied collection of any type.

@@ -8,9 +8,9 @@ use super::form::Form;
 use super::state::{State, with_form};
 use super::text::Text;
 use super::usage::Usage;
-use crate::base::name_table::Named;
-use crate::base::{Name, Replica, ReplicaIndex};
-use crate::crdt::{Deadline, Key, Kind, Tombstones, Write};
+use headcount_base::name_table::Named;
+use headcount_base::{Name, Replica, ReplicaIndex};
+use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 use std::hint::black_box;
 
 /// Due time of an entry in which nothing expires.

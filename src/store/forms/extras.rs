@@ -4,8 +4,8 @@ use super::entry::{Entry, NEVER_DUE};
 use super::flags::ENDS_WITH_TEXT;
 use super::smallest_form::named_writer;
 use super::state::State;
-use crate::base::{Replica, ReplicaIndex, Stamp};
-use crate::crdt::DeadlineRegister;
+use headcount_base::{Replica, ReplicaIndex, Stamp};
+use headcount_crdt::DeadlineRegister;
 use std::ops::{Deref, DerefMut};
 
 /// A deadline, and what the collection of tombstones needs.

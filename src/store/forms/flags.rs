@@ -1,6 +1,6 @@
 //! Flags of an entry, one bit each.
 
-use crate::store::locks::sync::{AtomicU8, Ordering};
+use crate::locks::sync::{AtomicU8, Ordering};
 
 /// A set of flags. A thread that holds the shard shared may raise [`DIRTY`]; all other changes need
 /// the shard exclusively.

@@ -3,8 +3,8 @@
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
 use super::text::Text;
-use crate::base::{Replica, Stamp};
-use crate::crdt::{
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::{
     Collections, Counter, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot, Slot,
 };
 

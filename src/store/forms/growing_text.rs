@@ -4,8 +4,8 @@ use super::access_error::AccessError;
 use super::changed_parts::ChangedParts;
 use super::form::{Form, Origin, plain};
 use super::text::Text;
-use crate::base::{Replica, Stamp, Tag};
-use crate::crdt::{Counter, Plain, TextPatch};
+use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::{Counter, Plain, TextPatch};
 use std::hint::black_box;
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! The elements of a list, in whichever form it is held.
 
-use crate::crdt::{ChunkedValues, Item, Texts};
+use headcount_crdt::{ChunkedValues, Item, Texts};
 use std::vec;
 
 /// An iterator over elements of a list, from either end.

@@ -2,8 +2,8 @@
 
 use super::form::Form;
 use super::state::State;
-use crate::base::Replica;
-use crate::crdt::{Collections, Compact, Kind, LongList, Members};
+use headcount_base::Replica;
+use headcount_crdt::{Collections, Compact, Kind, LongList, Members};
 use std::hint::black_box;
 
 impl State {

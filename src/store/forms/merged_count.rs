@@ -4,9 +4,9 @@ use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin, own_of};
 use super::text::Text;
-use crate::base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
-use crate::base::{Replica, ReplicaIndex, Stamp};
-use crate::crdt::{Counter, LocalContribution, PlainSlot, Register, Slot};
+use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
+use headcount_base::{Replica, ReplicaIndex, Stamp};
+use headcount_crdt::{Counter, LocalContribution, PlainSlot, Register, Slot};
 use smallvec::SmallVec;
 use std::hint::black_box;
 
@@ -186,7 +186,7 @@ fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainSlot),
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crdt::{Collections, DeadlineRegister, Key};
+    use headcount_crdt::{Collections, DeadlineRegister, Key};
 
     const ME: Replica = Replica { node: 1, epoch: 5 };
 

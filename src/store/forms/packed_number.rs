@@ -8,10 +8,10 @@ use super::entry::Entry;
 use super::form::{Form, Origin};
 use super::state::State;
 use super::text::Text;
-use crate::base::codec::{Reader, put_bytes};
-use crate::base::decimal::Decimal;
-use crate::base::{Replica, SlimBytes, Stamp};
-use crate::crdt::{Counter, LocalContribution, LocalFloat, Reading, Visible};
+use headcount_base::codec::{Reader, put_bytes};
+use headcount_base::decimal::Decimal;
+use headcount_base::{Replica, SlimBytes, Stamp};
+use headcount_crdt::{Counter, LocalContribution, LocalFloat, Reading, Visible};
 use smallvec::SmallVec;
 use std::hint::black_box;
 

@@ -4,9 +4,9 @@ use super::access_error::AccessError;
 use super::atomic_counter::{SHARED_STEP_MAX, SHARED_SUM_MAX, SharedCounter};
 use super::form::{Form, Origin, own_of, plain};
 use super::text::Text;
-use crate::base::Stamp;
-use crate::crdt::{Counter, LocalContribution, Plain, PlainSlot, Slot};
-use crate::store::locks::sync::{AtomicI64, Ordering};
+use crate::locks::sync::{AtomicI64, Ordering};
+use headcount_base::Stamp;
+use headcount_crdt::{Counter, LocalContribution, Plain, PlainSlot, Slot};
 
 /// A counter that this replica alone has changed, and only incremented: its value is all that was
 /// added.

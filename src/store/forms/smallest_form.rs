@@ -10,9 +10,9 @@ use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::state::State;
-use crate::base::number::parse_i64;
-use crate::base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
-use crate::crdt::{Collections, Counter, DeadlineRegister, Key, Plain, PlainSlot, Slot};
+use headcount_base::number::parse_i64;
+use headcount_base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
+use headcount_crdt::{Collections, Counter, DeadlineRegister, Key, Plain, PlainSlot, Slot};
 
 /// A key in its smallest form, as entries hold it.
 pub struct Compacted {

@@ -3,8 +3,8 @@
 use super::access_error::AccessError;
 use super::form::{Form, Origin, plain};
 use super::text::Text;
-use crate::base::{SlimBytes, Stamp, Tag};
-use crate::crdt::{Counter, Plain};
+use headcount_base::{SlimBytes, Stamp, Tag};
+use headcount_crdt::{Counter, Plain};
 use std::hint::black_box;
 
 const STAMP_BYTES: usize = 8;

@@ -13,8 +13,8 @@ use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::stamped_text::StampedText;
 use super::whole::Whole;
-use crate::base::{ShortStamp, Stamp};
-use crate::crdt::{
+use headcount_base::{ShortStamp, Stamp};
+use headcount_crdt::{
     Collections, Compact, Emptied, Key, Kind, LongList, MemberDeadline, Members, Value, Write,
     for_collection_types,
 };

@@ -1,6 +1,6 @@
 //! The visible text of a string or counter.
 
-use crate::crdt::Visible;
+use headcount_crdt::Visible;
 use std::ops::{Deref, Range};
 
 /// A string value as a reader sees it.

@@ -5,7 +5,7 @@
 //! an access. The other bits are the time of the last access under every policy, so both survive a
 //! change of the policy.
 
-use crate::config::Config;
+use headcount_config::Config;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// What the access clock shows when the node starts: five years, of the thirteen that it can
@@ -140,7 +140,7 @@ pub struct AccessClock {
 }
 
 impl AccessClock {
-    pub(in crate::store) fn new(started_ms: u64) -> AccessClock {
+    pub(crate) fn new(started_ms: u64) -> AccessClock {
         AccessClock { started_ms, lfu: LfuSettings::default() }
     }
 
@@ -154,7 +154,7 @@ impl AccessClock {
         }));
     }
 
-    pub(in crate::store) fn time(&self, now_ms: u64) -> AccessTime {
+    pub(crate) fn time(&self, now_ms: u64) -> AccessTime {
         let since_start =
             (u64::from(START_TENTHS) * 100).saturating_add(now_ms).saturating_sub(self.started_ms);
         let tenths = u32::try_from(since_start / 100).unwrap_or(u32::MAX);

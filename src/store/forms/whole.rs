@@ -4,7 +4,7 @@ use super::access_error::AccessError;
 use super::cached_cardinality::CachedCardinality;
 use super::form::{Form, Origin};
 use super::text::Text;
-use crate::crdt::{Key, Kind, LocalContribution};
+use headcount_crdt::{Key, Kind, LocalContribution};
 use std::hint::black_box;
 
 #[derive(Debug)]

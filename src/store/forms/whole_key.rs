@@ -7,8 +7,8 @@ use super::form::{Form, Origin};
 use super::smallest_form::{Compacted, atomic_counter_of, compact};
 use super::state::{State, with_form};
 use super::whole::Whole;
-use crate::base::{Name, Replica, Stamp, Tag};
-use crate::crdt::{Counter, DeadlineRegister, Key, LocalContribution, Plain, Tombstones, Write};
+use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_crdt::{Counter, DeadlineRegister, Key, LocalContribution, Plain, Tombstones, Write};
 
 impl Entry {
     /// The whole state of the key, as it is sent to peers.
@@ -77,7 +77,7 @@ impl Entry {
 
     /// A part of the state of an entry that holds a large collection ([`Members::part_from`]).
     ///
-    /// [`Members::part_from`]: crate::crdt::Members::part_from
+    /// [`Members::part_from`]: headcount_crdt::Members::part_from
     pub fn part_from(&self, place: Option<u64>, count: usize, me: Replica) -> Option<(Key, u64)> {
         let members = self.state.members().filter(|members| members.len() > count)?;
         let (part, next) = members.part_from(place, count)?;

@@ -97,10 +97,7 @@ impl LockManager {
         held.map(|_shared| ScriptsBlocked { _shared })
     }
 
-    pub(in crate::store) fn block_scripts_within(
-        &self,
-        wait: WaitPolicy,
-    ) -> Option<ScriptsBlocked<'_>> {
+    pub(crate) fn block_scripts_within(&self, wait: WaitPolicy) -> Option<ScriptsBlocked<'_>> {
         self.read(&self.scripts, wait).map(|_shared| ScriptsBlocked { _shared })
     }
 
@@ -123,7 +120,7 @@ impl LockManager {
     }
 
     /// Takes the script lock exclusively, for a script.
-    pub(in crate::store) fn begin_script(&self, wait: WaitPolicy) -> Option<ScriptLockGuard<'_>> {
+    pub(crate) fn begin_script(&self, wait: WaitPolicy) -> Option<ScriptLockGuard<'_>> {
         let _held = self.write(&self.scripts, wait)?;
         self.runs_script.store(true, Ordering::Release);
         Some(ScriptLockGuard::Exclusive { _held })
@@ -131,42 +128,39 @@ impl LockManager {
 
     /// Notes that a script has released its keys for good. The caller has called
     /// [`LockManager::lock_release`] and releases the script lock afterwards.
-    pub(in crate::store) fn end_script(&self) {
+    pub(crate) fn end_script(&self) {
         self.runs_script.store(false, Ordering::Release);
     }
 
-    pub(in crate::store) fn runs_script(&self) -> bool {
+    pub(crate) fn runs_script(&self) -> bool {
         self.runs_script.load(Ordering::Acquire)
     }
 
     /// Keeps a script from releasing keys while a drain runs beside it, and the other way round.
-    pub(in crate::store) fn lock_release(&self) -> MutexGuard<'_, ()> {
+    pub(crate) fn lock_release(&self) -> MutexGuard<'_, ()> {
         self.releasing.lock()
     }
 
     /// Registers a command on several keys, until the result is dropped. Returns `None` if the
     /// policy is to give up.
-    pub(in crate::store) fn enter_multi_key(
-        &self,
-        wait: WaitPolicy,
-    ) -> Option<RwLockReadGuard<'_, ()>> {
+    pub(crate) fn enter_multi_key(&self, wait: WaitPolicy) -> Option<RwLockReadGuard<'_, ()>> {
         self.read(&self.multi_key, wait)
     }
 
     /// Waits for commands on several keys to end, and blocks further ones until the result is
     /// dropped.
-    pub(in crate::store) fn block_multi_key(&self) -> RwLockWriteGuard<'_, ()> {
+    pub(crate) fn block_multi_key(&self) -> RwLockWriteGuard<'_, ()> {
         self.multi_key.write()
     }
 
     /// Keeps other threads from creating databases until the result is dropped.
-    pub(in crate::store) fn block_new_databases(&self) -> MutexGuard<'_, ()> {
+    pub(crate) fn block_new_databases(&self) -> MutexGuard<'_, ()> {
         self.new_databases.lock()
     }
 
     /// Locks any lock shared. Returns `None` if the policy is to give up.
     #[inline]
-    pub(in crate::store) fn read<'k, T>(
+    pub(crate) fn read<'k, T>(
         &self,
         lock: &'k RwLock<T>,
         wait: WaitPolicy,
@@ -176,7 +170,7 @@ impl LockManager {
 
     /// Locks any lock exclusively. Returns `None` if the policy is to give up.
     #[inline]
-    pub(in crate::store) fn write<'k, T>(
+    pub(crate) fn write<'k, T>(
         &self,
         lock: &'k RwLock<T>,
         wait: WaitPolicy,

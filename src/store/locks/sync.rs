@@ -1,5 +1,5 @@
 //! Locks and atomics of the store's shared data. With the feature `model` they are replaced by
-//! versions whose interleavings `tests/model.rs` chooses, and which work only under its scheduler.
+//! versions whose interleavings `tests/simulation/model.rs` chooses, and which work only under its scheduler.
 
 #[cfg(not(feature = "model"))]
 pub use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};

@@ -1,9 +1,9 @@
 //! Events of keys and lookups of missing ones, as commands report them.
 
 use super::keys::Keys;
-use crate::base::Name;
-use crate::config::EventClasses;
-use crate::store::key::KeyRef;
+use crate::key::KeyRef;
+use headcount_base::Name;
+use headcount_config::EventClasses;
 
 impl Keys<'_> {
     /// Publishes an event of a key that the scope holds, if `notify-keyspace-events` includes its
@@ -34,14 +34,14 @@ impl Keys<'_> {
     }
 
     /// Publishes the event `new`, unless the key replaces another one.
-    pub(in crate::store) fn notify_new(&self, key: KeyRef<'_>) {
+    pub(crate) fn notify_new(&self, key: KeyRef<'_>) {
         if !self.replaces {
             self.notify(EventClasses::NEW, "new", key);
         }
     }
 
     /// Notes a lookup of a missing key. It is published once the command is known to be a read.
-    pub(in crate::store) fn note_miss(&self, key: KeyRef<'_>) {
+    pub(crate) fn note_miss(&self, key: KeyRef<'_>) {
         if self.keyspace.observed.wants(EventClasses::KEY_MISS.0).is_some() {
             self.missed.borrow_mut().push((key.db, Name::from_slice(key.name)));
         }

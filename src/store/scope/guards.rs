@@ -1,9 +1,9 @@
 //! The locked shards of a scope.
 
 use super::keys::Mode;
-use crate::store::locks::WaitPolicy;
-use crate::store::locks::sync::{RwLockReadGuard, RwLockWriteGuard};
-use crate::store::table::{Keyspace, Shard};
+use crate::locks::WaitPolicy;
+use crate::locks::sync::{RwLockReadGuard, RwLockWriteGuard};
+use crate::table::{Keyspace, Shard};
 
 /// A locked shard.
 pub enum Guard<'k> {

@@ -7,13 +7,13 @@
 
 use super::guards::{Guard, Guards};
 use super::outcome::Outcome;
-use crate::base::{Name, Replica};
-use crate::crdt::{Deadline, Kind, Write};
-use crate::store::forms::{AccessError, Entry, State, VISIBLE};
-use crate::store::key::KeyRef;
-use crate::store::locks::ScriptLockGuard;
-use crate::store::locks::sync::RwLockReadGuard;
-use crate::store::table::{AT_ONCE, Account, Garbage, Keyspace, Shard, load_entries};
+use crate::forms::{AccessError, Entry, State, VISIBLE};
+use crate::key::KeyRef;
+use crate::locks::ScriptLockGuard;
+use crate::locks::sync::RwLockReadGuard;
+use crate::table::{AT_ONCE, Account, Garbage, Keyspace, Shard, load_entries};
+use headcount_base::{Name, Replica};
+use headcount_crdt::{Deadline, Kind, Write};
 use std::cell::{Cell, RefCell};
 
 /// How a scope locks its shards.
@@ -32,8 +32,8 @@ pub(super) enum Afterwards {
 
 /// Locked access to keys.
 pub struct Keys<'k> {
-    pub(in crate::store) keyspace: &'k Keyspace,
-    pub(in crate::store) now_ms: u64,
+    pub(crate) keyspace: &'k Keyspace,
+    pub(crate) now_ms: u64,
     /// CLIENT NO-TOUCH: reads and writes do not count as accesses for LRU and LFU.
     pub no_touch: bool,
     /// Id of the client that runs the command; 0 if there is none.
@@ -41,31 +41,31 @@ pub struct Keys<'k> {
     hits: Cell<u32>,
     misses: Cell<u32>,
     /// Whether the scope has changed anything that users see.
-    pub(in crate::store) has_changed: Cell<bool>,
+    pub(crate) has_changed: Cell<bool>,
     /// Missing keys that were looked up, recorded only while `keymiss` events are enabled.
-    pub(in crate::store) missed: RefCell<Vec<(u16, Name)>>,
+    pub(crate) missed: RefCell<Vec<(u16, Name)>>,
     /// Whether a key inserted now replaces an old one, so that it causes no `new` event.
-    pub(in crate::store) replaces: bool,
+    pub(crate) replaces: bool,
     /// Whether to hide changes from clients that watch or cache the keys.
-    pub(in crate::store) is_quiet: bool,
+    pub(crate) is_quiet: bool,
     /// The replica of a guest for which bits and registers are written now.
-    pub(in crate::store) cell_writer: Option<Replica>,
-    pub(in crate::store) guards: Guards<'k>,
+    pub(crate) cell_writer: Option<Replica>,
+    pub(crate) guards: Guards<'k>,
     /// Held by a command on several keys. So one drain takes all of its writes, and it sees all or
     /// nothing of what a peer wrote together.
-    pub(in crate::store) multi_key: Option<RwLockReadGuard<'k, ()>>,
+    pub(crate) multi_key: Option<RwLockReadGuard<'k, ()>>,
     /// Held by a scope that may lock several shards; released last.
-    pub(in crate::store) script_guard: Option<ScriptLockGuard<'k>>,
+    pub(crate) script_guard: Option<ScriptLockGuard<'k>>,
     /// Large removed values, freed after the locks are released.
-    pub(in crate::store) trash: Vec<Garbage>,
+    pub(crate) trash: Vec<Garbage>,
     /// Whether a background thread frees `trash`.
     frees_later: bool,
     /// Whether expired members of a key are still to be purged, so that the scope must not be used.
-    pub(in crate::store) is_behind: bool,
+    pub(crate) is_behind: bool,
 }
 
 impl<'k> Keys<'k> {
-    pub(in crate::store) fn new(
+    pub(crate) fn new(
         keyspace: &'k Keyspace,
         guards: Guards<'k>,
         script_guard: Option<ScriptLockGuard<'k>>,
@@ -228,7 +228,7 @@ impl<'k> Keys<'k> {
 
     /// The entry of a visible key. Panics if the scope does not hold the key, which must not be
     /// mistaken for a missing key.
-    pub(in crate::store) fn entry(&self, key: KeyRef<'_>) -> Result<Option<&Entry>, AccessError> {
+    pub(crate) fn entry(&self, key: KeyRef<'_>) -> Result<Option<&Entry>, AccessError> {
         let Some(guard) = self.guard(key) else {
             assert!(self.guards.is_empty(), "a command reads a key that its row does not name");
             return Ok(None);
@@ -250,10 +250,7 @@ impl<'k> Keys<'k> {
     }
 
     /// As [`Keys::entry`], for a read or write of the value, which counts as an access.
-    pub(in crate::store) fn entry_touched(
-        &self,
-        key: KeyRef<'_>,
-    ) -> Result<Option<&Entry>, AccessError> {
+    pub(crate) fn entry_touched(&self, key: KeyRef<'_>) -> Result<Option<&Entry>, AccessError> {
         let entry = self.entry(key)?;
         self.note_lookup(key, entry.is_some());
         if let Some(entry) = entry
@@ -278,13 +275,13 @@ impl<'k> Keys<'k> {
     }
 
     /// Whether this scope may change `key`.
-    pub(in crate::store) fn is_exclusive(&self, key: KeyRef<'_>) -> bool {
+    pub(crate) fn is_exclusive(&self, key: KeyRef<'_>) -> bool {
         matches!(self.guard(key), Some(Guard::Exclusive(_)))
     }
 
     /// Changes an existing entry, visible or not, after purging its expired data, and removes the
     /// entry if nothing remains. The [`Outcome`] of `change` tells whether users see a difference.
-    pub(in crate::store) fn change<R: Outcome>(
+    pub(crate) fn change<R: Outcome>(
         &mut self,
         key: KeyRef<'_>,
         change: impl FnOnce(&mut Entry, &Write) -> R,
@@ -334,18 +331,12 @@ impl<'k> Keys<'k> {
     }
 
     /// Whether the writes of this scope have to be drained together.
-    pub(in crate::store) fn groups_writes(&self) -> bool {
+    pub(crate) fn groups_writes(&self) -> bool {
         self.multi_key.is_some() || self.is_of_script() && self.keyspace.keeps_history()
     }
 
     /// Inserts an entry for a key that has none.
-    pub(in crate::store) fn put_new(
-        &mut self,
-        key: KeyRef<'_>,
-        state: State,
-        ends: Deadline,
-        write: &Write,
-    ) {
+    pub(crate) fn put_new(&mut self, key: KeyRef<'_>, state: State, ends: Deadline, write: &Write) {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let mut entry = keyspace.new_entry(key.name, state);
         entry.write_ends(write, ends);
@@ -356,7 +347,7 @@ impl<'k> Keys<'k> {
         self.insert(key, entry);
     }
 
-    pub(in crate::store) fn insert(&mut self, key: KeyRef<'_>, mut entry: Entry) {
+    pub(crate) fn insert(&mut self, key: KeyRef<'_>, mut entry: Entry) {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
         let shard = self.shard_by_lock(lock);
@@ -378,7 +369,7 @@ impl<'k> Keys<'k> {
 
     /// Marks an entry as dirty before it is changed with its shard locked shared.
     #[inline]
-    pub(in crate::store) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) {
+    pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) {
         if self.keyspace.is_unmarked(entry)
             && let Some(guard) = self.guard(key)
         {
@@ -410,7 +401,7 @@ impl<'k> Keys<'k> {
     }
 
     /// The shard of a key that this scope holds exclusively.
-    pub(in crate::store) fn shard_mut(&mut self, key: KeyRef<'_>) -> &mut Shard {
+    pub(crate) fn shard_mut(&mut self, key: KeyRef<'_>) -> &mut Shard {
         let lock = self.keyspace.lock_of(key);
         self.shard_by_lock(lock)
     }
@@ -420,7 +411,7 @@ impl<'k> Keys<'k> {
     /// # Panics
     /// Panics if the scope does not hold it so: the command's table row is wrong. Nothing has been
     /// changed by then, and the dispatcher answers the client.
-    pub(in crate::store) fn shard_by_lock(&mut self, lock: u32) -> &mut Shard {
+    pub(crate) fn shard_by_lock(&mut self, lock: u32) -> &mut Shard {
         match self.guards.get_mut(lock) {
             Some(Guard::Exclusive(guard)) => guard,
             Some(Guard::Shared(_)) => panic!("a command changes a key that its row only reads"),
@@ -431,7 +422,7 @@ impl<'k> Keys<'k> {
     /// Reads a shard. A scope without locks locks each shard while it reads it. A scope with locks
     /// must not wait for further ones, or two scopes could deadlock. To it, other shards appear
     /// empty, such as those of a database that came into use after the scope was opened.
-    pub(in crate::store) fn with_shard<R>(&self, lock: u32, look: impl FnOnce(&Shard) -> R) -> R {
+    pub(crate) fn with_shard<R>(&self, lock: u32, look: impl FnOnce(&Shard) -> R) -> R {
         match self.guards.get(lock) {
             Some(guard) => look(guard.shard()),
             None if self.guards.is_empty() => look(&self.keyspace.shard(lock).read()),

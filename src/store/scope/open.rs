@@ -3,9 +3,9 @@
 
 use super::guards::Guards;
 use super::keys::{Keys, Mode};
-use crate::store::key::KeyRef;
-use crate::store::locks::{ScriptLockGuard, ScriptsBlocked, WaitPolicy};
-use crate::store::table::{ChangeHistory, Keyspace, Shard};
+use crate::key::KeyRef;
+use crate::locks::{ScriptLockGuard, ScriptsBlocked, WaitPolicy};
+use crate::table::{ChangeHistory, Keyspace, Shard};
 use smallvec::SmallVec;
 
 /// Number of keys of a command that its pipeline has prefetched before.
@@ -266,7 +266,7 @@ impl Keys<'_> {
 
     /// Locks more shards exclusively, in any order. The caller makes sure that no other thread
     /// waits for a second shard meanwhile.
-    pub(in crate::store) fn lock_shards(&mut self, locks: impl Iterator<Item = u32>) {
+    pub(crate) fn lock_shards(&mut self, locks: impl Iterator<Item = u32>) {
         locks.for_each(|lock| self.guards.add(self.keyspace, lock));
     }
 
@@ -277,7 +277,7 @@ impl Keys<'_> {
     }
 
     /// Releases the keys of a script, which either `ends` or continues with other keys.
-    pub(in crate::store) fn release_script(&mut self, ends: bool) {
+    pub(crate) fn release_script(&mut self, ends: bool) {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.keeps_history().then(|| keyspace.locks.lock_release());
         self.guards.release();
@@ -294,7 +294,7 @@ impl Keys<'_> {
 
     /// As [`Keys::purge_opened`], but purges at most [`PURGE_STEP`] members. Returns whether more
     /// have expired.
-    pub(in crate::store) fn purge_opened_step(&mut self, key: KeyRef<'_>) -> bool {
+    pub(crate) fn purge_opened_step(&mut self, key: KeyRef<'_>) -> bool {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let shard = self.shard_mut(key);
         let is_past =

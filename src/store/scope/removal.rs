@@ -1,12 +1,12 @@
 //! Removing keys together with everything that is known of them, if no peer needs a tombstone
-//! ([`removals`](crate::store::table::removals)).
+//! ([`removals`](crate::table::removals)).
 
 use super::keys::{Afterwards, Keys};
-use crate::base::Name;
-use crate::crdt::{Compact, MemberRemoval, Tombstones, Value};
-use crate::store::forms::Entry;
-use crate::store::key::KeyRef;
-use crate::store::table::{Garbage, Removal};
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::table::{Garbage, Removal};
+use headcount_base::Name;
+use headcount_crdt::{Compact, MemberRemoval, Tombstones, Value};
 use smallvec::SmallVec;
 
 /// What a log has to record because a small collection has lost members without tombstones.
@@ -47,12 +47,12 @@ impl LoggedRemovals {
 
 impl<'k> Keys<'k> {
     /// Whether keys can be removed together with everything that is known of them.
-    pub(in crate::store) fn needs_no_tombstones(&self) -> bool {
+    pub(crate) fn needs_no_tombstones(&self) -> bool {
         !self.keyspace.keeps_history() || self.keyspace.logs_deletions_by_name(self.now_ms)
     }
 
     /// Takes out an entry, and notes its name for the log if there is one.
-    pub(in crate::store) fn take_entry(&mut self, key: KeyRef<'_>) -> Option<Entry> {
+    pub(crate) fn take_entry(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let (keyspace, lock) = (self.keyspace, self.keyspace.lock_of(key));
         let shard = self.shard_by_lock(lock);
         let entry = shard.remove(key.hash, key.name)?;
@@ -85,7 +85,7 @@ impl<'k> Keys<'k> {
     }
 
     /// Takes out an entry that is deleted or gets another name.
-    pub(in crate::store) fn take_deleted(&mut self, key: KeyRef<'_>) -> Option<Entry> {
+    pub(crate) fn take_deleted(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let entry = self.take_entry(key)?;
         if self.keyspace.keeps_history() {
             self.note_deletion(self.keyspace.lock_of(key));
@@ -94,7 +94,7 @@ impl<'k> Keys<'k> {
     }
 
     /// Deletes a key without a tombstone. Returns whether users saw it.
-    pub(in crate::store) fn remove(&mut self, key: KeyRef<'_>) -> bool {
+    pub(crate) fn remove(&mut self, key: KeyRef<'_>) -> bool {
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
         let Some(entry) = self.take_deleted(key) else { return false };
         let visible = entry.seen(me, now_ms).is_some();
@@ -109,7 +109,7 @@ impl<'k> Keys<'k> {
 
     /// Deletes a key that gets another value. Returns whether users saw it. The command promises
     /// nothing about the memory of the old value, so a large one is freed on the background thread.
-    pub(in crate::store) fn vacate(&mut self, key: KeyRef<'_>) -> bool {
+    pub(crate) fn vacate(&mut self, key: KeyRef<'_>) -> bool {
         let was_visible = self.delete_before(key, Afterwards::IsWritten);
         if self.has_garbage() {
             self.free_later();
@@ -119,20 +119,20 @@ impl<'k> Keys<'k> {
 
     /// Removes what is left of a key that users do not see any more, unless tombstones are needed.
     #[cold]
-    pub(in crate::store) fn drop_remains(&mut self, key: KeyRef<'_>) {
+    pub(crate) fn drop_remains(&mut self, key: KeyRef<'_>) {
         if self.needs_no_tombstones() {
             drop(self.take_deleted(key));
         }
     }
 
-    pub(in crate::store) fn new_removals(&self) -> LoggedRemovals {
+    pub(crate) fn new_removals(&self) -> LoggedRemovals {
         let keyspace = self.keyspace;
         let is_allowed = keyspace.keeps_history() && keyspace.logs_deletions_by_name(self.now_ms);
         LoggedRemovals { is_allowed, ..LoggedRemovals::default() }
     }
 
     /// Runs `edit`, which may remove members of a key without tombstones if that can be logged.
-    pub(in crate::store) fn log_removals<R>(
+    pub(crate) fn log_removals<R>(
         &mut self,
         key: KeyRef<'_>,
         edit: impl FnOnce(&mut Self, &mut LoggedRemovals) -> R,
@@ -154,7 +154,7 @@ impl<'k> Keys<'k> {
 
     /// Moves a visible key to another name, in place of the key of that name. Returns false if
     /// there is no such key.
-    pub(in crate::store) fn relocate(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
+    pub(crate) fn relocate(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
         self.purge_expired(from);
         if self.exists(from) != Ok(true) {
             return false;
@@ -166,7 +166,7 @@ impl<'k> Keys<'k> {
     }
 
     /// Inserts an entry that was taken from another name, in place of the key of this name.
-    pub(in crate::store) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry) {
+    pub(crate) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry) {
         self.vacate(to);
         if self.keyspace.keeps_history() {
             // Even if there was no entry, the log may have a later tombstone of that name.
@@ -177,7 +177,7 @@ impl<'k> Keys<'k> {
     }
 
     /// Removes all keys of a shard at once.
-    pub(in crate::store) fn flush_shard(&mut self, lock: u32) {
+    pub(crate) fn flush_shard(&mut self, lock: u32) {
         let keyspace = self.keyspace;
         let shard = self.shard_by_lock(lock);
         if shard.len() == 0 {

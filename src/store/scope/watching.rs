@@ -1,9 +1,9 @@
 //! Watching keys (WATCH), and waiting for them (BLPOP).
 
 use super::keys::Keys;
-use crate::store::forms::AccessError;
-use crate::store::key::KeyRef;
-use crate::store::watchers::{BlockedOperation, Requester, Waiter, Watch, WatchedKey, Watcher};
+use crate::forms::AccessError;
+use crate::key::KeyRef;
+use crate::watchers::{BlockedOperation, Requester, Waiter, Watch, WatchedKey, Watcher};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -71,13 +71,13 @@ impl Keys<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Replica;
-    use crate::crdt::End;
-    use crate::resp::{Protocol, Words};
-    use crate::store::scope::keys::Mode;
-    use crate::store::scope::open::Scope;
-    use crate::store::table::{ChangeHistory, Keyspace};
-    use crate::store::watchers::{BlockedOperation, Requester};
+    use crate::scope::keys::Mode;
+    use crate::scope::open::Scope;
+    use crate::table::{ChangeHistory, Keyspace};
+    use crate::watchers::{BlockedOperation, Requester};
+    use headcount_base::Replica;
+    use headcount_crdt::End;
+    use headcount_resp::{Protocol, Words};
 
     #[test]
     fn what_a_script_holds_is_forgotten_later() {

@@ -2,39 +2,33 @@
 
 use super::keyspace::Keyspace;
 use super::shard::Account;
-use crate::base::{Replica, Tag};
-use crate::crdt::Write;
-use crate::store::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
-use crate::store::key::TOKENS;
+use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
+use crate::key::TOKENS;
+use headcount_base::{Replica, Tag};
+use headcount_crdt::Write;
 use std::sync::atomic::Ordering;
 
 impl Keyspace {
     /// Creates a write of this node with a new stamp.
-    pub(in crate::store) fn write(&self, now_ms: u64) -> Write {
+    pub(crate) fn write(&self, now_ms: u64) -> Write {
         let tag = Tag::new(self.clock.stamp(now_ms), self.me());
         Write { now_ms, tag, tombstones: self.tombstones() }
     }
 
     /// Creates an entry for a key that has none.
-    pub(in crate::store) fn new_entry(&self, name: &[u8], state: State) -> Entry {
+    pub(crate) fn new_entry(&self, name: &[u8], state: State) -> Entry {
         Entry::new(name, state)
     }
 
     /// Whether the entry can be removed, because it is invisible and no tombstones are retained.
-    pub(in crate::store) fn is_gone(&self, entry: &Entry, now_ms: u64) -> bool {
+    pub(crate) fn is_gone(&self, entry: &Entry, now_ms: u64) -> bool {
         !self.keeps_history() && entry.kind(now_ms).is_none()
     }
 
     /// Updates flags and tombstones of an entry after a change at `now_ms`. `before` is what its
     /// shard had counted about the entry before the change. The caller continues with
     /// [`Shard::note_change`](super::shard::Shard::note_change).
-    pub(in crate::store) fn account(
-        &self,
-        db: u16,
-        entry: &mut Entry,
-        before: &Account,
-        now_ms: u64,
-    ) {
+    pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &Account, now_ms: u64) {
         if db == TOKENS {
             self.note_replies(entry, now_ms);
         }
@@ -59,7 +53,7 @@ impl Keyspace {
 
     /// Schedules the key for collection after the current GC epoch. `is_new` means that it gained a
     /// tombstone other than removed members.
-    pub(in crate::store) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool) {
+    pub(crate) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool) {
         let gc_epoch = self.gc_epoch();
         if is_new {
             entry.set_renewed(gc_epoch.0);

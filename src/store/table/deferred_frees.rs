@@ -3,7 +3,7 @@
 
 use super::keyspace::Keyspace;
 use super::shard::Shard;
-use crate::store::forms::Entry;
+use crate::forms::Entry;
 use crossbeam::queue::ArrayQueue;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -25,7 +25,7 @@ pub struct DeferredFrees {
 
 impl Keyspace {
     /// Leaves removed data to the background thread.
-    pub(in crate::store) fn free_later(&self, garbage: Vec<Garbage>) {
+    pub(crate) fn free_later(&self, garbage: Vec<Garbage>) {
         if !garbage.is_empty() {
             self.deferred_frees.take(garbage);
         }
@@ -40,7 +40,7 @@ impl Default for DeferredFrees {
 
 impl DeferredFrees {
     /// Queues removed data, or frees it at once if the queue is full.
-    pub(in crate::store) fn take(&self, garbage: Vec<Garbage>) {
+    pub(crate) fn take(&self, garbage: Vec<Garbage>) {
         drop(self.waiting.push(garbage));
     }
 

@@ -2,11 +2,11 @@
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, lock_number};
-use crate::base::hash::hash_name;
-use crate::base::{Name, key_slot};
-use crate::store::forms::{DIRTY, Entry};
-use crate::store::key::{KeyRef, is_hidden};
-use crate::store::table::SlotSet;
+use crate::forms::{DIRTY, Entry};
+use crate::key::{KeyRef, is_hidden};
+use crate::table::SlotSet;
+use headcount_base::hash::hash_name;
+use headcount_base::{Name, key_slot};
 
 impl Keyspace {
     /// Removes the keys of some slots with all that is known of them, and leaves no tombstones.

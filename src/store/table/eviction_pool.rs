@@ -1,7 +1,7 @@
 //! What eviction remembers from one call to the next, above all the best keys to evict.
 
-use crate::base::Name;
-use crate::config::MaxmemoryPolicy;
+use headcount_base::Name;
+use headcount_config::MaxmemoryPolicy;
 use parking_lot::Mutex;
 use std::sync::atomic::AtomicU64;
 
@@ -17,9 +17,9 @@ pub struct Candidate {
 /// What eviction remembers from one call to the next.
 #[derive(Debug, Default)]
 pub struct EvictionState {
-    pub(in crate::store) pool: Mutex<Pool>,
+    pub(crate) pool: Mutex<Pool>,
     /// When no candidate was found last, and under which policy.
-    pub(in crate::store) exhausted_at: AtomicU64,
+    pub(crate) exhausted_at: AtomicU64,
 }
 
 /// The best candidates of all samples so far, as in Redis: the best of one small sample is a poor

@@ -13,10 +13,10 @@ use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};
 use super::shard::{Account, Shard};
 use super::stats::Counts;
-use crate::config::EventClasses;
-use crate::crdt::Kind;
-use crate::store::forms::{DIRTY, Entry, PAST, VISIBLE};
-use crate::store::key::KeyRef;
+use crate::forms::{DIRTY, Entry, PAST, VISIBLE};
+use crate::key::KeyRef;
+use headcount_config::EventClasses;
+use headcount_crdt::Kind;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl ExpirySweep {
     }
 
     #[inline]
-    pub(in crate::store) fn is_paused(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_paused(&self, now_ms: u64) -> bool {
         self.paused_until_ms.load(Ordering::Relaxed) > now_ms
     }
 }
@@ -96,7 +96,7 @@ impl Keyspace {
         self.locks_in_use().map(|lock| self.shard(lock).read().expiry_queue_bytes()).sum()
     }
 
-    pub(in crate::store) fn expire_shard(&self, lock: u32, now_ms: u64, budget: usize) -> usize {
+    pub(crate) fn expire_shard(&self, lock: u32, now_ms: u64, budget: usize) -> usize {
         let mut done = 0;
         while done < budget {
             // Most shards have nothing due, and a shared lock is enough to find that out.
@@ -143,7 +143,7 @@ impl Keyspace {
     }
 
     /// Purges the expired data of an entry, and removes the entry if nothing has to be kept of it.
-    pub(in crate::store) fn purge_expired(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
+    pub(crate) fn purge_expired(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
         self.purge_with(shard, key, now_ms, |entry| {
             entry.purge_members(self.me(), now_ms, self.tombstones())
         });
@@ -151,12 +151,7 @@ impl Keyspace {
 
     /// Purges expired data of a key, of which at most [`PURGE_STEP`] members. Returns whether more
     /// have expired.
-    pub(in crate::store) fn purge_step(
-        &self,
-        shard: &mut Shard,
-        key: KeyRef<'_>,
-        now_ms: u64,
-    ) -> bool {
+    pub(crate) fn purge_step(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) -> bool {
         let purged = self.purge_with(shard, key, now_ms, |entry| {
             entry.purge_some_members(self.me(), now_ms, self.tombstones(), PURGE_STEP)
         });
@@ -182,7 +177,7 @@ impl Keyspace {
     /// it purged. Returns that number, or `None` if nothing was due.
     ///
     /// Expiry is not reported to peers, because they have clocks of their own.
-    pub(in crate::store) fn purge_with(
+    pub(crate) fn purge_with(
         &self,
         shard: &mut Shard,
         key: KeyRef<'_>,

@@ -1,7 +1,7 @@
 //! Who has to learn of a node's changes, and so what it remembers of them.
 
 use super::keyspace::Keyspace;
-use crate::crdt::{GcEpoch, Tombstones};
+use headcount_crdt::{GcEpoch, Tombstones};
 use std::sync::atomic::Ordering;
 
 /// The history that a node keeps of its keys.
@@ -32,7 +32,7 @@ impl Keyspace {
 
     /// Whether the log or peers have to learn of changes and deletions.
     #[inline]
-    pub(in crate::store) fn keeps_history(&self) -> bool {
+    pub(crate) fn keeps_history(&self) -> bool {
         self.history.load(Ordering::Relaxed) != NONE
     }
 
@@ -44,19 +44,19 @@ impl Keyspace {
 
     /// Keeps a history for the log from now on, on a node that had none. The caller holds all
     /// shards exclusively.
-    pub(in crate::store) fn begin_history(&self) {
+    pub(crate) fn begin_history(&self) {
         self.history.store(LOGGED, Ordering::Relaxed);
     }
 
     /// What a write does with the data that it deletes.
-    pub(in crate::store) fn tombstones(&self) -> Tombstones {
+    pub(crate) fn tombstones(&self) -> Tombstones {
         match self.keeps_history() {
             true => Tombstones::Keep(self.gc_epoch()),
             false => Tombstones::Drop,
         }
     }
 
-    pub(in crate::store) fn gc_epoch(&self) -> GcEpoch {
+    pub(crate) fn gc_epoch(&self) -> GcEpoch {
         GcEpoch(self.gc_epoch.load(Ordering::SeqCst))
     }
 }

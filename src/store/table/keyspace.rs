@@ -11,14 +11,14 @@ use super::retried::Retried;
 use super::shard::Shard;
 use super::slots::SlotDigests;
 use super::stats::{Counts, DatabaseStats, KeyspaceStats};
-use crate::base::clock::Clock;
-use crate::base::{Name, Replica, Stamp};
-use crate::store::forms::{AccessClock, Entry, NEVER_DUE, VISIBLE};
-use crate::store::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
-use crate::store::locks::LockManager;
-use crate::store::locks::sync::{self, RwLock};
-use crate::store::watchers::{LeftBehind, Observed, Wakeups};
+use crate::forms::{AccessClock, Entry, NEVER_DUE, VISIBLE};
+use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
+use crate::locks::LockManager;
+use crate::locks::sync::{self, RwLock};
+use crate::watchers::{LeftBehind, Observed, Wakeups};
 use crossbeam::utils::CachePadded;
+use headcount_base::clock::Clock;
+use headcount_base::{Name, Replica, Stamp};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -28,7 +28,7 @@ use std::sync::{Arc, OnceLock};
 /// debug builds have fewer because they create and sweep many databases.
 pub const SHARDS: usize = match () {
     () if cfg!(feature = "model") => 4,
-    () if cfg!(not(feature = "server")) => 8,
+    () if cfg!(feature = "few-shards") => 8,
     () if cfg!(debug_assertions) => 128,
     () => 1024,
 };
@@ -55,37 +55,37 @@ pub struct Keyspace {
     functions_version: AtomicU64,
     /// The database [`TOKENS`].
     tokens: OnceLock<Database>,
-    pub(in crate::store) clock: Clock,
+    pub(crate) clock: Clock,
     /// Replica id of this node's writes, packed. It changes only with all shards locked
     /// exclusively.
     me: AtomicU64,
     /// The [`ChangeHistory`]. It changes only with all shards locked exclusively.
     pub(super) history: AtomicU8,
     /// Whether the data may have writes of a guest.
-    pub(in crate::store) has_guests: AtomicBool,
+    pub(crate) has_guests: AtomicBool,
     /// The current GC epoch, in which new tombstones are noted.
-    pub(in crate::store) gc_epoch: AtomicU32,
+    pub(crate) gc_epoch: AtomicU32,
     /// What is known of removals, beside the shards.
     pub removals: Removals,
     /// Keys whose tombstones were noted in the current GC epoch.
-    pub(in crate::store) noted: Mutex<Vec<(u16, Name)>>,
+    pub(crate) noted: Mutex<Vec<(u16, Name)>>,
     /// Latest time at which a tombstone was noted, which reveals a clock that was set back.
-    pub(in crate::store) noted_ms: AtomicU64,
+    pub(crate) noted_ms: AtomicU64,
     /// The same over all closed GC epochs. It never goes back.
-    pub(in crate::store) ever_noted_ms: AtomicU64,
+    pub(crate) ever_noted_ms: AtomicU64,
     /// See [`Keyspace::take_retried`].
-    pub(in crate::store) retried: Mutex<Retried>,
+    pub(crate) retried: Mutex<Retried>,
     /// The records of ONCE that have large replies.
     pub large_replies: LargeReplies,
     /// When the last GC epoch was closed.
-    pub(in crate::store) closed_ms: AtomicU64,
+    pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made for peers to receive.
-    pub(in crate::store) gc_changes: AtomicU64,
+    pub(crate) gc_changes: AtomicU64,
     /// The locks that come before those of shards.
     pub locks: LockManager,
     /// Entries written by commands on several keys since the last drain: lock numbers and hashes.
-    pub(in crate::store) grouped: sync::Mutex<Vec<(u32, u64)>>,
-    pub(in crate::store) counts: Counts,
+    pub(crate) grouped: sync::Mutex<Vec<(u32, u64)>>,
+    pub(crate) counts: Counts,
     /// Read on every change, so it has a cache line apart from fields that are written often.
     pub observed: CachePadded<Observed>,
     /// How far expiry has come, and whether it is paused.
@@ -97,8 +97,8 @@ pub struct Keyspace {
     /// The time of accesses, by which eviction chooses keys.
     pub access_clock: AccessClock,
     /// Keys that have changed while clients were blocked on them.
-    pub(in crate::store) wakeups: Arc<Wakeups>,
-    pub(in crate::store) left_behind: LeftBehind,
+    pub(crate) wakeups: Arc<Wakeups>,
+    pub(crate) left_behind: LeftBehind,
 }
 
 impl Keyspace {
@@ -152,7 +152,7 @@ impl Keyspace {
     }
 
     /// Changes the replica id. The caller holds all shards exclusively.
-    pub(in crate::store) fn set_me(&self, me: Replica) {
+    pub(crate) fn set_me(&self, me: Replica) {
         self.me.store(pack(me), Ordering::Relaxed);
     }
 
@@ -187,7 +187,7 @@ impl Keyspace {
     }
 
     /// Creates those of the databases that do not exist yet.
-    pub(in crate::store) fn create_databases(&self, named: &[u16]) {
+    pub(crate) fn create_databases(&self, named: &[u16]) {
         for db in named.iter().filter_map(|db| self.place_of(usize::from(*db))) {
             self.create_database(db);
         }
@@ -233,7 +233,7 @@ impl Keyspace {
     }
 
     /// Notes that a function library has changed. The caller holds its shard.
-    pub(in crate::store) fn note_functions(&self) {
+    pub(crate) fn note_functions(&self) {
         self.functions_version.fetch_add(1, Ordering::Release);
     }
 
@@ -269,12 +269,12 @@ impl Keyspace {
     }
 
     /// Number of the lock of a key's shard. Locks are taken in rising order.
-    pub(in crate::store) fn lock_of(&self, key: KeyRef<'_>) -> u32 {
+    pub(crate) fn lock_of(&self, key: KeyRef<'_>) -> u32 {
         let shard = (key.hash >> SHARD_SHIFT) as usize % SHARDS;
         u32::from(key.db) * SHARDS as u32 + shard as u32
     }
 
-    pub(in crate::store) fn shard(&self, lock: u32) -> &RwLock<Shard> {
+    pub(crate) fn shard(&self, lock: u32) -> &RwLock<Shard> {
         let (db, shard) = (lock as usize / SHARDS, lock as usize % SHARDS);
         // SELECT, MOVE, COPY and SWAPDB refuse unknown databases; the last one is only a fallback.
         let last = || &self.databases[self.databases.len() - 1];
@@ -282,7 +282,7 @@ impl Keyspace {
     }
 
     /// A database, or `None` if it was never written to.
-    pub(in crate::store) fn database(&self, db: usize) -> Option<&Database> {
+    pub(crate) fn database(&self, db: usize) -> Option<&Database> {
         self.place_of(db).and_then(OnceLock::get)
     }
 
@@ -295,25 +295,25 @@ impl Keyspace {
     }
 
     /// All databases that were ever written to, hidden ones included.
-    pub(in crate::store) fn all_databases(&self) -> impl Iterator<Item = (u16, &Database)> {
+    pub(crate) fn all_databases(&self) -> impl Iterator<Item = (u16, &Database)> {
         let hidden = [(FUNCTIONS, &self.functions), (TOKENS, &self.tokens)];
         let numbered = (0u16..).zip(&self.databases).chain(hidden);
         numbered.filter_map(|(db, database)| Some((db, database.get()?)))
     }
 
     /// The shards of a database; none if it was never written to.
-    pub(in crate::store) fn shards_in_use(&self, db: u16) -> &[CachePadded<RwLock<Shard>>] {
+    pub(crate) fn shards_in_use(&self, db: u16) -> &[CachePadded<RwLock<Shard>>] {
         self.database(usize::from(db)).map_or(&[], |database| &database.shards)
     }
 
     /// The lock numbers of a database, rising; none if it was never written to.
-    pub(in crate::store) fn locks_of(&self, db: u16) -> impl Iterator<Item = u32> + use<> {
+    pub(crate) fn locks_of(&self, db: u16) -> impl Iterator<Item = u32> + use<> {
         let shards = self.shards_in_use(db).len() as u32;
         (0..shards).map(move |shard| lock_number(db, shard))
     }
 
     /// The lock numbers of all databases in use, rising.
-    pub(in crate::store) fn locks_in_use(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn locks_in_use(&self) -> impl Iterator<Item = u32> {
         let all = |db: u16| (0..SHARDS as u32).map(move |shard| lock_number(db, shard));
         self.all_databases().flat_map(move |(db, _)| all(db))
     }

@@ -1,8 +1,8 @@
 //! The records of ONCE that have large replies, in the order in which they give them up.
 
 use super::Keyspace;
-use crate::base::Name;
-use crate::store::forms::Entry;
+use crate::forms::Entry;
+use headcount_base::Name;
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::AtomicU64;
@@ -60,7 +60,7 @@ impl LargeReplies {
     }
 
     /// The key whose replies have to be dropped next, if no more than `max_bytes` may stay.
-    pub(in crate::store) fn surplus(&self, max_bytes: u64) -> Option<Name> {
+    pub(crate) fn surplus(&self, max_bytes: u64) -> Option<Name> {
         if self.bytes() == 0 {
             return None;
         }
@@ -70,7 +70,7 @@ impl LargeReplies {
     }
 
     /// Notes that a key has large replies of this size now, which may be 0.
-    pub(in crate::store) fn note(&self, name: &Name, bytes: u64, mut expires_at_ms: u64) {
+    pub(crate) fn note(&self, name: &Name, bytes: u64, mut expires_at_ms: u64) {
         if bytes == 0 && self.bytes() == 0 {
             return;
         }

@@ -6,10 +6,10 @@
 //! visits the shard.
 
 use super::keyspace::{Keyspace, SHARDS};
-use crate::base::Stamp;
-use crate::crdt::LocalContribution;
-use crate::store::forms::{DIRTY, Entry, GROUPED};
-use crate::store::locks::sync::{AtomicU64, Mutex, Ordering};
+use crate::forms::{DIRTY, Entry, GROUPED};
+use crate::locks::sync::{AtomicU64, Mutex, Ordering};
+use headcount_base::Stamp;
+use headcount_crdt::LocalContribution;
 
 /// An entry to be drained.
 #[derive(Debug)]
@@ -115,13 +115,13 @@ fn bits(word: usize, bits: u64) -> impl Iterator<Item = usize> {
 impl Keyspace {
     /// Whether an entry has to be marked before it is changed.
     #[inline]
-    pub(in crate::store) fn is_unmarked(&self, entry: &Entry) -> bool {
+    pub(crate) fn is_unmarked(&self, entry: &Entry) -> bool {
         self.keeps_history() && !entry.flags.has(DIRTY)
     }
 
     /// Marks an entry that is about to be changed. The caller holds its shard, shared or
     /// exclusively.
-    pub(in crate::store) fn mark(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
+    pub(crate) fn mark(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         let mut dirty = dirty.lock();
         // Another thread that holds the shard shared may have marked the entry first.
         if !entry.flags.has(DIRTY) {
@@ -133,13 +133,7 @@ impl Keyspace {
     }
 
     /// Marks an entry that was just inserted. The caller holds its shard exclusively.
-    pub(in crate::store) fn mark_new(
-        &self,
-        lock: u32,
-        dirty: &DirtyList,
-        hash: u64,
-        entry: &Entry,
-    ) {
+    pub(crate) fn mark_new(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         if self.keeps_history() {
             let before = || (LocalContribution::default(), Stamp::NEVER);
             dirty.lock().push(hash, self.has_peers().then(before));
@@ -149,14 +143,14 @@ impl Keyspace {
     }
 
     /// Notes that an entry is changed together with others, so that one drain takes all of them.
-    pub(in crate::store) fn group(&self, lock: u32, hash: u64, entry: &Entry) {
+    pub(crate) fn group(&self, lock: u32, hash: u64, entry: &Entry) {
         if !entry.flags.has(GROUPED) {
             entry.flags.raise(GROUPED);
             self.grouped.lock().push((lock, hash));
         }
     }
 
-    pub(in crate::store) fn raise_dirty(&self, lock: u32) {
+    pub(crate) fn raise_dirty(&self, lock: u32) {
         let (db, shard) = (lock as usize / SHARDS, lock as usize % SHARDS);
         if let Some(database) = self.database(db) {
             database.dirty.raise(shard);

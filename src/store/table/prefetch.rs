@@ -2,9 +2,9 @@
 
 use super::keyspace::{Keyspace, SHARDS};
 use super::shard::Shard;
-use crate::store::forms::Entry;
-use crate::store::key::KeyRef;
-use crate::store::locks::sync::RwLockReadGuard;
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::locks::sync::RwLockReadGuard;
 use smallvec::SmallVec;
 use std::hint::black_box;
 
@@ -52,7 +52,7 @@ impl Keyspace {
     }
 
     /// Prefetches keys that wait to be drained: the first few of each of these shards.
-    pub(in crate::store) fn prefetch_dirty(&self, db: u16, shards: &[usize]) {
+    pub(crate) fn prefetch_dirty(&self, db: u16, shards: &[usize]) {
         const OF_EACH: usize = 4;
         let mut hashes: SmallVec<[u64; AT_ONCE * OF_EACH]> = SmallVec::new();
         for shard in shards.iter().filter_map(|shard| self.shards_in_use(db).get(*shard)) {

@@ -8,9 +8,9 @@ use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};
 use super::mark::KEPT;
 use super::shard::Shard;
-use crate::base::Name;
-use crate::crdt::{Delta, GcEpoch};
-use crate::store::key::KeyRef;
+use crate::key::KeyRef;
+use headcount_base::Name;
+use headcount_crdt::{Delta, GcEpoch};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Memory that a removal takes in a list with spare capacity, besides the bytes of its names.
@@ -56,7 +56,7 @@ impl Removals {
     }
 
     /// Notes that keys were deleted without tombstones in this GC epoch.
-    pub(in crate::store) fn note_deletion(&self, gc_epoch: GcEpoch) {
+    pub(crate) fn note_deletion(&self, gc_epoch: GcEpoch) {
         let deleted = &self.deleted_in[gc_epoch.0 as usize % 2];
         // Reading is faster, and nearly always the flag is set already.
         if !deleted.load(Ordering::SeqCst) {
@@ -72,17 +72,17 @@ impl Keyspace {
     }
 
     /// Whether it is known that no other node has any data of this one.
-    pub(in crate::store) fn is_unshared(&self) -> bool {
+    pub(crate) fn is_unshared(&self) -> bool {
         !self.has_peers() && self.removals.is_unshared.load(Ordering::Relaxed)
     }
 
     /// Records that a state of a backup is merged.
-    pub(in crate::store) fn note_merged(&self, now_ms: u64) {
+    pub(crate) fn note_merged(&self, now_ms: u64) {
         self.removals.merged_ms.store(now_ms, Ordering::Relaxed);
     }
 
     /// Whether deletions need no tombstones, though a log has to record them.
-    pub(in crate::store) fn logs_deletions_by_name(&self, now_ms: u64) -> bool {
+    pub(crate) fn logs_deletions_by_name(&self, now_ms: u64) -> bool {
         let merged_ms = self.removals.merged_ms.load(Ordering::Relaxed);
         let is_merging = merged_ms > 0 && now_ms < merged_ms.saturating_add(MERGING_MS);
         self.is_unshared() && !is_merging
@@ -101,7 +101,7 @@ impl Keyspace {
     }
 
     /// As [`Keyspace::forget`], for a caller that holds the key's shard.
-    pub(in crate::store) fn forget_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
+    pub(crate) fn forget_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
         if let Some(position) = shard.position(key.hash, key.name) {
             // The node may have got peers since the log was written.
             self.put_fingerprint(key.db, shard, position, 0);
@@ -110,14 +110,14 @@ impl Keyspace {
     }
 
     /// Notes the removal of a key, or of a member of one, for the log.
-    pub(in crate::store) fn note_removal(&self, lock: u32, shard: &mut Shard, removal: Removal) {
+    pub(crate) fn note_removal(&self, lock: u32, shard: &mut Shard, removal: Removal) {
         self.removals.unlogged_bytes.fetch_add(removal.bytes(), Ordering::Relaxed);
         shard.removed.push(removal);
         self.raise_dirty(lock);
     }
 
     /// Drains the removed keys of a shard, before the states of keys that were created anew.
-    pub(in crate::store) fn drain_removed(
+    pub(crate) fn drain_removed(
         &self,
         db: u16,
         shard: &mut Shard,
@@ -141,7 +141,7 @@ impl Keyspace {
     }
 
     /// Drains the keys of a shard that was emptied at once, without holding its lock meanwhile.
-    pub(in crate::store) fn drain_flushed(
+    pub(crate) fn drain_flushed(
         &self,
         lock: u32,
         sink: &mut dyn FnMut(u16, &[u8], &Delta<'_>),

@@ -1,8 +1,8 @@
 //! The tokens of ONCE that another node has used, too.
 
 use super::Keyspace;
-use crate::base::Name;
-use crate::crdt::{Field, Key};
+use headcount_base::Name;
+use headcount_crdt::{Field, Key};
 
 /// Maximum number of names that are kept.
 const MAX: usize = 100_000;
@@ -36,13 +36,13 @@ pub fn may_show_retry(theirs: &Key, is_new: bool) -> bool {
 impl Keyspace {
     /// Takes the names of the records of tokens that a merge has changed. Returns `None` if there
     /// were too many: then any record may have changed.
-    pub(in crate::store) fn take_retried(&self) -> Option<Vec<Name>> {
+    pub(crate) fn take_retried(&self) -> Option<Vec<Name>> {
         let retried = std::mem::take(&mut *self.retried.lock());
         (!retried.has_missed).then_some(retried.names)
     }
 
     /// Has the next [`Keyspace::take_retried`] return a name again.
-    pub(in crate::store) fn note_retried(&self, name: &[u8]) {
+    pub(crate) fn note_retried(&self, name: &[u8]) {
         self.retried.lock().note(name);
     }
 }

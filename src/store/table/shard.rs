@@ -4,13 +4,13 @@ use super::fingerprints::Fingerprints;
 use super::mark::{Dirty, DirtyList};
 use super::prefetch::AT_ONCE;
 use super::removals::Removal;
-use crate::base::expiry_queue::ExpiryQueue;
-use crate::base::hash::hash_name;
-use crate::base::name_table::NameTable;
-use crate::base::{Name, Tag};
-use crate::crdt::GcEpoch;
-use crate::store::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, VISIBLE};
-use crate::store::watchers::WatchTable;
+use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, VISIBLE};
+use crate::watchers::WatchTable;
+use headcount_base::expiry_queue::ExpiryQueue;
+use headcount_base::hash::hash_name;
+use headcount_base::name_table::NameTable;
+use headcount_base::{Name, Tag};
+use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -38,7 +38,7 @@ pub struct Shard {
     /// name.
     pub sealed: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
-    /// [`watch`](crate::store::watchers::watch).
+    /// [`watch`](crate::watchers::watch).
     pub watched: Option<Box<WatchTable>>,
     /// The latest GC epoch of which anything was collected or sealed here; 0 if none since the
     /// start.

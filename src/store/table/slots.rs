@@ -2,7 +2,7 @@
 
 use super::keyspace::{Keyspace, lock_number};
 use super::shard::Shard;
-use crate::base::{KEY_SLOTS, key_slot};
+use headcount_base::{KEY_SLOTS, key_slot};
 use std::iter;
 use std::ops::RangeInclusive;
 use std::sync::OnceLock;
@@ -121,13 +121,7 @@ impl SlotDigests {
 
 impl Keyspace {
     /// Updates the fingerprint of the entry at a position in its shard, and its slot's digest.
-    pub(in crate::store) fn refresh_digest(
-        &self,
-        db: u16,
-        shard: &mut Shard,
-        position: usize,
-        now_ms: u64,
-    ) {
+    pub(crate) fn refresh_digest(&self, db: u16, shard: &mut Shard, position: usize, now_ms: u64) {
         if self.has_peers()
             && let Some(entry) = shard.at_mut(position)
         {
@@ -138,7 +132,7 @@ impl Keyspace {
 
     /// Replaces the fingerprint of the entry at a position in its shard, and updates its slot's
     /// digest.
-    pub(in crate::store) fn put_fingerprint(
+    pub(crate) fn put_fingerprint(
         &self,
         db: u16,
         shard: &mut Shard,

@@ -2,11 +2,11 @@
 
 use super::keyspace::Keyspace;
 use super::shard::Shard;
-use crate::base::hash::hash_name;
-use crate::store::forms::VISIBLE;
-use crate::store::key::{FUNCTIONS, KeyRef};
-use crate::store::locks::WaitPolicy;
-use crate::store::watchers::{Waiter, Wakeups, Watch, WatchedKey, Watcher};
+use crate::forms::VISIBLE;
+use crate::key::{FUNCTIONS, KeyRef};
+use crate::locks::WaitPolicy;
+use crate::watchers::{Waiter, Wakeups, Watch, WatchedKey, Watcher};
+use headcount_base::hash::hash_name;
 use std::sync::Arc;
 
 impl Shard {
@@ -45,7 +45,7 @@ impl Shard {
 impl Keyspace {
     /// Reports a change that users see of a key. `by` is the client that made it, or 0.
     #[inline]
-    pub(in crate::store) fn notify_change(&self, shard: &Shard, key: KeyRef<'_>, by: u64) {
+    pub(crate) fn notify_change(&self, shard: &Shard, key: KeyRef<'_>, by: u64) {
         shard.notify_watchers(key.hash);
         self.observed.changed(key, by);
         if key.db == FUNCTIONS {
@@ -63,7 +63,7 @@ impl Keyspace {
 
     /// Removes a watcher now, or leaves it to [`Keyspace::forget_left_behind`] if a script holds
     /// the shard.
-    pub(in crate::store) fn forget_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
+    pub(crate) fn forget_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
         let lock = self.lock_of(key);
         match self.locks.write(self.shard(lock), WaitPolicy::UntilHeldUp) {
             Some(mut shard) => shard.forget_watcher(key.hash, &watcher),

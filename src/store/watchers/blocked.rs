@@ -6,10 +6,10 @@
 //! command, a script or a peer made it.
 
 use super::watch::WatchedKey;
-use crate::base::Name;
-use crate::crdt::{End, EntryId};
-use crate::resp::{Protocol, Words};
-use crate::store::key::KeyRef;
+use crate::key::KeyRef;
+use headcount_base::Name;
+use headcount_crdt::{End, EntryId};
+use headcount_resp::{Protocol, Words};
 use indexmap::IndexSet;
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::Arc;
@@ -108,7 +108,7 @@ pub struct Waiter {
 
 impl Waiter {
     /// A client that waits from now on for one of these keys to change.
-    pub(in crate::store) fn new(
+    pub(crate) fn new(
         wakeups: Arc<Wakeups>,
         keys: Vec<WatchedKey>,
         operation: BlockedOperation,
@@ -165,23 +165,23 @@ impl Waiter {
     }
 
     /// Notes that a key with this hash has changed.
-    pub(in crate::store) fn wake(&self, hash: u64) {
+    pub(crate) fn wake(&self, hash: u64) {
         for key in self.keys.iter().map(WatchedKey::key).filter(|key| key.hash == hash) {
             self.wakeups.add(key);
         }
     }
 
-    pub(in crate::store) fn number(&self) -> u64 {
+    pub(crate) fn number(&self) -> u64 {
         self.number
     }
 
     /// The keys for which the client waits.
-    pub(in crate::store) fn keys(&self) -> impl Iterator<Item = KeyRef<'_>> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = KeyRef<'_>> {
         self.keys.iter().map(WatchedKey::key)
     }
 
     /// Whether the client waits for this key.
-    pub(in crate::store) fn awaits(&self, key: KeyRef<'_>) -> bool {
+    pub(crate) fn awaits(&self, key: KeyRef<'_>) -> bool {
         self.keys().any(|known| known.db == key.db && known.name == key.name)
     }
 }

@@ -4,8 +4,8 @@
 //! order, and a client that reads the key because of a notification sees the change. The observer
 //! must not lock keys or wait.
 
-use crate::config::EventClasses;
-use crate::store::key::{KeyRef, is_hidden};
+use crate::key::{KeyRef, is_hidden};
+use headcount_config::EventClasses;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
@@ -55,7 +55,7 @@ impl Observed {
     }
 
     #[inline]
-    pub(in crate::store) fn wants(&self, bits: u32) -> Option<&dyn Observer> {
+    pub(crate) fn wants(&self, bits: u32) -> Option<&dyn Observer> {
         if self.wanted.load(Relaxed) & bits == 0 {
             return None;
         }
@@ -69,25 +69,20 @@ impl Observed {
 
     /// Reports an event. Costs one load if the observer does not want it.
     #[inline]
-    pub(in crate::store) fn event(
-        &self,
-        class: EventClasses,
-        event: &'static str,
-        key: KeyRef<'_>,
-    ) {
+    pub(crate) fn event(&self, class: EventClasses, event: &'static str, key: KeyRef<'_>) {
         if let Some(observer) = self.wants(class.0).filter(|_| !is_hidden(key.db)) {
             observer.event(class, event, key.db, key.name);
         }
     }
 
     #[inline]
-    pub(in crate::store) fn changed(&self, key: KeyRef<'_>, by: u64) {
+    pub(crate) fn changed(&self, key: KeyRef<'_>, by: u64) {
         if let Some(observer) = self.wants(CHANGES).filter(|_| !is_hidden(key.db)) {
             observer.changed(key.name, by);
         }
     }
 
-    pub(in crate::store) fn all_changed(&self) {
+    pub(crate) fn all_changed(&self) {
         if let Some(observer) = self.wants(CHANGES) {
             observer.all_changed();
         }

@@ -6,9 +6,9 @@
 //! eviction and flushes.
 
 use super::blocked::Waiter;
-use crate::base::Name;
-use crate::store::key::KeyRef;
+use crate::key::KeyRef;
 use hashbrown::HashMap;
+use headcount_base::Name;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub struct WatchedKey {
 }
 
 impl WatchedKey {
-    pub(in crate::store) fn of(key: KeyRef<'_>) -> WatchedKey {
+    pub(crate) fn of(key: KeyRef<'_>) -> WatchedKey {
         WatchedKey { db: key.db, hash: key.hash, name: Name::from_slice(key.name) }
     }
 

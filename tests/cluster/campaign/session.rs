@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use super::timeline::Timeline;
 

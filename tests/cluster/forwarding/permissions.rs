@@ -1,6 +1,6 @@
 //! A user may do the same with keys of another group as with those of the node's own.
 
-use headcount::client::Client;
+use headcount_client::Client;
 
 use super::{assert_error, await_blocked, call, divided, pipeline, reply, send};
 use crate::groups::{give, start_with};

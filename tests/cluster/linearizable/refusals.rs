@@ -1,7 +1,7 @@
 //! Configurations with which a node would count, but not exactly, are refused.
 
-use headcount::cli::{self, Invocation};
-use headcount::consensus::make_consensus;
+use headcount_server::make_consensus;
+use headcount_tools::cli::{self, Invocation};
 use std::ffi::OsString;
 
 fn refusal(flags: &[&str]) -> Option<String> {

@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use headcount::resp::info_text::field;
+use headcount_resp::info_text::field;
 use redis::Connection;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;

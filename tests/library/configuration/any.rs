@@ -1,8 +1,8 @@
 //! Proptest strategies that generate valid values of directives, configurations, and lines of
 //! redis.conf.
 
-use headcount::config::table::{self, Directive, Kind};
-use headcount::config::{self, Config};
+use headcount_config::Config;
+use headcount_config::table::{self, Directive, Kind};
 use proptest::prelude::*;
 
 /// Generates arguments that are valid for a directive, split into words as in redis.conf.
@@ -130,7 +130,8 @@ pub fn any_line() -> impl Strategy<Value = Vec<u8>> {
         "#[ -~]*".prop_map(String::into_bytes),
         "nonsense [ -~]*".prop_map(String::into_bytes),
         any_setting().prop_map(|(name, arguments)| {
-            let words: Vec<_> = arguments.iter().map(|word| config::quote(word)).collect();
+            let words: Vec<_> =
+                arguments.iter().map(|word| headcount_config::quote(word)).collect();
             format!(" {} {}", name.to_uppercase(), words.join(" ")).into_bytes()
         }),
     ]

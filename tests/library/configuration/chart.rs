@@ -1,6 +1,6 @@
 //! Generates the list of directives by which the Helm chart checks and renders its `config`.
 
-use headcount::config::table::{self, Directive, Kind, Visibility};
+use headcount_config::table::{self, Directive, Kind, Visibility};
 
 const HEAD: &str = "\
 # Generated from the table of directives: UPDATE_EXPECT=1 cargo test --test library configuration

@@ -2,7 +2,7 @@
 //! another directive.
 
 use super::{parse, set_error, value};
-use headcount::config::Config;
+use headcount_config::Config;
 
 #[test]
 fn what_asks_for_a_replica_is_refused() {

@@ -1,9 +1,9 @@
 //! Each directive, as people, shells and templates write it: it is read as it was meant, or refused
 //! with its name.
 
-use headcount::cli::{self, Invocation};
-use headcount::config::table::{self, Change, Directive, Kind, Visibility};
-use headcount::config::{self, Config, Extent, Permission, quote};
+use headcount_config::table::{self, Change, Directive, Kind, Visibility};
+use headcount_config::{Config, Extent, Permission, quote};
+use headcount_tools::cli::{self, Invocation};
 use std::ffi::OsString;
 
 /// What other directives need.
@@ -203,7 +203,7 @@ fn a_prefix_that_looks_like_a_mistake_needs_quotes() {
         assert_refused(prefix, flag(prefix, &["a:", word]));
         let config = file(prefix, &quoted(&["a:", word], " ")).expect(word);
         assert_eq!(config.linearizable.prefixes, [b"a:", word.as_bytes()]);
-        let rewritten = config::rewrite(b"", &config, Extent::Changed);
+        let rewritten = headcount_config::rewrite(b"", &config, Extent::Changed);
         assert!(read(&String::from_utf8_lossy(&rewritten), &[]) == Ok(config), "{word}");
     }
     assert_eq!(flag(prefix, &["#"]).expect("it stands alone").linearizable.prefixes, [b"#"]);
@@ -221,7 +221,7 @@ fn a_prefix_that_looks_like_a_pattern_or_a_list_needs_an_escape() {
         assert!(error.contains(escaped), "{error}");
         let config = file(prefix, escaped).expect(escaped);
         assert_eq!(config.linearizable.prefixes, [word.as_bytes()]);
-        let rewritten = config::rewrite(b"", &config, Extent::Changed);
+        let rewritten = headcount_config::rewrite(b"", &config, Extent::Changed);
         assert!(read(&String::from_utf8_lossy(&rewritten), &[]) == Ok(config), "{word}");
     }
 }

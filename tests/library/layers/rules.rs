@@ -4,16 +4,8 @@ use crate::layers::imports::imports;
 use crate::layers::source::{Kind, functions, tokens};
 use std::collections::BTreeSet;
 
-/// One row of the table of layers.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Layer {
-    pub folders: &'static [&'static str],
-    /// Whether the layer has only state and functions: no tokio, I/O, clock, randomness or locks.
-    pub pure: bool,
-}
-
-/// A folder of `src` whose parts have layers of their own. Its parts are its subfolders, and the
-/// files beside them; its `mod.rs` lies above all.
+/// A crate whose parts have layers. Its parts are its folders, and the files beside them; its
+/// `lib.rs` lies above all.
 pub struct Inside {
     pub folder: &'static str,
     /// The parts, from the bottom up.
@@ -27,7 +19,7 @@ pub struct File {
     pub text: String,
 }
 
-/// Paths that a pure layer must not name.
+/// Paths that a pure crate must not name.
 const IMPURE: &[&[&str]] = &[
     &["tokio"],
     &["socket2"],
@@ -61,29 +53,20 @@ struct Tree {
 }
 
 /// Returns the imports that do not lead to a lower layer, and those from sibling folders.
-pub fn wrong_imports(layers: &[Layer], insides: &[Inside], files: &[File]) -> Vec<String> {
+pub fn wrong_imports(insides: &[Inside], files: &[File]) -> Vec<String> {
     let tree = Tree { modules: files.iter().map(|file| module_of(&file.path)).collect() };
     let mut wrong = Vec::new();
     for file in files {
         let own = module_of(&file.path);
         for import in imports(&tokens(&file.text)) {
             let Some(target) = tree.resolve(&own, import.depth, &import.path) else { continue };
-            if let Some(why) = tree.objection(layers, insides, &own, &target) {
+            if let Some(why) = tree.objection(insides, &own, &target) {
                 let path = import.path.join("::");
                 wrong.push(format!("src/{}:{}: {path}: {why}", file.path, import.line));
             }
         }
     }
     wrong
-}
-
-/// Returns the folders of `src` that have no layer, and the layers that have no folder.
-pub fn unplaced(layers: &[Layer], files: &[File]) -> Vec<String> {
-    let tops: BTreeSet<String> =
-        files.iter().filter_map(|file| module_of(&file.path).into_iter().next()).collect();
-    let placed: BTreeSet<String> =
-        layers.iter().flat_map(|layer| layer.folders).map(|name| (*name).to_owned()).collect();
-    tops.symmetric_difference(&placed).cloned().collect()
 }
 
 /// Returns the parts of a folder that have no layer in it, and the layers that have no part.
@@ -98,12 +81,12 @@ pub fn unplaced_inside(inside: &Inside, files: &[File]) -> Vec<String> {
     parts.symmetric_difference(&placed).map(|part| format!("{}/{part}", inside.folder)).collect()
 }
 
-/// Returns the impure paths that pure layers name.
-pub fn impurities(layers: &[Layer], files: &[File]) -> Vec<String> {
+/// Returns the impure paths that pure crates name.
+pub fn impurities(pure: &[&str], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         let own = module_of(&file.path);
-        if !rank(layers, &own).is_some_and(|rank| layers[rank].pure) {
+        if !pure.contains(&own[0].as_str()) {
             continue;
         }
         for import in imports(&tokens(&file.text)) {
@@ -114,7 +97,7 @@ pub fn impurities(layers: &[Layer], files: &[File]) -> Vec<String> {
             };
             if IMPURE.iter().any(|impure| is_impure(impure)) {
                 let path = import.path.join("::");
-                wrong.push(format!("src/{}:{}: {path} in a pure layer", file.path, import.line));
+                wrong.push(format!("src/{}:{}: {path} in a pure crate", file.path, import.line));
             }
         }
     }
@@ -162,13 +145,8 @@ pub fn long_functions(max: usize, files: &[File]) -> Vec<String> {
 fn module_of(path: &str) -> Module {
     let path = path.strip_suffix(".rs").unwrap_or(path);
     let mut module: Module = path.split('/').map(str::to_owned).collect();
-    module.pop_if(|last| last == "mod" || (path == "lib" && last == "lib"));
+    module.pop_if(|last| last == "mod" || last == "lib");
     module
-}
-
-fn rank(layers: &[Layer], module: &[String]) -> Option<usize> {
-    let top = module.first()?;
-    layers.iter().position(|layer| layer.folders.contains(&top.as_str()))
 }
 
 impl Inside {
@@ -187,7 +165,7 @@ impl Tree {
     /// other crates.
     fn resolve(&self, own: &[String], depth: usize, path: &[&str]) -> Option<Module> {
         let mut absolute: Module = match *path.first()? {
-            "crate" | "headcount" => Vec::new(),
+            "crate" => own[..1].to_vec(),
             // A path relative to an inline module stays in the file, unless enough `super` leave
             // it.
             "super" | "self" => own.to_vec(),
@@ -209,21 +187,8 @@ impl Tree {
         Some(absolute)
     }
 
-    fn objection(
-        &self,
-        layers: &[Layer],
-        insides: &[Inside],
-        own: &[String],
-        target: &[String],
-    ) -> Option<String> {
-        let (Some(top), Some(target_top)) = (own.first(), target.first()) else {
-            let reaches_out = target.is_empty() && own.len() > 1;
-            return reaches_out.then(|| "names no layer".to_owned());
-        };
-        if top != target_top {
-            let lower = rank(layers, target) < rank(layers, own);
-            return (!lower).then(|| format!("{target_top} does not lie below {top}"));
-        }
+    fn objection(&self, insides: &[Inside], own: &[String], target: &[String]) -> Option<String> {
+        let top = own.first()?;
         let inside = insides.iter().find(|inside| inside.folder == top);
         if let (Some(inside), Some(part)) = (inside, own.get(1))
             && target.get(1) != Some(part)

@@ -1,13 +1,9 @@
 //! Applies the rules to small made-up source trees, with violations that they must find and code
 //! that they must accept.
 
-use crate::layers::rules::{self, File, Inside, Layer};
+use crate::layers::rules::{self, File, Inside};
 
-const LAYERS: &[Layer] = &[
-    Layer { folders: &["low", "beside"], pure: true },
-    Layer { folders: &["high"], pure: false },
-    Layer { folders: &["main"], pure: false },
-];
+const PURE: &[&str] = &["low"];
 
 const INSIDES: &[Inside] =
     &[Inside { folder: "high", layers: &[&["shared"], &["left"], &["right"]] }];
@@ -15,12 +11,10 @@ const INSIDES: &[Inside] =
 /// Returns a tree of the usual files and one with the given text.
 fn tree(path: &str, text: &str) -> Vec<File> {
     let usual = [
-        "lib.rs",
         "main.rs",
-        "low/mod.rs",
+        "low/lib.rs",
         "low/part.rs",
-        "beside/mod.rs",
-        "high/mod.rs",
+        "high/lib.rs",
         "high/shared.rs",
         "high/left/mod.rs",
         "high/left/one.rs",
@@ -33,28 +27,23 @@ fn tree(path: &str, text: &str) -> Vec<File> {
 }
 
 fn wrong_imports(path: &str, text: &str) -> Vec<String> {
-    rules::wrong_imports(LAYERS, &[], &tree(path, text))
+    rules::wrong_imports(&[], &tree(path, text))
 }
 
 #[test]
-fn imports_from_above_and_beside_are_found() {
+fn imports_from_sibling_folders_are_found() {
     let cases = [
-        ("low/part.rs", "use crate::high::Thing;"),
-        ("low/part.rs", "use crate::beside::Thing;"),
-        ("low/part.rs", "fn f() -> crate::high::shared::Thing { todo!() }"),
-        ("low/part.rs", "use crate::{low::Fine, high};"),
-        ("low/part.rs", "use crate::{\n    low::{self, Fine},\n    high::{Thing as Other},\n};"),
-        ("low/part.rs", "use crate::high::left::*;"),
-        ("low/part.rs", "use super::super::high::Thing;"),
-        ("low/part.rs", "mod tests { use super::super::super::high::Thing; }"),
-        ("low/part.rs", "pub(crate) use headcount::high;"),
-        ("low/mod.rs", "use super::high::Thing;"),
-        ("low/part.rs", "macro_rules! m { () => { $crate::high::f() } }"),
-        ("low/part.rs", "const A: char = '\\''; use crate::high::A; const B: char = '\"';"),
-        ("low/part.rs", "fn f<'a>(a: &'a str) {} use crate::high::A; fn g<'a>(a: &'a str) {}"),
-        ("low/part.rs", "use crate::Whatever;"),
-        ("high/left/one.rs", "use crate::high::right::Thing;"),
+        ("high/left/one.rs", "use crate::right::Thing;"),
+        ("high/left/one.rs", "fn f() -> crate::right::two::Thing { todo!() }"),
+        ("high/left/one.rs", "use crate::{shared::Fine, right};"),
+        ("high/left/one.rs", "use crate::{\n shared::{self, Fine},\n right::{Thing as Other},\n};"),
+        ("high/left/one.rs", "use crate::right::two::*;"),
         ("high/left/one.rs", "use super::super::right::two::Thing;"),
+        ("high/left/one.rs", "mod tests { use super::super::super::right::Thing; }"),
+        ("high/left/one.rs", "pub(crate) use crate::right;"),
+        ("high/left/one.rs", "macro_rules! m { () => { $crate::right::f() } }"),
+        ("high/left/one.rs", "const A: char = '\\''; use crate::right::A; const B: char = '\"';"),
+        ("high/left/one.rs", "fn f<'a>(a: &'a str) {} use crate::right::A; fn g<'a>(a: &'a u8) {}"),
         ("high/left/mod.rs", "use super::right::Thing;"),
     ];
     for (path, text) in cases {
@@ -67,17 +56,17 @@ fn imports_from_above_and_beside_are_found() {
 #[test]
 fn imports_from_below_and_of_ones_own_pass() {
     let cases = [
-        ("high/shared.rs", "use crate::low::{self, part::Thing}; use std::fmt;"),
-        ("high/left/one.rs", "use super::Other; use crate::high::shared::Thing; use crate::low;"),
+        ("high/shared.rs", "use headcount_low::{self, part::Thing}; use std::fmt;"),
+        ("high/left/one.rs", "use super::Other; use crate::shared::Thing; use headcount_low;"),
         ("high/left/one.rs", "use super::super::shared::Thing;"),
-        ("low/part.rs", "pub(in crate::high) fn f() {}"),
+        ("high/left/one.rs", "pub(in crate::right) fn f() {}"),
         ("high/left/one.rs", "mod tests { use super::*; use super::super::Other; }"),
-        ("high/mod.rs", "use left::one; pub use self::right::two::Thing;"),
-        ("main.rs", "use headcount::{high, low};"),
-        ("low/part.rs", "// use crate::high::Thing;\n/* /* */ use crate::high; */"),
-        ("low/part.rs", "const A: &str = \"use crate::high::Thing;\";"),
-        ("low/part.rs", "const A: &str = r#\"\"use crate::high::Thing;\"#;"),
-        ("low/part.rs", "const A: &[u8] = b\"\\\"use crate::high::Thing;\";"),
+        ("high/lib.rs", "use left::one; pub use self::right::two::Thing;"),
+        ("main.rs", "use headcount_high::{left, right};"),
+        ("high/left/one.rs", "// use crate::right::Thing;\n/* /* */ use crate::right; */"),
+        ("high/left/one.rs", "const A: &str = \"use crate::right::Thing;\";"),
+        ("high/left/one.rs", "const A: &str = r#\"\"use crate::right::Thing;\"#;"),
+        ("high/left/one.rs", "const A: &[u8] = b\"\\\"use crate::right::Thing;\";"),
     ];
     for (path, text) in cases {
         assert_eq!(wrong_imports(path, text), [""; 0], "{path}: {text}");
@@ -86,14 +75,14 @@ fn imports_from_below_and_of_ones_own_pass() {
 
 #[test]
 fn a_folder_can_have_layers_of_its_own() {
-    let wrong = |path, text| rules::wrong_imports(LAYERS, INSIDES, &tree(path, text)).len();
-    assert_eq!(wrong("high/right/two.rs", "use crate::high::{left::one, shared};"), 0);
-    assert_eq!(wrong("high/right/two.rs", "use super::Other; use crate::low::Thing;"), 0);
-    assert_eq!(wrong("high/mod.rs", "pub use left::one; pub use self::right::two::Thing;"), 0);
-    assert_eq!(wrong("high/left/one.rs", "use crate::high::right::Thing;"), 1);
+    let wrong = |path, text| rules::wrong_imports(INSIDES, &tree(path, text)).len();
+    assert_eq!(wrong("high/right/two.rs", "use crate::{left::one, shared};"), 0);
+    assert_eq!(wrong("high/right/two.rs", "use super::Other; use headcount_low::Thing;"), 0);
+    assert_eq!(wrong("high/lib.rs", "pub use left::one; pub use self::right::two::Thing;"), 0);
+    assert_eq!(wrong("high/left/one.rs", "use crate::right::Thing;"), 1);
     assert_eq!(wrong("high/shared.rs", "use super::left::Thing;"), 1);
     // What the folder exports may come from any of its parts.
-    assert_eq!(wrong("high/left/one.rs", "use crate::high::Thing;"), 1);
+    assert_eq!(wrong("high/left/one.rs", "use crate::Thing;"), 1);
     let parts = rules::unplaced_inside(&INSIDES[0], &tree("high/new.rs", ""));
     assert_eq!(parts, ["high/new"]);
 }
@@ -101,20 +90,15 @@ fn a_folder_can_have_layers_of_its_own() {
 #[test]
 fn a_line_is_told() {
     let wrong =
-        wrong_imports("low/part.rs", "\n/* \n */ const A: &str = \"\n\";\nuse crate::high;");
-    assert_eq!(wrong, ["src/low/part.rs:5: crate::high: high does not lie below low"]);
+        wrong_imports("high/left/one.rs", "\n/* \n */ const A: &str = \"\n\";\nuse crate::right;");
+    assert_eq!(
+        wrong,
+        ["src/high/left/one.rs:5: crate::right: high/right is a sibling folder of high/left"]
+    );
 }
 
 #[test]
-fn folders_and_layers_must_match() {
-    assert_eq!(rules::unplaced(LAYERS, &tree("main.rs", "")), [""; 0]);
-    assert_eq!(rules::unplaced(LAYERS, &tree("new/mod.rs", "")), ["new"]);
-    let layers = [Layer { folders: &["low", "beside", "high", "main", "gone"], pure: false }];
-    assert_eq!(rules::unplaced(&layers, &tree("main.rs", "")), ["gone"]);
-}
-
-#[test]
-fn impurities_are_found_in_pure_layers_only() {
+fn impurities_are_found_in_pure_crates_only() {
     let impure = [
         "use std::time::Instant;",
         "use std::time::{Duration, SystemTime};",
@@ -127,8 +111,8 @@ fn impurities_are_found_in_pure_layers_only() {
         "use parking_lot::RwLock;",
     ];
     for text in impure {
-        assert_eq!(rules::impurities(LAYERS, &tree("low/part.rs", text)).len(), 1, "{text}");
-        assert_eq!(rules::impurities(LAYERS, &tree("high/shared.rs", text)), [""; 0], "{text}");
+        assert_eq!(rules::impurities(PURE, &tree("low/part.rs", text)).len(), 1, "{text}");
+        assert_eq!(rules::impurities(PURE, &tree("high/shared.rs", text)), [""; 0], "{text}");
     }
     let pure = [
         "use std::time::Duration;",
@@ -137,7 +121,7 @@ fn impurities_are_found_in_pure_layers_only() {
         "// std::fs::read",
     ];
     for text in pure {
-        assert_eq!(rules::impurities(LAYERS, &tree("low/part.rs", text)), [""; 0], "{text}");
+        assert_eq!(rules::impurities(PURE, &tree("low/part.rs", text)), [""; 0], "{text}");
     }
 }
 
@@ -145,7 +129,7 @@ fn impurities_are_found_in_pure_layers_only() {
 fn unsafe_is_found_where_it_is_not_allowed() {
     for text in ["fn f() { unsafe { g() } }", "#![allow(unsafe_code)]"] {
         let files = tree("low/part.rs", text);
-        assert_eq!(rules::unsafe_code(&["high/mod.rs"], &files), ["src/low/part.rs:1: unsafe"]);
+        assert_eq!(rules::unsafe_code(&["high/lib.rs"], &files), ["src/low/part.rs:1: unsafe"]);
         assert_eq!(rules::unsafe_code(&["low/part.rs"], &files), [""; 0]);
     }
     assert_eq!(rules::unsafe_code(&[], &tree("low/part.rs", "// unsafe\n\"unsafe\"")), [""; 0]);

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 use super::Command;
 use super::history::{Event, Exchange, History, READER};

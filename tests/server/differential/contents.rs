@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use super::Command;
 use super::replies::members;

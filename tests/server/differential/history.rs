@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use super::replies::{cursor_position, pages, typed};
 use super::steps::{CLIENTS, Step};

@@ -1,6 +1,6 @@
 //! Collects the keyspace notifications of a server.
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use crate::support::{Server, print};
 

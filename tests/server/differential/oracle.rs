@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use super::Command;
 use super::checks::{self, Check, Doubt, Expected};

@@ -1,7 +1,7 @@
 //! What DUMP has returned must survive a crash of the node.
 
 use crate::durability::server::Place;
-use headcount::client::Reply;
+use headcount_client::Reply;
 use rustix::process::Signal;
 
 /// Otherwise the node would count up to the payload's value again, and a merge would take the two

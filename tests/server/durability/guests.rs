@@ -1,7 +1,7 @@
 //! What servers outside of the cluster have written (GUEST) survives a restart.
 
 use crate::durability::server::Place;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
 const CHANGES: &[&str] = &[

@@ -1,7 +1,7 @@
 //! The server is killed with SIGKILL while clients write and snapshots are taken.
 
 use crate::durability::server::Place;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::sync::Mutex;

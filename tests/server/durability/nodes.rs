@@ -2,7 +2,7 @@
 
 use crate::durability::server::Place;
 use crate::support::{eventually, free_port};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;

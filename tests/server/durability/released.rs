@@ -86,12 +86,12 @@ fn contents(place: &Place, db: &str) -> String {
 fn names(place: &Place, db: &str) -> Vec<Vec<u8>> {
     let mut client = place.connect();
     client.call(&["SELECT", db]).expect("a reply");
-    let headcount::client::Reply::Array(names) = client.call(&["KEYS", "*"]).expect("a reply")
+    let headcount_client::Reply::Array(names) = client.call(&["KEYS", "*"]).expect("a reply")
     else {
         panic!("KEYS answers names");
     };
     let name = |name| match name {
-        headcount::client::Reply::Bulk(name) => name,
+        headcount_client::Reply::Bulk(name) => name,
         other => panic!("no name: {other:?}"),
     };
     let mut names: Vec<Vec<u8>> = names.into_iter().map(name).collect();

@@ -106,7 +106,7 @@ fn snapshots_do_not_tear_transactions() {
         let address = place.address();
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                let mut client = headcount::client::Client::connect(address).expect("a connection");
+                let mut client = headcount_client::Client::connect(address).expect("a connection");
                 for value in 0.. {
                     let value = value.to_string();
                     let mut words = vec!["MSET"];

@@ -4,7 +4,7 @@
 use crate::durability::nodes::{is_up, number};
 use crate::durability::server::Place;
 use crate::support::{eventually, free_port};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::Duration;
 

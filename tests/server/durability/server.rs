@@ -1,7 +1,7 @@
 //! A server whose directory outlives its process.
 
 use crate::support::{PATIENCE, eventually, free_port, print, program};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;

@@ -59,7 +59,7 @@ fn snapshots_under_load_lose_nothing_and_count_nothing_twice() {
             for _ in 0..3 {
                 let (acknowledged, asked, is_over) = (&acknowledged, &asked, &is_over);
                 scope.spawn(move || {
-                    let Ok(mut client) = headcount::client::Client::connect(address) else {
+                    let Ok(mut client) = headcount_client::Client::connect(address) else {
                         return;
                     };
                     while !is_over.load(Ordering::Relaxed) {

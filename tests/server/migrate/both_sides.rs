@@ -7,7 +7,7 @@ use super::random::interrupt;
 use super::{ask, follow, messages, redis};
 use crate::differential::from_env;
 use crate::support::{Server, eventually, print};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};

@@ -16,7 +16,7 @@ use crate::topology::Topology::{OneNode, TwoGroups};
 use crate::topology::moves::Mover;
 use crate::topology::{Cluster, NEAR};
 use grammar::{Grammar, field, items, split};
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;

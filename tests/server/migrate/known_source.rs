@@ -2,7 +2,7 @@
 
 use super::{ask, end, follow, follow_with, messages, redis, stop};
 use crate::support::{Running, Server, eventually, print, program};
-use headcount::client::Client;
+use headcount_client::Client;
 use std::process::{Command, Stdio};
 
 fn in_step(headcount: &Server, times: usize) {

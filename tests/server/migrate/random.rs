@@ -13,7 +13,7 @@ use crate::shrinking::fewer;
 use crate::support::{Running, Server, eventually};
 use commands::{SOON_MS, commands, fill_up, keep_most};
 use contents::{contents, differences, written_out};
-use headcount::client::Client;
+use headcount_client::Client;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::cell::RefCell;

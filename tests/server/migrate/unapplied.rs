@@ -2,7 +2,7 @@
 
 use super::{ask, end, follow, follow_with, messages, redis};
 use crate::support::{Server, eventually, free_port, program};
-use headcount::resp::{Protocol, ReplyWriter};
+use headcount_resp::{Protocol, ReplyWriter};
 use std::fs;
 use std::process::{Command, Output, Stdio};
 

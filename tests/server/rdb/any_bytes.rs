@@ -1,6 +1,6 @@
 //! Arbitrary input: compressed strings can be decompressed, and any file is either read or refused.
 
-use headcount::rdb::decompress;
+use headcount_rdb::decompress;
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use crate::rdb::properties::{Value, contents, forged, is_read_or_refused, length, text};

@@ -1,6 +1,6 @@
 //! Errors about damaged files name the position of the damage.
 
-use headcount::rdb::{Damage, Problem, ReadError};
+use headcount_rdb::{Damage, Problem, ReadError};
 
 use crate::rdb::properties::{contents, crc64, forged, length, text};
 

@@ -1,6 +1,6 @@
 //! Encodings that no available server writes, built from their descriptions.
 
-use headcount::rdb::{Damage, Dialect, Kind, Problem, ReadError};
+use headcount_rdb::{Damage, Dialect, Kind, Problem, ReadError};
 
 use crate::rdb::properties::{Value, contents, forged, length, text};
 

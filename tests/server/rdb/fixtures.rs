@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use headcount::rdb::{Entry, Kind};
+use headcount_rdb::{Entry, Kind};
 
 use crate::rdb::properties::{Contents, Value, contents};
 

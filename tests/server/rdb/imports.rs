@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use crate::rdb::fixtures;
 use crate::rdb::originals::{Original, holds, run, texts};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use headcount::client::Client;
+use headcount_client::Client;
 
 use crate::rdb::fixtures;
 use crate::rdb::imports::{import, imported, show, stderr, stdout, told};

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use headcount::client::Client;
+use headcount_client::Client;
 use rustix::process::Signal;
 use tempfile::TempDir;
 

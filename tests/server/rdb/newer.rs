@@ -1,7 +1,7 @@
 //! Encodings of Redis 8, Valkey 9 and Valkey 10, built from the layouts in docs/design/rdb.md
 //! because none of these servers is available to the tests.
 
-use headcount::rdb::{Entry, Kind, Problem, ReadError, read_payload};
+use headcount_rdb::{Entry, Kind, Problem, ReadError, read_payload};
 
 use crate::rdb::properties::{Value, contents, crc64, forged, length, text};
 

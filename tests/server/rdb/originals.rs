@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use crate::rdb::properties::{Contents, Value, contents};
 use crate::support::{Server, print};

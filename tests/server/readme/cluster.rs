@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::Instant;
 
-use headcount::client::Client;
+use headcount_client::Client;
 
 use crate::readme::read;
 use crate::readme::session::{self, PORT, Session};

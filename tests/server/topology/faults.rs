@@ -1,6 +1,6 @@
 //! Faults of the far node, and the errors that clients may get for them.
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 use rustix::process::Signal;
 
 use super::{Cluster, FAR, LONG_TIMEOUT_MS, NEAR, ask};

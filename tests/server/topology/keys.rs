@@ -1,9 +1,9 @@
 //! Finds the keys of commands, and gives them hash tags.
 
-use headcount::command::registry;
-use headcount::command::table::Flags;
-use headcount::command::{Args, find_keys};
-use headcount::resp::Words;
+use headcount_command::registry;
+use headcount_command::table::Flags;
+use headcount_command::{Args, find_keys};
+use headcount_resp::Words;
 
 /// Commands that take keys of any slots, because each group can execute its part.
 const SPLIT: &[&str] = &["MGET", "MSET", "DEL", "UNLINK", "EXISTS", "TOUCH"];

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::{self, JoinHandle};
 
-use headcount::client::{Client, Reply};
-use headcount::resp::info_text::field;
+use headcount_client::{Client, Reply};
+use headcount_resp::info_text::field;
 
 use super::{Cluster, ask};
 use crate::support::{eventually, print};

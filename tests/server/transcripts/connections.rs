@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::io;
 use std::time::{Duration, Instant};
 
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 
 use super::file::{Rules, Step};
 use super::matching;

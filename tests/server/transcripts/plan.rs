@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use headcount::base::key_slot;
+use headcount_base::key_slot;
 
 use super::connections::TAG;
 use super::file::{Block, Rules, Step};

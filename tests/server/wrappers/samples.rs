@@ -1,9 +1,9 @@
 //! Reads `samples.txt`, and creates the keys of its requests.
 
 use crate::support::words;
-use headcount::command::Args;
-use headcount::command::registry::{self, Entry};
-use headcount::resp::Words;
+use headcount_command::Args;
+use headcount_command::registry::{self, Entry};
+use headcount_resp::Words;
 
 pub type Request = Vec<Vec<u8>>;
 

@@ -1,7 +1,7 @@
 //! The commands that run other commands.
 
 use super::samples::{Request, entry, keys, parse};
-use headcount::command::table::{Flags, Reach};
+use headcount_command::table::{Flags, Reach};
 
 /// The script that runs its arguments as a command.
 const SCRIPT: &str = "\"return redis.pcall(unpack(ARGV))\"";

@@ -2,7 +2,7 @@
 
 use crate::consensus_simulation::plan::{Asked, Do, Fault, NodeIndex, Plan, Setting, Step};
 use crate::consensus_simulation::runner::run;
-use headcount::paxos::operation::Operation;
+use headcount_paxos::operation::Operation;
 
 const CALM: Setting = Setting {
     voters: 3,

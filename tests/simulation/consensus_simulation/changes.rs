@@ -5,8 +5,8 @@ use crate::consensus_simulation::plan::{
 };
 use crate::consensus_simulation::profiles::Profile;
 use crate::random::Random;
-use headcount::paxos::NodeId;
-use headcount::paxos::configuration::Configuration;
+use headcount_paxos::NodeId;
+use headcount_paxos::configuration::Configuration;
 
 /// Minimum number of voters. One of them may lose its disk, and the others still form quorums.
 const VOTERS_MIN: usize = 3;

@@ -3,10 +3,10 @@
 use crate::consensus_simulation::history::{End, Event};
 use crate::consensus_simulation::node::Ticket;
 use crate::consensus_simulation::plan::{Asked, NodeIndex};
-use headcount::base::Name;
-use headcount::paxos::Outcome;
-use headcount::paxos::operation::Request;
-use headcount::paxos::tokens::Token;
+use headcount_base::Name;
+use headcount_paxos::Outcome;
+use headcount_paxos::operation::Request;
+use headcount_paxos::tokens::Token;
 use std::collections::BTreeMap;
 
 /// Names of the keys. The first is only incremented by one; the last is in another range.

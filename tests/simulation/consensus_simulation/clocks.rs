@@ -4,8 +4,8 @@ use crate::consensus_simulation::node::{Node, START_UNIX_MS};
 use crate::consensus_simulation::plan::{Asked, Do, Fault, NodeIndex, Setting, Step};
 use crate::consensus_simulation::profiles::Profile;
 use crate::random::Random;
-use headcount::paxos::operation::{Deadline, Operation};
-use headcount::replication::message::Ack;
+use headcount_paxos::operation::{Deadline, Operation};
+use headcount_replication::message::Ack;
 use std::collections::BTreeSet;
 
 /// Interval at which nodes tell each other their time.

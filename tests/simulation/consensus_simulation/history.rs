@@ -1,9 +1,9 @@
 //! The history of one key as clients saw it, and whether it is linearizable.
 
 use crate::linearizability::{Call, Judgement, Model, judge};
-use headcount::paxos::operation::{Operation, Reply, Request};
-use headcount::paxos::register::{State, Value};
-use headcount::paxos::settings::TokenLimits;
+use headcount_paxos::operation::{Operation, Reply, Request};
+use headcount_paxos::register::{State, Value};
+use headcount_paxos::settings::TokenLimits;
 use std::collections::BTreeSet;
 
 /// One operation, or all attempts with one token.
@@ -135,7 +135,7 @@ pub fn check_counts(events: &[Event]) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use headcount::paxos::operation::ExpireIf;
+    use headcount_paxos::operation::ExpireIf;
 
     fn event(operation: Operation, asked_ms: u64, at_ms: u64, reply: Reply) -> Event {
         Event { operation, asked_ms, ends_ms: None, end: End::Answered { at_ms, reply } }

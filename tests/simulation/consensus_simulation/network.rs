@@ -2,8 +2,8 @@
 
 use crate::consensus_simulation::plan::{NodeIndex, Setting};
 use crate::random::Random;
-use headcount::paxos::envelope::Envelope;
-use headcount::paxos::wire::decode_envelope;
+use headcount_paxos::envelope::Envelope;
+use headcount_paxos::wire::decode_envelope;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct Flight {

@@ -6,21 +6,21 @@ use crate::consensus_simulation::clocks::unix_ms;
 use crate::consensus_simulation::plan::{NodeIndex, RequestedMembershipChange, Setting};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
-use headcount::base::Name;
-use headcount::base::clock::{CheckedClock, MedianClock};
-use headcount::consensus::{Limits, Runtime, Store, run_effects};
-use headcount::log::{self, ZeroFilled};
-use headcount::paxos::configuration::Configuration;
-use headcount::paxos::envelope::Envelope;
-use headcount::paxos::operation::Request;
-use headcount::paxos::router::{
+use headcount_base::Name;
+use headcount_base::clock::{CheckedClock, MedianClock};
+use headcount_consensus::{Limits, Runtime, Store, run_effects};
+use headcount_log::ZeroFilled;
+use headcount_paxos::configuration::Configuration;
+use headcount_paxos::envelope::Envelope;
+use headcount_paxos::operation::Request;
+use headcount_paxos::router::{
     BatchId, BootstrapConfig, Identity, MembershipChange, MembershipChangeError, PeerId, Router,
 };
-use headcount::paxos::settings::{Now, Settings, TokenLimits};
-use headcount::paxos::wire::{decode_envelope, encode_envelope};
-use headcount::paxos::{Engine, NodeId, Outcome, ProcessId};
-use headcount::replication::message::Ack;
-use headcount::replication::{self, ClockOffset};
+use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::wire::{decode_envelope, encode_envelope};
+use headcount_paxos::{Engine, NodeId, Outcome, ProcessId};
+use headcount_replication::ClockOffset;
+use headcount_replication::message::Ack;
 use std::collections::BTreeMap;
 
 /// The `rules` that nodes send in their `Hello`. All nodes have the same.
@@ -78,9 +78,9 @@ impl Clock {
     }
 
     /// The clocks as replication sees them, with the wall clock unchecked.
-    fn unchecked(&self, now_ms: u64) -> replication::Now {
+    fn unchecked(&self, now_ms: u64) -> headcount_replication::Now {
         let wall_ms = unix_ms(now_ms, self.wall_offset_ms);
-        replication::Now { wall_ms, mono_ms: self.now(now_ms).elapsed_ms }
+        headcount_replication::Now { wall_ms, mono_ms: self.now(now_ms).elapsed_ms }
     }
 }
 
@@ -191,7 +191,10 @@ impl Node {
         let faults = self.disk_faults.map(|(faults, _)| faults);
         self.storage.set_faults(faults.unwrap_or_default());
         let limits = Limits {
-            log: log::Settings { segment_bytes: setting.segment_bytes, buffer_bytes_max: 1 << 20 },
+            log: headcount_log::Settings {
+                segment_bytes: setting.segment_bytes,
+                buffer_bytes_max: 1 << 20,
+            },
             log_bytes_min: setting.log_bytes_min,
         };
         let random = &mut self.random;

@@ -2,7 +2,7 @@
 //! a failing plan is shrunk.
 
 use crate::random::Random;
-use headcount::paxos::operation::Operation;
+use headcount_paxos::operation::Operation;
 
 pub type NodeIndex = usize;
 

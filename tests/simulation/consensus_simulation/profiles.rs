@@ -5,8 +5,8 @@ use crate::consensus_simulation::clocks;
 use crate::consensus_simulation::node::START_UNIX_MS;
 use crate::consensus_simulation::plan::{Asked, Do, Fault, Plan, Setting, Step};
 use crate::random::Random;
-use headcount::paxos::operation::{AddWithin, Deadline, ExpireIf, Operation, SetIf};
-use headcount::paxos::register::Value;
+use headcount_paxos::operation::{AddWithin, Deadline, ExpireIf, Operation, SetIf};
+use headcount_paxos::register::Value;
 
 /// The relative weight of each kind of fault.
 #[derive(Clone, Copy, Debug)]

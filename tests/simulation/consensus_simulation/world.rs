@@ -15,13 +15,13 @@ use crate::consensus_simulation::plan::{
 use crate::faulty_storage::Faults;
 use crate::linearizability::Judgement;
 use crate::random::Random;
-use headcount::base::Name;
-use headcount::paxos::configuration::Configuration;
-use headcount::paxos::envelope::{Envelope, Hello};
-use headcount::paxos::operation::Operation;
-use headcount::paxos::router::{BatchId, PeerId};
-use headcount::paxos::wire::{decode_envelope, encode_envelope};
-use headcount::paxos::{Engine, NodeId, Range};
+use headcount_base::Name;
+use headcount_paxos::configuration::Configuration;
+use headcount_paxos::envelope::{Envelope, Hello};
+use headcount_paxos::operation::Operation;
+use headcount_paxos::router::{BatchId, PeerId};
+use headcount_paxos::wire::{decode_envelope, encode_envelope};
+use headcount_paxos::{Engine, NodeId, Range};
 use std::collections::BTreeMap;
 
 /// Time within which every node must answer once all faults are over.

@@ -2,11 +2,11 @@
 
 use crate::paxos::rig::{A, B, ME, Rig, UNLEASED, ballot, configuration, key};
 use crate::paxos::said::{accept, prepare, whole};
-use headcount::paxos::NodeId;
-use headcount::paxos::change::{Change, ChangeError};
-use headcount::paxos::configuration::Configuration;
-use headcount::paxos::message::{Part, Record, Verdict};
-use headcount::paxos::settings::Settings;
+use headcount_paxos::NodeId;
+use headcount_paxos::change::{Change, ChangeError};
+use headcount_paxos::configuration::Configuration;
+use headcount_paxos::message::{Part, Record, Verdict};
+use headcount_paxos::settings::Settings;
 
 fn add(node: NodeId) -> Change {
     Change { add: Some((node, Default::default())), remove: None }

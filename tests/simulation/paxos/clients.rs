@@ -2,11 +2,11 @@
 
 use crate::paxos::history::{self, End, Event};
 use crate::paxos::world::{Profile, World};
-use headcount::base::Name;
-use headcount::paxos::configuration::Configuration;
-use headcount::paxos::operation::{Operation, Request};
-use headcount::paxos::tokens::Token;
-use headcount::paxos::{OperationId, Outcome};
+use headcount_base::Name;
+use headcount_paxos::configuration::Configuration;
+use headcount_paxos::operation::{Operation, Request};
+use headcount_paxos::tokens::Token;
+use headcount_paxos::{OperationId, Outcome};
 
 /// Names of the keys. All are in one range, so that their versions share a sequence.
 const KEYS: [&str; 3] = ["{x}a", "{x}b", "{x}c"];

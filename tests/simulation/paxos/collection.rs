@@ -4,11 +4,11 @@ use crate::paxos::rig::{A, B, ME, Rig, ballot, key, range};
 use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, promised, values, verdict, version,
 };
-use headcount::paxos::collection::Step;
-use headcount::paxos::message::{Part, Verdict};
-use headcount::paxos::operation::Operation;
-use headcount::paxos::register::{Change, State};
-use headcount::paxos::{Ballot, NodeId, Version};
+use headcount_paxos::collection::Step;
+use headcount_paxos::message::{Part, Verdict};
+use headcount_paxos::operation::Operation;
+use headcount_paxos::register::{Change, State};
+use headcount_paxos::{Ballot, NodeId, Version};
 use std::sync::Arc;
 
 fn tombstone() -> Change {

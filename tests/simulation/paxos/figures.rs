@@ -2,11 +2,11 @@
 
 use crate::paxos::rig::{A, Rig, UNLEASED, configuration};
 use crate::paxos::said::{asked, increment, promised, verdict};
-use headcount::paxos::Outcome;
-use headcount::paxos::message::Verdict;
-use headcount::paxos::operation::{Error, Operation, Reply, Request};
-use headcount::paxos::settings::{Settings, TokenLimits};
-use headcount::paxos::tokens::Token;
+use headcount_paxos::Outcome;
+use headcount_paxos::message::Verdict;
+use headcount_paxos::operation::{Error, Operation, Reply, Request};
+use headcount_paxos::settings::{Settings, TokenLimits};
+use headcount_paxos::tokens::Token;
 
 #[test]
 fn quorums_are_timed_from_the_first_request_on() {

@@ -1,9 +1,9 @@
 //! The history of one key as clients saw it, and whether it is linearizable.
 
 use crate::linearizability::{Call, Judgement, Model, judge};
-use headcount::paxos::operation::{Operation, Reply, Request};
-use headcount::paxos::register::State;
-use headcount::paxos::settings::TokenLimits;
+use headcount_paxos::operation::{Operation, Reply, Request};
+use headcount_paxos::register::State;
+use headcount_paxos::settings::TokenLimits;
 
 /// One operation, or all attempts with one token. Times are event numbers, so no two are equal.
 #[derive(Clone, Debug)]

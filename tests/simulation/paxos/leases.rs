@@ -4,10 +4,10 @@ use crate::paxos::rig::{A, B, ME, Rig, UNLEASED, ballot, configuration, key, ran
 use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, nack, prepare, promised, verdict, whole,
 };
-use headcount::paxos::message::{Part, Verdict};
-use headcount::paxos::operation::{Operation, Reply};
-use headcount::paxos::settings::Settings;
-use headcount::paxos::{Ballot, LEASE_MAX_MS, Outcome};
+use headcount_paxos::message::{Part, Verdict};
+use headcount_paxos::operation::{Operation, Reply};
+use headcount_paxos::settings::Settings;
+use headcount_paxos::{Ballot, LEASE_MAX_MS, Outcome};
 
 /// Settings with leases of 700 ms. As clocks may differ by 1 %, the holder uses a lease for 693 ms,
 /// and voters keep it for 708 ms.

@@ -5,12 +5,12 @@ use crate::paxos::rig::{A, B, Rig, UNLEASED, ballot, configuration, key, range};
 use crate::paxos::said::{
     asked, done, increment, nack, promised, proposer, state, values, verdict, version,
 };
-use headcount::paxos::message::{Part, RequestId, Verdict};
-use headcount::paxos::operation::{Error, Operation, Reply, Request};
-use headcount::paxos::register::{Change, LINEAGE_MAX, Lineage, State};
-use headcount::paxos::settings::{Settings, TokenLimits};
-use headcount::paxos::tokens::Token;
-use headcount::paxos::{Ballot, OperationId, Outcome, Version};
+use headcount_paxos::message::{Part, RequestId, Verdict};
+use headcount_paxos::operation::{Error, Operation, Reply, Request};
+use headcount_paxos::register::{Change, LINEAGE_MAX, Lineage, State};
+use headcount_paxos::settings::{Settings, TokenLimits};
+use headcount_paxos::tokens::Token;
+use headcount_paxos::{Ballot, OperationId, Outcome, Version};
 use std::sync::Arc;
 
 /// A process that does not vote itself.

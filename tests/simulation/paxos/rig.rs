@@ -1,11 +1,11 @@
 //! A test rig for one process, in which the test plays all its peers.
 
-use headcount::base::Name;
-use headcount::paxos::configuration::{Configuration, VoterSet};
-use headcount::paxos::message::{Message, Part, Record};
-use headcount::paxos::operation::{Operation, Request};
-use headcount::paxos::settings::{Now, Settings, TokenLimits};
-use headcount::paxos::{Ballot, Engine, NodeId, OperationId, Outcome, Position, ProcessId, Range};
+use headcount_base::Name;
+use headcount_paxos::configuration::{Configuration, VoterSet};
+use headcount_paxos::message::{Message, Part, Record};
+use headcount_paxos::operation::{Operation, Request};
+use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::{Ballot, Engine, NodeId, OperationId, Outcome, Position, ProcessId, Range};
 
 pub const ME: NodeId = NodeId(1);
 pub const A: NodeId = NodeId(2);

@@ -5,9 +5,9 @@ use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, nack, prepare, promised, proposer, state, values,
     verdict, version, whole,
 };
-use headcount::paxos::NodeId;
-use headcount::paxos::message::{Message, Part, Record, Verdict};
-use headcount::paxos::register::{Change, Delta, Fate};
+use headcount_paxos::NodeId;
+use headcount_paxos::message::{Message, Part, Record, Verdict};
+use headcount_paxos::register::{Change, Delta, Fate};
 use std::sync::Arc;
 
 #[test]
@@ -40,7 +40,7 @@ fn rule_1_an_older_configuration_is_refused_and_told_the_newer() {
     rig.take();
     let own = configuration(&[1, 2, 3], 2, 2);
     assert_eq!(rig.said_to(A), [Part::Configuration(own.clone())]);
-    let newer = headcount::paxos::configuration::Configuration { number: 2, ..own };
+    let newer = headcount_paxos::configuration::Configuration { number: 2, ..own };
     rig.handle(A, Part::Configuration(newer.clone()));
     assert_eq!(rig.engine.configuration(), &newer);
     assert!(rig.records.contains(&Record::Configuration(newer)));

@@ -1,10 +1,10 @@
 //! Short constructors for the messages of voters and proposers.
 
 use crate::paxos::rig::{A, Rig, key, range};
-use headcount::paxos::message::{Entry, Held, Part, RequestId, Verdict};
-use headcount::paxos::operation::{Operation, Reply};
-use headcount::paxos::register::{Change, State};
-use headcount::paxos::{Ballot, Outcome, Version};
+use headcount_paxos::message::{Entry, Held, Part, RequestId, Verdict};
+use headcount_paxos::operation::{Operation, Reply};
+use headcount_paxos::register::{Change, State};
+use headcount_paxos::{Ballot, Outcome, Version};
 use std::sync::Arc;
 
 pub const REQUEST: RequestId = RequestId { start: 9, count: 1 };

@@ -1,10 +1,10 @@
 //! Tests of the wire format with valid, damaged and arbitrary bytes.
 
 use crate::paxos::rig::{A, Rig, ballot, key, range};
-use headcount::paxos::message::{Entry, Message, Part, RequestId};
-use headcount::paxos::operation::Operation;
-use headcount::paxos::register::{Change, State};
-use headcount::paxos::wire::{decode_message, decode_record, encode_message, encode_record};
+use headcount_paxos::message::{Entry, Message, Part, RequestId};
+use headcount_paxos::operation::Operation;
+use headcount_paxos::register::{Change, State};
+use headcount_paxos::wire::{decode_message, decode_record, encode_message, encode_record};
 use proptest::prelude::*;
 use std::sync::Arc;
 

@@ -1,12 +1,12 @@
 //! A simulated cluster of protocol cores: processes, their disks and the network in virtual time.
 
 use crate::paxos::random::Random;
-use headcount::paxos::change::Change;
-use headcount::paxos::configuration::{Configuration, VoterSet};
-use headcount::paxos::message::{Message, Record};
-use headcount::paxos::settings::{Now, Settings};
-use headcount::paxos::wire;
-use headcount::paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId};
+use headcount_paxos::change::Change;
+use headcount_paxos::configuration::{Configuration, VoterSet};
+use headcount_paxos::message::{Message, Record};
+use headcount_paxos::settings::{Now, Settings};
+use headcount_paxos::wire;
+use headcount_paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId};
 use std::collections::{BTreeMap, VecDeque};
 
 /// What a schedule is drawn from. Probabilities are in thousandths.
@@ -79,7 +79,7 @@ pub struct World {
 }
 
 const SETTINGS: Settings = Settings {
-    tokens: headcount::paxos::settings::TokenLimits { max: 1000, age_ms: 1_000_000 },
+    tokens: headcount_paxos::settings::TokenLimits { max: 1000, age_ms: 1_000_000 },
     operations_max: 1000,
     pipeline_max: 4,
     batch_max: 8,

@@ -1,8 +1,8 @@
 //! A linearizability check for a few operations on one key, which tries every order.
 
-use headcount::paxos::operation::{Operation, Reply, Request};
-use headcount::paxos::register::State;
-use headcount::paxos::settings::TokenLimits;
+use headcount_paxos::operation::{Operation, Reply, Request};
+use headcount_paxos::register::State;
+use headcount_paxos::settings::TokenLimits;
 
 /// An operation as its client saw it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

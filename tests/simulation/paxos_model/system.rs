@@ -2,13 +2,13 @@
 //! possible next steps.
 
 use crate::paxos_model::order::{Seen, is_possible};
-use headcount::base::Name;
-use headcount::paxos::configuration::{Configuration, VoterSet};
-use headcount::paxos::message::Record;
-use headcount::paxos::operation::{Operation, Reply, Request};
-use headcount::paxos::settings::{Now, Settings, TokenLimits};
-use headcount::paxos::tokens::Token;
-use headcount::paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId, wire};
+use headcount_base::Name;
+use headcount_paxos::configuration::{Configuration, VoterSet};
+use headcount_paxos::message::Record;
+use headcount_paxos::operation::{Operation, Reply, Request};
+use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::tokens::Token;
+use headcount_paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId, wire};
 use stateright::{Model, Property};
 use std::collections::{BTreeSet, VecDeque};
 

@@ -6,10 +6,10 @@ use super::pairs::pair;
 use super::places::{FIELD, PAIR_PLACES, PLACES, Place, Use, key_of, places_in, show, use_of};
 use super::plan::{Command, MemberTtl};
 use super::reading::{look, state};
-use headcount::base::decimal::Decimal;
-use headcount::base::number::parse_i64;
-use headcount::crdt::{Deadline, Key, MemberDeadline};
-use headcount::store::{AccessError, HashEdit, Keys, Keyspace, Missing, Mode, Scope, SetEdit};
+use headcount_base::decimal::Decimal;
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Deadline, Key, MemberDeadline};
+use headcount_store::{AccessError, HashEdit, Keys, Keyspace, Missing, Mode, Scope, SetEdit};
 use std::collections::BTreeMap;
 
 /// Number of different members in sets. Commands name members by a mask with one bit for each.

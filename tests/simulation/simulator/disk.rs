@@ -4,14 +4,14 @@
 use super::snapshot::{STATES_BLOCK, Snapshot};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
-use headcount::log::{
+use headcount_log::{
     Found, Identity, RecordKind, Recovered, Refused, Settings, SnapshotReader, Writer, find,
     remove_unfinished, replay,
 };
-use headcount::replication::batch::States;
-use headcount::replication::replay::merge;
-use headcount::replication::{Group, Record, Replay, ReplicaState};
-use headcount::store::{Keyspace, Part};
+use headcount_replication::batch::States;
+use headcount_replication::replay::merge;
+use headcount_replication::{Group, Record, Replay, ReplicaState};
+use headcount_store::{Keyspace, Part};
 use std::collections::VecDeque;
 
 /// What a machine keeps when its process ends.

@@ -7,7 +7,7 @@ use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
 use super::world::World;
-use headcount::replication::{PeerStatus, Refusal, Status};
+use headcount_replication::{PeerStatus, Refusal, Status};
 use std::collections::BTreeSet;
 
 /// Maximum number of deadlines of a key, the latest ones, that may have been forgotten.

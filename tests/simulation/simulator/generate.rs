@@ -4,7 +4,7 @@ use super::clients::MEMBERS;
 use super::places::{HASH_PLACES, NAMED, PAIR_PLACES, Place, TYPED_PLACES, Use, place_of, use_of};
 use super::plan::{Command, MemberTtl};
 use crate::random::Random;
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 
 /// The relative weight of each kind of command.
 #[derive(Clone, Copy, Debug)]

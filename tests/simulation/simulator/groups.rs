@@ -5,9 +5,9 @@ use super::node::Node;
 use super::places::{COPIES, NAMED, PAIR_PLACES, Place, Use, name_of, use_of};
 use super::plan::{Command, NodeIndex};
 use super::world::World;
-use headcount::base::key_slot;
-use headcount::replication::{Owner, Sender, SlotTable};
-use headcount::store::SlotSet;
+use headcount_base::key_slot;
+use headcount_replication::{Owner, Sender, SlotTable};
+use headcount_store::SlotSet;
 use std::sync::Arc;
 
 /// The names of groups. At the end of each run, the first one gets all keys.

@@ -5,9 +5,9 @@ use super::network::{End, GIVE_UP_MS, Sent, Side};
 use super::node::index_of;
 use super::plan::NodeIndex;
 use super::world::{Event, World};
-use headcount::replication::batch::split_batch;
-use headcount::replication::message::KIND_BATCH;
-use headcount::replication::{Frame, LinkId, Refusal};
+use headcount_replication::batch::split_batch;
+use headcount_replication::message::KIND_BATCH;
+use headcount_replication::{Frame, LinkId, Refusal};
 
 /// Time after which an unanswered connection attempt fails.
 const DIAL_MS: u64 = 2_000;

@@ -3,7 +3,7 @@
 
 use super::plan::{NodeIndex, Setting};
 use crate::random::Random;
-use headcount::replication::{FrameReader, Greeting, LinkId, Refusal, Resume, SealedFrame};
+use headcount_replication::{FrameReader, Greeting, LinkId, Refusal, Resume, SealedFrame};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Time after which TCP retransmits a lost segment.

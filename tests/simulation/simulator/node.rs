@@ -6,12 +6,12 @@ use super::places::DATABASES;
 use super::plan::{NodeIndex, Setting};
 use crate::faulty_storage::Faults;
 use crate::random::Random;
-use headcount::base::Replica;
+use headcount_base::Replica;
 #[cfg(debug_assertions)]
-use headcount::base::planted::{self, Bug};
-use headcount::log::Identity;
-use headcount::replication::{Engine, Now, Settings};
-use headcount::store::{ChangeHistory, Keyspace, Retries};
+use headcount_base::planted::{self, Bug};
+use headcount_log::Identity;
+use headcount_replication::{Engine, Now, Settings};
+use headcount_store::{ChangeHistory, Keyspace, Retries};
 
 /// Unix time at which runs begin, in milliseconds.
 pub const START_MS: u64 = 1_700_000_000_000;

@@ -6,8 +6,8 @@ use super::places::{PAIR_PLACES, Place, key_of};
 use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::world::World;
-use headcount::replication::{Engine, Service};
-use headcount::store::AccessError;
+use headcount_replication::{Engine, Service};
+use headcount_store::AccessError;
 
 /// Applies `intent` to both keys of the pair, or to neither if it is refused for one of them.
 pub fn pair(intent: impl Fn(Place) -> Option<Intent>) -> Intents {

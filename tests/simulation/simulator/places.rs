@@ -1,8 +1,8 @@
 //! The keys that simulated commands use. There are few, so that concurrent commands often meet on
 //! the same key.
 
-use headcount::crdt::{Counter, Field, Incarnation};
-use headcount::store::KeyRef;
+use headcount_crdt::{Counter, Field, Incarnation};
+use headcount_store::KeyRef;
 use std::ops::Range;
 
 /// Index of a key. Those below [`PLACES`] hold strings, counters, sets and hashes with one field;

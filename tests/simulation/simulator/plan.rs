@@ -2,7 +2,7 @@
 //! generated from a seed, and shrunk when its run fails.
 
 use super::places::Place;
-use headcount::crdt::Deadline;
+use headcount_crdt::Deadline;
 use std::fmt;
 
 /// Index of a node among the nodes of the run.

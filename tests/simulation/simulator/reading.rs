@@ -2,8 +2,8 @@
 
 use super::oracle::View;
 use super::places::{FIELD, Place, key_of, show};
-use headcount::crdt::{Key, Kind};
-use headcount::store::{Keyspace, Mode};
+use headcount_crdt::{Key, Kind};
+use headcount_store::{Keyspace, Mode};
 use std::collections::BTreeMap;
 
 /// The node's state of a key.

@@ -6,7 +6,7 @@ use super::shrink::shrink;
 use super::verdict::Outcome;
 use super::world::World;
 use crate::seeds::seeds;
-use headcount::base::hash;
+use headcount_base::hash;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Default number of seeds, small enough for builds without optimisation.

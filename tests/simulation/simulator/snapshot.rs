@@ -1,9 +1,9 @@
 //! A snapshot that is taken step by step while its node serves clients.
 
 use crate::faulty_storage::FaultyStorage;
-use headcount::log::{Block, Compression, Header, SnapshotWriter, remove_covered};
-use headcount::replication::{Progress, Record, Saving, StateBlock};
-use headcount::store::Keyspace;
+use headcount_log::{Block, Compression, Header, SnapshotWriter, remove_covered};
+use headcount_replication::{Progress, Record, Saving, StateBlock};
+use headcount_store::Keyspace;
 use std::collections::VecDeque;
 
 /// The kind of blocks that hold states. Any other kind is that of a record.

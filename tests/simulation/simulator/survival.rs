@@ -11,7 +11,7 @@ use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
 use super::world::{Run, World};
-use headcount::replication::batch::BatchHead;
+use headcount_replication::batch::BatchHead;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 

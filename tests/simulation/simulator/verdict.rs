@@ -7,9 +7,9 @@ use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::room::Room;
 use super::world::World;
-use headcount::crdt::Incarnation;
-use headcount::replication::Status;
-use headcount::store::{Digest, Mode, Scope};
+use headcount_crdt::Incarnation;
+use headcount_replication::Status;
+use headcount_store::{Digest, Mode, Scope};
 
 /// Maximum time until all nodes agree and nothing is pending.
 const QUIET_WITHIN_MS: u64 = 120_000;

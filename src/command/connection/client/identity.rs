@@ -1,9 +1,9 @@
 //! CLIENT ID, GETNAME, SETNAME and SETINFO.
 
 use super::COMMON_FLAGS;
-use crate::command::connection::BASE;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::connection::BASE;
+use crate::table::Command;
+use crate::{Call, CommandError};
 
 pub const ID: Command = Command {
     name: "id",

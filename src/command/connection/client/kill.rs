@@ -2,12 +2,12 @@
 
 use super::ADMIN_FLAGS;
 use super::list::class;
-use crate::base::number::parse_i64;
-use crate::command::connection::BASE;
-use crate::command::shared::client_line::Class;
-use crate::command::table::Command;
-use crate::command::{After, Args, Call, CommandError};
-use crate::node::{ClientHandle, Unblock, clock};
+use crate::connection::BASE;
+use crate::shared::client_line::Class;
+use crate::table::Command;
+use crate::{After, Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_node::{ClientHandle, Unblock, clock};
 
 pub const KILL: Command = Command {
     name: "kill",
@@ -152,8 +152,8 @@ fn unblock(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::{refusal, with_words};
-    use crate::node::NewClient;
+    use crate::args::{refusal, with_words};
+    use headcount_node::NewClient;
 
     fn error(request: &str) -> String {
         refusal(request, |args| parse(args, |user| user == b"default").map(|_| ()))

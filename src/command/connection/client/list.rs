@@ -1,12 +1,12 @@
 //! CLIENT LIST and CLIENT INFO.
 
 use super::{ADMIN_FLAGS, COMMON_FLAGS};
-use crate::base::number::parse_i64;
-use crate::command::connection::BASE;
-use crate::command::shared::client_line::{Class, line};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::node::clock;
+use crate::connection::BASE;
+use crate::shared::client_line::{Class, line};
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_node::clock;
 
 pub const LIST: Command = Command {
     name: "list",

@@ -10,8 +10,8 @@ mod tracking;
 pub use identity::{INVALID_NAME, set_name, valid_attribute};
 
 use super::BASE;
-use crate::command::table::help::HELP;
-use crate::command::table::{Command, Flags, Group};
+use crate::table::help::HELP;
+use crate::table::{Command, Flags, Group};
 
 pub const CLIENT: Command = Command {
     name: "client",

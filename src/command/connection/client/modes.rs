@@ -1,10 +1,10 @@
 //! CLIENT REPLY, NO-EVICT and NO-TOUCH.
 
 use super::{ADMIN_FLAGS, COMMON_FLAGS};
-use crate::command::connection::BASE;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError, ReplyMode};
-use crate::node::clients::flag;
+use crate::connection::BASE;
+use crate::table::Command;
+use crate::{Call, CommandError, ReplyMode};
+use headcount_node::clients::flag;
 
 pub const REPLY: Command = Command {
     name: "reply",

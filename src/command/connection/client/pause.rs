@@ -1,11 +1,11 @@
 //! CLIENT PAUSE and CLIENT UNPAUSE.
 
 use super::ADMIN_FLAGS;
-use crate::base::number::parse_i64;
-use crate::command::connection::BASE;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError, subcommand_refused};
-use crate::node::{PauseMode, clock};
+use crate::connection::BASE;
+use crate::table::Command;
+use crate::{Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
+use headcount_node::{PauseMode, clock};
 
 pub const PAUSE: Command = Command {
     name: "pause",

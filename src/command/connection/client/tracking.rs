@@ -1,12 +1,12 @@
 //! Client-side caching: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR.
 
 use super::COMMON_FLAGS;
-use crate::base::number::parse_i64;
-use crate::command::connection::BASE;
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::node::clients::flag;
-use crate::node::{Clients, Overlap, Remember, TrackingOptions};
+use crate::connection::BASE;
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_node::clients::flag;
+use headcount_node::{Clients, Overlap, Remember, TrackingOptions};
 
 pub const TRACKING: Command = Command {
     name: "tracking",

@@ -143,7 +143,7 @@ fn what_expires_while_it_is_watched_has_changed() {
             let me = Replica { node: 1, epoch: 1 };
             connected.node.keyspace = Keyspace::new(16, me, history, NOW_MS);
             let key = KeyRef::new(0, b"k");
-            let ends = |at_ms| crate::store::Deadline::At(at_ms);
+            let ends = |at_ms| headcount_store::Deadline::At(at_ms);
             let keyspace = &connected.node.keyspace;
             keyspace.open(key, Mode::Exclusive, NOW_MS - 10).set_text(key, b"1", ends(NOW_MS - 5));
             // The key had already expired when it was watched, so its removal is no change.
@@ -185,7 +185,7 @@ fn what_is_watched_is_looked_at_whatever_comes_first() {
 fn a_key_that_is_evicted_has_changed() {
     let mut connected = Connected::with(|_| ());
     connected.run(&["SET k 1", "WATCH k"]);
-    let policy = crate::config::MaxmemoryPolicy::AllkeysRandom;
+    let policy = headcount_config::MaxmemoryPolicy::AllkeysRandom;
     assert!(connected.node.keyspace.evict(policy, 5, NOW_MS));
     assert_eq!(connected.run(&["MULTI", "EXEC"]), "+OK|*-1|");
 }
@@ -218,7 +218,7 @@ fn peers_hear_of_all_of_a_transaction_or_of_nothing() {
     let (node, is_done) = (&*node, std::sync::atomic::AtomicBool::new(false));
     let hear = || {
         let mut batch = Vec::new();
-        let mut take = |drained: crate::store::Drained<'_>| {
+        let mut take = |drained: headcount_store::Drained<'_>| {
             batch.push((drained.db, drained.name.to_vec(), drained.state.clone()));
         };
         node.keyspace.drain(NOW_MS, &mut take);

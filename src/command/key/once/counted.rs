@@ -1,12 +1,12 @@
 //! What a command has counted. In a cluster that is noted with its token, so that it can be
 //! cancelled if a client has repeated the command on another node
-//! ([`Retries`](crate::store::Retries)).
+//! ([`Retries`](headcount_store::Retries)).
 
-use crate::base::Name;
-use crate::base::double::parse_f64;
-use crate::base::number::parse_i64;
-use crate::command::Args;
-use crate::store::Amount;
+use crate::Args;
+use headcount_base::Name;
+use headcount_base::double::parse_f64;
+use headcount_base::number::parse_i64;
+use headcount_store::Amount;
 
 /// Returns what a command has added, if it is one of those that count.
 pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> {

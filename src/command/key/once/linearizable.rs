@@ -1,11 +1,9 @@
 //! ONCE on linearizable keys.
 
 use super::resolved;
-use crate::command::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape,
-};
-use crate::command::{Args, CommandError, ResolvedRequest, request::permission};
-use crate::paxos::tokens::{TOKEN_BYTES_MAX, Token};
+use crate::shared::linearizable_command::{LinearizableCommand, LinearizableRequest, Shape};
+use crate::{Args, CommandError, ResolvedRequest, request::permission};
+use headcount_paxos::tokens::{TOKEN_BYTES_MAX, Token};
 use xxhash_rust::xxh3::Xxh3Default;
 
 const TOKEN_TOO_LONG: CommandError =

@@ -1,7 +1,7 @@
 //! ONCE: runs a command at most once for each idempotency token.
 //!
 //! The record of a token is in a hidden database
-//! ([`once_tokens`](crate::store::once_tokens)), written while the command's keys are
+//! ([`once_tokens`](headcount_store::once_tokens)), written while the command's keys are
 //! held. So it reaches peers and disk together with the command's effects, expires by its deadline,
 //! and is replicated and garbage-collected like every key.
 
@@ -11,12 +11,12 @@ mod record;
 mod transcode;
 mod user_token;
 
-use crate::command::registry::Entry;
-use crate::command::request::refusal::{Refusal, resolve};
-use crate::command::table::{Command, Flags, KeySpec, Place, Reach, Route};
-use crate::command::{Args, Call, CommandError, ResolvedRequest, request::permission};
-use crate::resp::ReplyWriter;
-use crate::store::KeyRef;
+use crate::registry::Entry;
+use crate::request::refusal::{Refusal, resolve};
+use crate::table::{Command, Flags, KeySpec, Place, Reach, Route};
+use crate::{Args, Call, CommandError, ResolvedRequest, request::permission};
+use headcount_resp::ReplyWriter;
+use headcount_store::KeyRef;
 use record::Record;
 use user_token::UserToken;
 

@@ -1,8 +1,8 @@
 //! The stored record of a command that ran with an idempotency token.
 
-use crate::command::Args;
-use crate::resp::Protocol;
-use crate::store::RECORD_HEAD_BYTES;
+use crate::Args;
+use headcount_resp::Protocol;
+use headcount_store::RECORD_HEAD_BYTES;
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// Version of the record's format.
@@ -58,7 +58,7 @@ pub fn hash_of(db: u16, request: Args<'_>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::tests::Request;
+    use crate::args::tests::Request;
 
     #[test]
     fn a_record_comes_back_as_it_was() {

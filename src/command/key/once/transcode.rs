@@ -1,6 +1,6 @@
 //! Converts a stored reply between RESP2 and RESP3.
 
-use crate::resp::Protocol;
+use headcount_resp::Protocol;
 use std::borrow::Cow;
 
 /// Converts `reply` from one protocol to the other, element by element. Elements of unknown type
@@ -74,7 +74,7 @@ fn split_line(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::ReplyWriter;
+    use headcount_resp::ReplyWriter;
 
     type Write = fn(&mut ReplyWriter<'_>);
 

@@ -2,9 +2,9 @@
 
 use super::ANOTHER_COMMAND;
 use super::record::Record;
-use crate::command::CommandError;
-use crate::node::Account;
-use crate::store::{
+use crate::CommandError;
+use headcount_node::Account;
+use headcount_store::{
     Deadline, KeyRef, Keys, MemberDeadline, Missing, RECORD_HEAD_BYTES, TOKENS, once_tokens,
 };
 

@@ -1,6 +1,6 @@
 //! Looks up the values that the patterns of SORT refer to.
 
-use crate::store::{AccessError, KeyRef, Keys};
+use headcount_store::{AccessError, KeyRef, Keys};
 
 /// Returns the value of a BY or GET pattern for an element. `#` is the element itself; otherwise it
 /// replaces the first `*` of the pattern, and `->` introduces a hash field.

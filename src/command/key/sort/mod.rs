@@ -3,11 +3,11 @@
 mod lookup;
 mod order;
 
-use crate::base::{hash_tag, key_slot};
-use crate::command::shared::sort_options::{self, By, Options};
-use crate::command::table::{Command, Flags, KeySpec, Place, Reach, Route};
-use crate::command::{Call, CommandError, ResolvedRequest, registry, request::permission};
-use crate::store::{EventClasses, KeyRef, Kind};
+use crate::shared::sort_options::{self, By, Options};
+use crate::table::{Command, Flags, KeySpec, Place, Reach, Route};
+use crate::{Call, CommandError, ResolvedRequest, registry, request::permission};
+use headcount_base::{hash_tag, key_slot};
+use headcount_store::{EventClasses, KeyRef, Kind};
 use std::ops::Range;
 
 pub const SORT: Command = Command {

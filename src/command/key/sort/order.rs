@@ -1,9 +1,9 @@
 //! Sorts the elements of SORT.
 
 use super::lookup::lookup;
-use crate::base::double::parse_f64;
-use crate::command::shared::sort_options::{By, Options};
-use crate::command::{Call, CommandError};
+use crate::shared::sort_options::{By, Options};
+use crate::{Call, CommandError};
+use headcount_base::double::parse_f64;
 use std::cmp::Ordering;
 
 /// The sort key of an element.

@@ -1,10 +1,10 @@
 //! ACL CAT: lists the categories and their commands.
 
 use super::{BASE, OWN, at_most};
-use crate::command::registry;
-use crate::command::table::Command;
-use crate::command::table::categories::{CATEGORIES, categories};
-use crate::command::{Call, CommandError};
+use crate::registry;
+use crate::table::Command;
+use crate::table::categories::{CATEGORIES, categories};
+use crate::{Call, CommandError};
 
 pub const CAT: Command = Command {
     name: "cat",

@@ -1,12 +1,12 @@
 //! ACL DRYRUN: checks whether a user may run a command, without running it.
 
 use super::{ADMINISTRATION, BASE};
-use crate::command::registry;
-use crate::command::request::key_positions::{nested_command, nested_request};
-use crate::command::request::permission::{check, text};
-use crate::command::request::refusal::fits;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError, ResolvedRequest};
+use crate::registry;
+use crate::request::key_positions::{nested_command, nested_request};
+use crate::request::permission::{check, text};
+use crate::request::refusal::fits;
+use crate::table::Command;
+use crate::{Call, CommandError, ResolvedRequest};
 
 pub const DRYRUN: Command = Command {
     name: "dryrun",

@@ -1,12 +1,12 @@
 //! ACL SETUSER and ACL DELUSER.
 
 use super::{ADMINISTRATION, BASE};
-use crate::acl::{DEFAULT_USER, User, is_valid_name};
-use crate::command::request::redaction::hide;
-use crate::command::request::users::rules;
-use crate::command::table::Command;
-use crate::command::{After, Call, CommandError};
-use crate::node::{Account, ClientHandle, Space};
+use crate::request::redaction::hide;
+use crate::request::users::rules;
+use crate::table::Command;
+use crate::{After, Call, CommandError};
+use headcount_acl::{DEFAULT_USER, User, is_valid_name};
+use headcount_node::{Account, ClientHandle, Space};
 use std::sync::Arc;
 
 pub const SETUSER: Command = Command {

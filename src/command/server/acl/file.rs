@@ -2,12 +2,12 @@
 
 use super::edit::close_clients;
 use super::{ADMINISTRATION, BASE};
-use crate::acl::write_file;
-use crate::command::request::permission::catalog;
-use crate::command::request::users::read_file;
-use crate::command::server::replace_file::{failure, replace_file};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::request::permission::catalog;
+use crate::request::users::read_file;
+use crate::server::replace_file::{failure, replace_file};
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_acl::write_file;
 use std::path::PathBuf;
 
 pub const LOAD: Command = Command {

@@ -1,11 +1,11 @@
 //! ACL LOG: shows or clears the log of refused requests and logins.
 
 use super::{ADMINISTRATION, BASE, at_most};
-use crate::acl::LogEntry;
-use crate::base::number::parse_i64;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::node::clock;
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_acl::LogEntry;
+use headcount_base::number::parse_i64;
+use headcount_node::clock;
 
 pub const LOG: Command = Command {
     name: "log",

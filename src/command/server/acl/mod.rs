@@ -8,9 +8,9 @@ mod log;
 mod show;
 
 use super::{ADMINISTRATION, ALWAYS, BASE, HELP};
-use crate::base::number::parse_i64;
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError, subcommand_refused};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError, subcommand_refused};
+use headcount_base::number::parse_i64;
 
 pub const ACL: Command = Command {
     name: "acl",

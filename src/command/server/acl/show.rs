@@ -1,10 +1,10 @@
 //! ACL LIST, ACL USERS and ACL GETUSER.
 
 use super::{ADMINISTRATION, BASE};
-use crate::acl::Selector;
-use crate::command::request::permission::catalog;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::request::permission::catalog;
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_acl::Selector;
 
 pub const LIST: Command = Command {
     name: "list",

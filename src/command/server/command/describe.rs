@@ -2,12 +2,12 @@
 
 use super::super::{ALWAYS, BASE};
 use super::facts::find;
-use crate::command::registry::{self, Entry};
-use crate::command::table::categories::categories;
-use crate::command::table::key_range::key_range;
-use crate::command::table::{Command, KeySpec, Place};
-use crate::command::{Call, CommandError};
-use crate::resp::ReplyWriter;
+use crate::registry::{self, Entry};
+use crate::table::categories::categories;
+use crate::table::key_range::key_range;
+use crate::table::{Command, KeySpec, Place};
+use crate::{Call, CommandError};
+use headcount_resp::ReplyWriter;
 
 pub const INFO: Command = Command {
     name: "info",

@@ -3,10 +3,10 @@
 use super::super::{ALWAYS, BASE};
 use super::arguments::{Argument, arguments};
 use super::facts;
-use crate::command::registry::{self, Entry};
-use crate::command::table::{Command, Flags};
-use crate::command::{Call, CommandError};
-use crate::resp::ReplyWriter;
+use crate::registry::{self, Entry};
+use crate::table::{Command, Flags};
+use crate::{Call, CommandError};
+use headcount_resp::ReplyWriter;
 
 pub const DOCS: Command = Command {
     name: "docs",

@@ -35,7 +35,7 @@ pub fn find(scopes: &[&str], kind: &str, subject: &str) -> Option<&'static str> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::registry;
+    use crate::registry;
 
     #[test]
     fn every_fact_is_about_a_command_or_a_token() {

@@ -1,10 +1,10 @@
 //! COMMAND GETKEYS and COMMAND GETKEYSANDFLAGS.
 
 use super::super::{ALWAYS, BASE};
-use crate::command::registry;
-use crate::command::request::key_positions::{KeyArgument, find_keys};
-use crate::command::table::{Command, Flags, KeySpec};
-use crate::command::{Args, Call, CommandError};
+use crate::registry;
+use crate::request::key_positions::{KeyArgument, find_keys};
+use crate::table::{Command, Flags, KeySpec};
+use crate::{Args, Call, CommandError};
 
 pub const GETKEYS: Command = Command {
     name: "getkeys",

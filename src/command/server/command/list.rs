@@ -1,11 +1,11 @@
 //! COMMAND LIST.
 
 use super::super::{ALWAYS, BASE};
-use crate::base::glob;
-use crate::command::registry::{self, Entry};
-use crate::command::table::Command;
-use crate::command::table::categories::categories;
-use crate::command::{Args, Call, CommandError};
+use crate::registry::{self, Entry};
+use crate::table::Command;
+use crate::table::categories::categories;
+use crate::{Args, Call, CommandError};
+use headcount_base::glob;
 
 pub const LIST: Command = Command {
     name: "list",

@@ -8,9 +8,9 @@ mod keys;
 mod list;
 
 use super::{ALWAYS, BASE, HELP};
-use crate::command::registry;
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::registry;
+use crate::table::Command;
+use crate::{Call, CommandError};
 
 pub const COMMAND: Command = Command {
     name: "command",

@@ -4,11 +4,11 @@ pub(super) mod rewrite;
 mod set;
 
 use super::{ADMINISTRATION, BASE, HELP};
-use crate::base::glob;
-use crate::command::table::{Command, Reach};
-use crate::command::{Call, CommandError};
-use crate::node::ClientHandle;
-use crate::node::clients::flag;
+use crate::table::{Command, Reach};
+use crate::{Call, CommandError};
+use headcount_base::glob;
+use headcount_node::ClientHandle;
+use headcount_node::clients::flag;
 
 pub const CONFIG: Command = Command {
     name: "config",

@@ -1,10 +1,10 @@
 //! CONFIG REWRITE: writes the current configuration to the file that the server was started with.
 
-use crate::command::request::users::user_lines;
-use crate::command::server::replace_file::{failure, replace_file};
-use crate::command::{Call, CommandError};
-use crate::config::{self, Config, Extent};
-use crate::node::Node;
+use crate::request::users::user_lines;
+use crate::server::replace_file::{failure, replace_file};
+use crate::{Call, CommandError};
+use headcount_config::{Config, Extent};
+use headcount_node::Node;
 use std::path::Path;
 use std::{fs, io};
 
@@ -45,5 +45,5 @@ fn rewrite_file(path: &Path, config: &Config, extent: Extent) -> io::Result<()> 
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         old => old?,
     };
-    replace_file(path, &config::rewrite(&old, config, extent))
+    replace_file(path, &headcount_config::rewrite(&old, config, extent))
 }

@@ -1,11 +1,11 @@
 //! CONFIG SET: applies all changes or none.
 
 use super::is_local;
-use crate::command::request::redaction::hide;
-use crate::command::{Call, CommandError};
-use crate::config::{Config, SetError, table};
-use crate::node::clock::unix_ms;
-use crate::node::{Node, system};
+use crate::request::redaction::hide;
+use crate::{Call, CommandError};
+use headcount_config::{Config, SetError, table};
+use headcount_node::clock::unix_ms;
+use headcount_node::{Node, system};
 use std::env;
 
 /// Error for a change of `dir` that would separate the log from a rewritten configuration file, so

@@ -1,10 +1,10 @@
 //! The sections of INFO on commands and errors.
 
 use super::report::Report;
-use crate::base::Latencies;
-use crate::command::registry;
-use crate::config::percentile_text;
-use crate::node::Node;
+use crate::registry;
+use headcount_base::Latencies;
+use headcount_config::percentile_text;
+use headcount_node::Node;
 
 pub fn commandstats(node: &Node, report: &mut Report) {
     for (entry, totals) in registry::all().iter().zip(node.stats.commands()) {

@@ -2,10 +2,10 @@
 
 use super::commands::percentiles_text;
 use super::report::Report;
-use crate::base::KEY_SLOTS;
-use crate::node::{ConsensusFigures, Node};
-use crate::paxos::router::{ProposerLocation, RangeProposer};
-use crate::paxos::{NodeId, RANGES};
+use headcount_base::KEY_SLOTS;
+use headcount_node::{ConsensusFigures, Node};
+use headcount_paxos::router::{ProposerLocation, RangeProposer};
+use headcount_paxos::{NodeId, RANGES};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,7 +1,7 @@
 //! The memory section of INFO.
 
 use super::report::{Report, human};
-use crate::node::{Node, system};
+use headcount_node::{Node, system};
 use std::sync::atomic::Ordering::Relaxed;
 
 pub fn memory(node: &Node, report: &mut Report) {

@@ -10,9 +10,9 @@ mod sections;
 mod stats;
 
 use super::{ALWAYS, BASE};
-use crate::command::table::{Command, Flags, Reach};
-use crate::command::{Args, Call, CommandError};
-use crate::node::Node;
+use crate::table::{Command, Flags, Reach};
+use crate::{Args, Call, CommandError};
+use headcount_node::Node;
 use report::Report;
 
 pub const INFO: Command = Command {

@@ -2,9 +2,9 @@
 //! fields on the append-only file describe the log.
 
 use super::report::Report;
-use crate::command::write_refusal;
-use crate::config::AppendFsync;
-use crate::node::{Disk, Node};
+use crate::write_refusal;
+use headcount_config::AppendFsync;
+use headcount_node::{Disk, Node};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

@@ -1,9 +1,9 @@
 //! The section of INFO on replication: Redis's fields of a master, then the state of each peer.
 
 use super::report::Report;
-use crate::command::shared::cluster_members::ranges_text;
-use crate::node::Node;
-use crate::replication::{GroupStatus, Health, PeerStatus, Status};
+use crate::shared::cluster_members::ranges_text;
+use headcount_node::Node;
+use headcount_replication::{GroupStatus, Health, PeerStatus, Status};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section. Redis clients see every node as a master. Peers are not listed as its
@@ -128,7 +128,7 @@ fn link(peer: &PeerStatus) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replication::{ClientAddress, Service};
+    use headcount_replication::{ClientAddress, Service};
 
     fn peer(node: u32) -> PeerStatus {
         PeerStatus {

@@ -1,6 +1,6 @@
 //! Builds the reply of INFO.
 
-use crate::base::OneLine;
+use headcount_base::OneLine;
 use std::fmt::{Display, Write};
 
 /// The text of a report: sections of `name:value` lines.

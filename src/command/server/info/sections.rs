@@ -1,9 +1,9 @@
 //! The short sections of INFO.
 
 use super::report::Report;
-use crate::config::Config;
-use crate::node::clients::flag;
-use crate::node::{Node, REDIS_VERSION, clock, system};
+use headcount_config::Config;
+use headcount_node::clients::flag;
+use headcount_node::{Node, REDIS_VERSION, clock, system};
 use std::sync::atomic::Ordering::Relaxed;
 
 const SECONDS_PER_DAY: u64 = 86_400;
@@ -62,7 +62,7 @@ fn path_text(path: Option<std::path::PathBuf>) -> String {
 
 pub fn clients(node: &Node, report: &mut Report) {
     let clients = node.clients.all();
-    let most = |bytes: fn(&crate::node::ClientHandle) -> usize| {
+    let most = |bytes: fn(&headcount_node::ClientHandle) -> usize| {
         clients.iter().map(|client| bytes(client)).max().unwrap_or(0)
     };
     let blocked = clients.iter().filter(|client| client.has(flag::BLOCKED)).count();

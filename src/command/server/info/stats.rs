@@ -1,8 +1,8 @@
 //! The section of INFO with counters since the start.
 
 use super::report::Report;
-use crate::acl::Reason;
-use crate::node::{Node, Space, clock};
+use headcount_acl::Reason;
+use headcount_node::{Node, Space, clock};
 use std::time::Instant;
 
 pub fn stats(node: &Node, report: &mut Report) {

@@ -1,10 +1,10 @@
 //! LATENCY DOCTOR: a human-readable analysis of latency spikes.
 
 use super::super::{ADMINISTRATION, BASE};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::node::clock;
-use crate::node::latency::History;
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_node::clock;
+use headcount_node::latency::History;
 
 pub const DOCTOR: Command = Command {
     name: "doctor",
@@ -73,7 +73,7 @@ fn findings(history: &History, now_s: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::latency::Sample;
+    use headcount_node::latency::Sample;
 
     // The expected numbers are those of redis-server 7.0.15 for these samples.
     #[test]

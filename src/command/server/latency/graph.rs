@@ -1,10 +1,10 @@
 //! LATENCY GRAPH: draws the samples of an event.
 
 use super::super::{ADMINISTRATION, BASE};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
-use crate::node::clock;
-use crate::node::latency::{History, Sample};
+use crate::table::Command;
+use crate::{Call, CommandError};
+use headcount_node::clock;
+use headcount_node::latency::{History, Sample};
 
 pub const GRAPH: Command = Command {
     name: "graph",

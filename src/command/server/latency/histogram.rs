@@ -1,11 +1,11 @@
 //! LATENCY HISTOGRAM: the distribution of each command's execution times.
 
 use super::super::{ADMINISTRATION, BASE};
-use crate::base::{LATENCY_BUCKETS, Latencies};
-use crate::command::registry::{self, Entry};
-use crate::command::table::Command;
-use crate::command::{Args, Call, CommandError};
-use crate::node::stats::CommandTotals;
+use crate::registry::{self, Entry};
+use crate::table::Command;
+use crate::{Args, Call, CommandError};
+use headcount_base::{LATENCY_BUCKETS, Latencies};
+use headcount_node::stats::CommandTotals;
 
 pub const HISTOGRAM: Command = Command {
     name: "histogram",

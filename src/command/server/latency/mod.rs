@@ -5,8 +5,8 @@ mod graph;
 mod histogram;
 
 use super::{ADMINISTRATION, BASE, HELP};
-use crate::command::table::Command;
-use crate::command::{Call, CommandError};
+use crate::table::Command;
+use crate::{Call, CommandError};
 
 pub const LATENCY: Command = Command {
     name: "latency",

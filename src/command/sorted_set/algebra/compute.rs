@@ -1,9 +1,9 @@
 //! Computes unions, intersections and differences of sorted sets.
 
 use super::options::{Aggregate, Options, nan_to_zero};
-use crate::command::Args;
-use crate::store::{AccessError, AnySet, KeyRef, Keys};
+use crate::Args;
 use foldhash::{HashMap, HashMapExt};
+use headcount_store::{AccessError, AnySet, KeyRef, Keys};
 
 /// A source of an operation; `None` is a missing key.
 pub type Source<'v> = Option<AnySet<'v>>;

@@ -6,7 +6,7 @@ mod options;
 
 use super::events;
 use super::reply::{reply_count, reply_members};
-use crate::command::{Call, CommandError};
+use crate::{Call, CommandError};
 use compute::{Source, intersection_len};
 use options::Options;
 

@@ -1,8 +1,8 @@
 //! Parses the keys and options of ZUNION and similar commands.
 
-use crate::base::double::parse_f64;
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
+use crate::{Args, CommandError};
+use headcount_base::double::parse_f64;
+use headcount_base::number::parse_i64;
 
 const BAD_WEIGHT: CommandError = CommandError::fixed("ERR weight value is not a float");
 const BAD_LIMIT: CommandError = CommandError::fixed("ERR LIMIT can't be negative");

@@ -1,8 +1,8 @@
 //! GEOADD.
 
 use super::units::parse_point;
-use crate::command::sorted_set::add::{Options, add_members};
-use crate::command::{Call, CommandError};
+use crate::sorted_set::add::{Options, add_members};
+use crate::{Call, CommandError};
 use smallvec::SmallVec;
 
 pub(super) fn geoadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -1,5 +1,5 @@
 //! Geo commands. A place is a member of a sorted set whose score is the number of its cell in a
-//! grid ([`crate::base::geohash`]).
+//! grid ([`headcount_base::geohash`]).
 
 mod add;
 mod area;
@@ -9,7 +9,7 @@ mod search;
 mod units;
 
 use super::{GROW, READ, READS, UPDATES};
-use crate::command::table::{Command, Flags, Group, KeySpec, Place, Route};
+use crate::table::{Command, Flags, Group, KeySpec, Place, Route};
 use query::Form;
 
 const BASE: Command = Command { group: Group::Geo, ..Command::routed(Route::ByKey) };

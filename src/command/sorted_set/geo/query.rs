@@ -2,10 +2,10 @@
 
 use super::area::{SearchArea, Shape};
 use super::units::{parse_length, parse_point, parse_unit};
-use crate::base::geohash::Point;
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
-use crate::store::SortedView;
+use crate::{Args, CommandError};
+use headcount_base::geohash::Point;
+use headcount_base::number::parse_i64;
+use headcount_store::SortedView;
 
 const NO_MEMBER: CommandError = CommandError::fixed("ERR could not decode requested zset member");
 const NEGATIVE_RADIUS: CommandError = CommandError::fixed("ERR radius cannot be negative");

@@ -1,9 +1,9 @@
 //! GEOPOS, GEODIST and GEOHASH.
 
 use super::units::parse_unit;
-use crate::base::geohash::Point;
-use crate::command::{Call, CommandError};
-use crate::resp::ReplyWriter;
+use crate::{Call, CommandError};
+use headcount_base::geohash::Point;
+use headcount_resp::ReplyWriter;
 
 /// Replies with one value for each of the members, or null for a member that does not exist.
 fn reply_each(

@@ -3,11 +3,11 @@
 use super::area::SearchArea;
 use super::query::{Destination, Form, Order, Query};
 use super::read::{reply_distance, reply_place};
-use crate::base::geohash::Point;
-use crate::command::sorted_set::events;
-use crate::command::sorted_set::reply::reply_count;
-use crate::command::{Call, CommandError};
-use crate::store::SortedView;
+use crate::sorted_set::events;
+use crate::sorted_set::reply::reply_count;
+use crate::{Call, CommandError};
+use headcount_base::geohash::Point;
+use headcount_store::SortedView;
 
 /// A member within the area.
 struct Found<'s> {

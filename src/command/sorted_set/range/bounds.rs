@@ -1,9 +1,9 @@
 //! The bounds of ranges by rank, score or name.
 
-use crate::base::double::parse_bound;
-use crate::base::number::parse_i64;
-use crate::command::CommandError;
-use crate::store::SortedView;
+use crate::CommandError;
+use headcount_base::double::parse_bound;
+use headcount_base::number::parse_i64;
+use headcount_store::SortedView;
 use std::ops::Range;
 
 const NOT_A_SCORE: CommandError = CommandError::fixed("ERR min or max is not a float");

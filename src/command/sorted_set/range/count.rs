@@ -1,8 +1,8 @@
 //! ZCOUNT and ZLEXCOUNT.
 
 use super::bounds::{Bounds, By};
-use crate::command::sorted_set::reply::reply_count;
-use crate::command::{Call, CommandError};
+use crate::sorted_set::reply::reply_count;
+use crate::{Call, CommandError};
 
 pub(super) fn count(call: &mut Call<'_, '_>, by: By) -> Result<(), CommandError> {
     let bounds = Bounds::parse(by, &call.args[2], &call.args[3])?;

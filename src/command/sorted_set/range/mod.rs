@@ -8,7 +8,7 @@ mod show;
 mod store;
 
 use super::{BASE, GROW, READ, READ_FAST, READS, REMOVES, STORES};
-use crate::command::table::{Command, Flags};
+use crate::table::{Command, Flags};
 use bounds::By;
 use options::Preset;
 

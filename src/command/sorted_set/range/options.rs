@@ -1,9 +1,9 @@
 //! Parses the options of ZRANGE and related commands.
 
 use super::bounds::{Bounds, By};
-use crate::base::number::parse_i64;
-use crate::command::{Args, CommandError};
-use crate::store::SortedView;
+use crate::{Args, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_store::SortedView;
 use std::ops::Range;
 
 const LIMIT_OF_RANKS: CommandError = CommandError::fixed(

@@ -1,10 +1,10 @@
 //! ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 
 use super::bounds::{Bounds, By};
-use crate::command::call::MANY;
-use crate::command::sorted_set::reply::reply_count;
-use crate::command::{Call, CommandError, shared::member_deadline};
-use crate::store::{EventClasses, Missing, SortedEdit};
+use crate::call::MANY;
+use crate::sorted_set::reply::reply_count;
+use crate::{Call, CommandError, shared::member_deadline};
+use headcount_store::{EventClasses, Missing, SortedEdit};
 
 pub(super) fn remove(
     call: &mut Call<'_, '_>,

@@ -1,8 +1,8 @@
 //! ZRANGE and the older commands that it replaces, such as ZREVRANGE.
 
 use super::options::{Preset, Query};
-use crate::command::sorted_set::reply::reply_members;
-use crate::command::{Call, CommandError};
+use crate::sorted_set::reply::reply_members;
+use crate::{Call, CommandError};
 
 pub(super) fn show(call: &mut Call<'_, '_>, preset: Preset) -> Result<(), CommandError> {
     let query = Query::parse(call.args.from(2), preset)?;

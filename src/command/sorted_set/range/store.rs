@@ -1,9 +1,9 @@
 //! ZRANGESTORE.
 
 use super::options::{Preset, Query};
-use crate::command::sorted_set::events;
-use crate::command::sorted_set::reply::reply_count;
-use crate::command::{Call, CommandError};
+use crate::sorted_set::events;
+use crate::sorted_set::reply::reply_count;
+use crate::{Call, CommandError};
 
 /// Stores a range. The destination may have any type and may be the source, since it is replaced
 /// only after the range is read.

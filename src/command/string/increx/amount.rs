@@ -1,10 +1,10 @@
 //! The number types of INCREX: 64-bit integers and floating-point numbers.
 
-use crate::base::bounded::Amount;
-use crate::base::long_double::LongDouble;
-use crate::command::CommandError;
-use crate::resp::ReplyWriter;
-use crate::store::{AccessError, KeyRef, Keys};
+use crate::CommandError;
+use headcount_base::bounded::Amount;
+use headcount_base::long_double::LongDouble;
+use headcount_resp::ReplyWriter;
+use headcount_store::{AccessError, KeyRef, Keys};
 
 /// A number type in which INCREX counts.
 pub(super) trait Counted: Amount {

@@ -2,13 +2,13 @@
 
 use super::amount::Counted;
 use super::options::{Kind, Options};
-use crate::base::bounded::Bounds;
-use crate::base::long_double::LongDouble;
-use crate::command::CommandError;
-use crate::command::shared::linearizable_command::{
+use crate::CommandError;
+use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, deadline,
 };
-use crate::paxos::operation::{AddWithin, Operation};
+use headcount_base::bounded::Bounds;
+use headcount_base::long_double::LongDouble;
+use headcount_paxos::operation::{AddWithin, Operation};
 
 pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
     let (args, now_ms) = (request.args, request.now_ms);

@@ -4,12 +4,12 @@ mod amount;
 pub(super) mod linearizable;
 mod options;
 
-use crate::base::bounded::{Step, add_within};
-use crate::base::long_double::LongDouble;
-use crate::command::shared::key_deadline::end_at;
-use crate::command::{Call, CommandError};
-use crate::store::{Deadline, EventClasses};
+use crate::shared::key_deadline::end_at;
+use crate::{Call, CommandError};
 use amount::Counted;
+use headcount_base::bounded::{Step, add_within};
+use headcount_base::long_double::LongDouble;
+use headcount_store::{Deadline, EventClasses};
 use options::{Kind, Options};
 
 pub(super) fn increx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -2,9 +2,9 @@
 //! afterwards.
 
 use super::amount::{Counted, parse_named};
-use crate::base::bounded::Bounds;
-use crate::command::string::expiry_options::ExpiryOptions;
-use crate::command::{Args, CommandError};
+use crate::string::expiry_options::ExpiryOptions;
+use crate::{Args, CommandError};
+use headcount_base::bounded::Bounds;
 
 const ENX_WITHOUT_EXPIRATION: CommandError =
     CommandError::fixed("ERR ENX flag requires an expiration");
@@ -124,9 +124,9 @@ fn raise(option: &mut bool) -> Result<(), CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::long_double::LongDouble;
-    use crate::command::args::with_words;
-    use crate::store::Deadline;
+    use crate::args::with_words;
+    use headcount_base::long_double::LongDouble;
+    use headcount_store::Deadline;
 
     type Numbers<A> = (A, A, A, Deadline);
 

@@ -3,10 +3,10 @@
 mod subsequence;
 
 use super::size_limit;
-use crate::base::number::parse_i64;
-use crate::command::{Args, Call, CommandError};
-use crate::resp::ReplyWriter;
-use crate::store::AccessError;
+use crate::{Args, Call, CommandError};
+use headcount_base::number::parse_i64;
+use headcount_resp::ReplyWriter;
+use headcount_store::AccessError;
 use subsequence::{Match, Table};
 
 const NOT_STRINGS: CommandError =
@@ -131,7 +131,7 @@ fn reply_matches(reply: &mut ReplyWriter<'_>, table: &Table<'_>, min_len: i64, w
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::args::with_words;
+    use crate::args::with_words;
 
     fn parse(words: &str) -> Result<Wanted, CommandError> {
         with_words(words, Wanted::parse)

@@ -4,9 +4,9 @@ use super::super::tracking::{Chain, Tracking};
 use super::super::wire::{Head, encode_member};
 use super::super::{Collection, MemberRemoval, Packed, Value};
 use super::{Chunked, Member, RESTATED, plain_bytes};
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::wire::Encoder;
-use crate::crdt::{Tombstones, Write};
+use crate::wire::Encoder;
+use crate::{Tombstones, Write};
+use headcount_base::{Name, Replica, Stamp};
 use std::ops::Range;
 
 impl<V: Value> Chunked<V> {
@@ -178,7 +178,7 @@ impl<V: Value> Chunked<V> {
         part
     }
 
-    /// As [`Members::begin_delta`](crate::crdt::Members::begin_delta).
+    /// As [`Members::begin_delta`](crate::Members::begin_delta).
     pub fn begin_delta(&mut self, me: Replica) -> bool {
         self.begin_chain(me);
         self.tracking.is_some()
@@ -200,7 +200,7 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// As [`Members::reports_nothing`](crate::crdt::Members::reports_nothing).
+    /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
     pub fn reports_nothing(&self) -> bool {
         let is_restated = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
         !is_restated && self.chain().is_some_and(|chain| chain.since == chain.upto)

@@ -3,10 +3,10 @@
 use super::super::tracking::digest_of;
 use super::super::{Collection, Value};
 use super::{Chunk, Chunked, Member};
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::members::fingerprint_alone;
-use crate::crdt::wire::Encoder;
-use crate::crdt::{Collections, DeadlineRegister, Kind, LocalContribution, Members, Tombstones};
+use crate::members::fingerprint_alone;
+use crate::wire::Encoder;
+use crate::{Collections, DeadlineRegister, Kind, LocalContribution, Members, Tombstones};
+use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Chunked<V> {
     fn chunks(&self) -> impl Iterator<Item = &Chunk<V>> {

@@ -15,7 +15,7 @@ pub use values::ChunkedValues;
 use super::member::Member;
 use super::tracking::Tracking;
 use super::{BLOCK_BYTES_MAX, Collection, Packed, Value, plain_bytes};
-use crate::base::{Name, Stamp, Tag};
+use headcount_base::{Name, Stamp, Tag};
 use std::cmp::Ordering;
 use std::collections::VecDeque;
 

@@ -14,7 +14,7 @@
 use super::super::Value;
 use super::record::Header;
 use super::{FLAGS, Packed};
-use crate::base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
+use headcount_base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
 use smallvec::SmallVec;
 use std::marker::PhantomData;
 

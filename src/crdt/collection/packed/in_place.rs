@@ -8,8 +8,8 @@
 use super::super::{MemberDeadline, Value};
 use super::record::{self, SimpleHead};
 use super::{Packed, PackedValue};
-use crate::base::Replica;
-use crate::crdt::Write;
+use crate::Write;
+use headcount_base::Replica;
 use std::ops::Range;
 
 /// Maximum length of what precedes the value in a record, without the name.

@@ -21,9 +21,9 @@ use super::super::Value;
 use super::super::dots::{Dot, DotState, Dots};
 use super::super::member::Member;
 use super::value::{PackedValue, Packer, Unpacker};
-use crate::base::codec::{Reader, put_signed, put_varint};
-use crate::base::{Name, Replica, Stamp, Tag};
 use either::Either;
+use headcount_base::codec::{Reader, put_signed, put_varint};
+use headcount_base::{Name, Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
 const REPLICA_MASK: u8 = 0b111;

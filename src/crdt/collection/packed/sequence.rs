@@ -4,8 +4,8 @@ use super::super::member::Member;
 use super::super::{MemberRemoval, Value};
 use super::record::{self, SimpleHead};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed};
-use crate::base::{Name, Replica, SlimBytes, Stamp, Tag};
-use crate::crdt::{Tombstones, Write};
+use crate::{Tombstones, Write};
+use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag};
 use std::marker::PhantomData;
 use std::ops::Range;
 

@@ -2,8 +2,8 @@
 
 use super::super::Value;
 use super::record::{self, Header};
-use crate::base::codec::{Reader, put_signed, put_varint};
-use crate::base::{Stamp, Tag};
+use headcount_base::codec::{Reader, put_signed, put_varint};
+use headcount_base::{Stamp, Tag};
 
 /// The bytes of a value, and the kind that says how to read them.
 #[derive(Clone, Copy, Debug)]

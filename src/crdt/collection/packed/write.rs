@@ -9,9 +9,9 @@ use super::record::{self, Header, Record, Records};
 use super::{
     DEADLINES, FLAGS, LOGGED, MEMBERS, ONE_REMOVAL, Packed, REMOVALS, RESTATED, is_changed,
 };
-use crate::base::{Name, Replica, Stamp};
-use crate::crdt::wire::Encoder;
-use crate::crdt::{LocalContribution, Tombstones, Write};
+use crate::wire::Encoder;
+use crate::{LocalContribution, Tombstones, Write};
+use headcount_base::{Name, Replica, Stamp};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -241,7 +241,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// As [`Members::reports_nothing`](crate::crdt::Members::reports_nothing).
+    /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
     pub fn reports_nothing(&self) -> bool {
         let chain = self.chain();
         self.is_tracked() && !self.is_restated() && chain.since == chain.upto

@@ -4,7 +4,7 @@
 //! so on. Names and values are kept as such texts, so that a body is put together again byte by
 //! byte.
 
-use crate::base::codec::Reader;
+use headcount_base::codec::Reader;
 
 /// Splits off a text, together with its length.
 fn split(texts: &[u8]) -> Option<(&[u8], &[u8])> {

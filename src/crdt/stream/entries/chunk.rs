@@ -2,8 +2,8 @@
 
 use super::body;
 use super::record::{Contents, Mark, Record, Records};
-use crate::base::{Replica, Stamp};
-use crate::crdt::EntryId;
+use crate::EntryId;
+use headcount_base::{Replica, Stamp};
 
 /// A chunk gets no more entries than this, and none beyond this length unless it is the first. More
 /// entries would save little memory, but a search reads half a chunk.

@@ -14,10 +14,10 @@ pub use chunk::ChunkSize;
 pub use range::{Entry, Range};
 
 use super::{EntryId, PartKind, PartName, StreamPart};
-use crate::base::{Name, Replica, Tag};
-use crate::crdt::{Member, Series};
+use crate::{Member, Series};
 use chunk::Chunk;
 use either::{Left, Right};
+use headcount_base::{Name, Replica, Tag};
 use std::collections::BTreeMap;
 use std::collections::btree_map::OccupiedEntry;
 use std::ops::RangeInclusive;

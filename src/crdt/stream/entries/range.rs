@@ -3,9 +3,9 @@
 use super::chunk::Chunk;
 use super::record::{Contents, Record, Records};
 use super::{Entries, body};
-use crate::base::Tag;
-use crate::crdt::{EntryId, Member, StreamPart, fields};
+use crate::{EntryId, Member, StreamPart, fields};
 use either::{Left, Right};
+use headcount_base::Tag;
 use std::collections::{VecDeque, btree_map};
 use std::ops::RangeInclusive;
 

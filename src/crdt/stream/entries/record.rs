@@ -14,8 +14,8 @@
 //! values.
 
 use super::super::EntryId;
-use crate::base::codec::{Reader, put_signed, put_varint};
-use crate::base::{Replica, Stamp, Tag};
+use headcount_base::codec::{Reader, put_signed, put_varint};
+use headcount_base::{Replica, Stamp, Tag};
 
 const WRITER_MASK: u8 = 0b11;
 /// The index of the writer follows.

@@ -1,7 +1,7 @@
 //! The writers of a stream's entries, and the chunks in which each has some.
 
-use crate::base::Replica;
-use crate::crdt::EntryId;
+use crate::EntryId;
+use headcount_base::Replica;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]

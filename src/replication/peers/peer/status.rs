@@ -1,11 +1,11 @@
 //! What INFO and CLUSTER NODES report of a peer.
 
 use super::Peer;
-use crate::replication::caller::Now;
-use crate::replication::outbound::Unconfirmed;
-use crate::replication::peers::connection::{Incoming, Outgoing};
-use crate::replication::status::{Health, PeerStatus};
-use crate::replication::wire::Service;
+use crate::caller::Now;
+use crate::outbound::Unconfirmed;
+use crate::peers::connection::{Incoming, Outgoing};
+use crate::status::{Health, PeerStatus};
+use crate::wire::Service;
 
 impl Peer {
     /// Whether the peer answers clients, as far as is known. A peer of an older release counts as

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use headcount::client::Reply as Answered;
+use headcount_client::Reply as Answered;
 
 use super::{Client, Healed};
 use crate::campaign::machines::Machines;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::JoinHandle;
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 use super::machines::Machines;
 use super::profile::{Profile, Stream, Theme};

@@ -4,7 +4,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 use super::{Client, Healed};
 use crate::campaign::machines::Machines;

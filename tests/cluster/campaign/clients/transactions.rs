@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use headcount::client::Reply;
+use headcount_client::Reply;
 
 use crate::campaign::machines::Machines;
 use crate::campaign::profile::{Profile, Stream};

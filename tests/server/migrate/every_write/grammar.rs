@@ -5,7 +5,7 @@
 
 use crate::differential::Command;
 use crate::support::print;
-use headcount::client::{Client, Reply};
+use headcount_client::{Client, Reply};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

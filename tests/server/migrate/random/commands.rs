@@ -1,7 +1,7 @@
 //! Random commands that write, and where they are most likely to reveal an error.
 
 use crate::differential::{Command, generate};
-use headcount::client::Client;
+use headcount_client::Client;
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

@@ -4,8 +4,8 @@ use super::entries::{edit, number_of, present, stream};
 use super::{Deliveries, Turn, text};
 use crate::simulator::oracle::{EventId, History, Origin};
 use crate::simulator::world::World;
-use headcount::crdt::{PartName, Progress};
-use headcount::store::Keys;
+use headcount_crdt::{PartName, Progress};
+use headcount_store::Keys;
 use std::collections::BTreeSet;
 
 const GROUP: &[u8] = b"group";

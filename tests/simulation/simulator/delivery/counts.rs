@@ -5,9 +5,9 @@ use super::{Deliveries, Turn, key, text};
 use crate::simulator::generate::NEVER_REACHED_MS;
 use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
-use headcount::base::Name;
-use headcount::crdt::Deadline;
-use headcount::store::{Amount, KeyRef, Keys, Missing, once_tokens};
+use headcount_base::Name;
+use headcount_crdt::Deadline;
+use headcount_store::{Amount, KeyRef, Keys, Missing, once_tokens};
 
 pub(super) const TOKENS: [&str; 12] =
     ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11"];

@@ -4,8 +4,8 @@ use super::{Deliveries, Turn, key, text};
 use crate::simulator::generate::NEVER_REACHED_MS;
 use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
-use headcount::crdt::{Entry, PartName};
-use headcount::store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
+use headcount_crdt::{Entry, PartName};
+use headcount_store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
 use std::collections::BTreeSet;
 
 const TOKENS: u64 = 4;

@@ -11,7 +11,7 @@ use super::places::{PAIR_PLACES, key_of};
 use super::plan::NodeIndex;
 use super::world::World;
 use crate::random::Random;
-use headcount::store::{KeyRef, Keys, Keyspace, Mode, once_tokens};
+use headcount_store::{KeyRef, Keys, Keyspace, Mode, once_tokens};
 use std::collections::BTreeMap;
 
 /// What clients have done and got in these workloads.

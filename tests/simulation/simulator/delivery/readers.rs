@@ -4,9 +4,9 @@ use super::entries::{describe, number_of, present, stream};
 use super::{Deliveries, text};
 use crate::simulator::plan::NodeIndex;
 use crate::simulator::world::World;
-use headcount::base::key_slot;
-use headcount::replication::Sender;
-use headcount::store::{EntryId, Keys};
+use headcount_base::key_slot;
+use headcount_replication::Sender;
+use headcount_store::{EntryId, Keys};
 use std::collections::BTreeSet;
 
 #[derive(Default)]

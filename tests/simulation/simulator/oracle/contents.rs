@@ -3,8 +3,8 @@
 
 use super::super::places::{Place, counter_of, show};
 use super::history::{DeadlineWrite, Effect, EventId, History, IncarnationId, WriteId};
-use headcount::base::number::parse_i64;
-use headcount::crdt::{Counter, Incarnation, Key, Kind};
+use headcount_base::number::parse_i64;
+use headcount_crdt::{Counter, Incarnation, Key, Kind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 

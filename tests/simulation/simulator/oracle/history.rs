@@ -3,8 +3,8 @@
 
 use super::super::places::{Place, show};
 use super::super::types::{Change, Seen};
-use headcount::base::Tag;
-use headcount::crdt::Kind;
+use headcount_base::Tag;
+use headcount_crdt::Kind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Index of an event in the history.

@@ -7,8 +7,8 @@ use super::contents::{IncarnationContents, KeyContents, View};
 use super::history::{
     DeadlineWrite, Effect, Event, EventId, History, IncarnationId, Origin, WriteId,
 };
-use headcount::base::{Replica, Tag};
-use headcount::crdt::{Deadline, Incarnation, Key, Kind, MemberDeadline};
+use headcount_base::{Replica, Tag};
+use headcount_crdt::{Deadline, Incarnation, Key, Kind, MemberDeadline};
 use std::collections::BTreeSet;
 
 /// What a command, or a part of it, does to one key. Times are in Unix milliseconds.

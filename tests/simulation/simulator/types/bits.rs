@@ -2,8 +2,8 @@
 //! seen it. Another one has few bits, all of which every client sets and clears.
 
 use super::{Acted, Atom, Change, Seen, Slot, Task};
-use headcount::crdt::Deadline;
-use headcount::store::{KeyRef, Keys};
+use headcount_crdt::Deadline;
+use headcount_store::{KeyRef, Keys};
 
 /// Distance between the bits that commands set. It is large enough for the bits to lie in several
 /// chunks, and small enough to keep these few.

@@ -2,8 +2,8 @@
 //! Entries are also delivered to the consumers of a group.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount::crdt::{PartName, Pending, Progress};
-use headcount::store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
+use headcount_crdt::{PartName, Pending, Progress};
+use headcount_store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
 
 const GROUP: &[u8] = b"group";
 

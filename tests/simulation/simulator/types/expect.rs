@@ -12,7 +12,7 @@ use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::places::{Place, Use, has_ends, key_of, show, use_of};
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
-use headcount::store::Mode;
+use headcount_store::Mode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known about the fate of a command.

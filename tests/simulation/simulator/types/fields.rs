@@ -2,9 +2,9 @@
 //! Fields may have deadlines.
 
 use super::{Acted, Change, Seen, Slot, Task, increment, increments, slot_of, weight};
-use headcount::base::number::parse_i64;
-use headcount::crdt::MemberDeadline;
-use headcount::store::{HashEdit, KeyRef, Keys, Missing};
+use headcount_base::number::parse_i64;
+use headcount_crdt::MemberDeadline;
+use headcount_store::{HashEdit, KeyRef, Keys, Missing};
 use std::collections::BTreeMap;
 
 /// Number of fields. The first `WRITTEN` of them are written, the others are incremented.

@@ -3,8 +3,8 @@
 
 use super::{Acted, Change, Seen, Slot, Task, increment, increments, weight};
 use crate::simulator::generate::NEVER_REACHED_MS;
-use headcount::base::limit::LimitRequest;
-use headcount::store::{KeyRef, Keys};
+use headcount_base::limit::LimitRequest;
+use headcount_store::{KeyRef, Keys};
 
 /// The slot of everything that was taken without a name.
 const NAMELESS: Slot = 0;

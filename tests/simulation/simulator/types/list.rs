@@ -1,7 +1,7 @@
 //! Simulated commands on lists. Each element is a number that is pushed only once.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount::store::{End, KeyRef, Keys, ListEdit, Missing, Side};
+use headcount_store::{End, KeyRef, Keys, ListEdit, Missing, Side};
 use std::collections::BTreeSet;
 
 /// Reads the elements of a list as clients see them.

@@ -2,8 +2,8 @@
 //! comes back after its removal was revived by a change of its deadline.
 
 use super::{Acted, Atom, Change, Random, Seen, Task, slot_of};
-use headcount::crdt::MemberDeadline;
-use headcount::store::{KeyRef, Keys, Missing, SetEdit};
+use headcount_crdt::MemberDeadline;
+use headcount_store::{KeyRef, Keys, Missing, SetEdit};
 
 pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
     let set = keys.set(key).map_err(|error| format!("{error:?}"))?;

@@ -23,7 +23,7 @@ mod witness;
 
 use super::places::{Place, Use, use_of};
 use crate::random::Random;
-use headcount::store::{KeyRef, Keys};
+use headcount_store::{KeyRef, Keys};
 use std::collections::{BTreeMap, BTreeSet};
 pub use visible::visible_value;
 pub use witness::witnessed;

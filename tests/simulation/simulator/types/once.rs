@@ -3,8 +3,8 @@
 
 use super::list::{changed, text};
 use super::{Acted, Atom, Task};
-use headcount::crdt::Deadline;
-use headcount::store::{End, KeyRef, Missing, TOKENS};
+use headcount_crdt::Deadline;
+use headcount_store::{End, KeyRef, Missing, TOKENS};
 
 const NAMES: [&[u8]; 3] = [b"a", b"b", b"c"];
 
@@ -21,7 +21,7 @@ pub fn act(task: &mut Task<'_, '_>) -> Acted {
         return Ok(None);
     }
     let atom = Atom::from(task.number) * 10;
-    let push = |list: &mut headcount::store::ListEdit<'_>| list.push(End::Right, &text(atom));
+    let push = |list: &mut headcount_store::ListEdit<'_>| list.push(End::Right, &text(atom));
     let pushed = task.keys.edit_list(task.key, Missing::Create, push);
     pushed.map_err(|error| format!("{error:?}"))?;
     task.keys.set_text(task.token, &text(atom), Deadline::Clear);

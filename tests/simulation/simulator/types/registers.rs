@@ -1,8 +1,8 @@
 //! HyperLogLogs. Each register is first raised by one command, and always to the same rank.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount::base::hll;
-use headcount::store::{KeyRef, Keys};
+use headcount_base::hll;
+use headcount_store::{KeyRef, Keys};
 use std::collections::BTreeSet;
 
 const STRIDE: u64 = 131;

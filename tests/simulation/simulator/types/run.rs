@@ -10,7 +10,7 @@ use crate::simulator::oracle::{Done, Effect, Event, WriteId};
 use crate::simulator::places::{COPIES, Place, TYPED_PLACES, db_of, key_of, other_of, show};
 use crate::simulator::plan::Command;
 use crate::simulator::reading::state;
-use headcount::store::Mode;
+use headcount_store::Mode;
 
 impl Client<'_> {
     /// Runs a random command on a key. An error describes a violated guarantee.

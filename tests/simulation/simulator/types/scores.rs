@@ -2,7 +2,7 @@
 //! a score shows which ZADD and which increments it contains. Members may have deadlines.
 
 use super::{Acted, Change, Random, Seen, Slot, Task, increment, increments, weight};
-use headcount::store::{KeyRef, Keys, Missing, SortedEdit};
+use headcount_store::{KeyRef, Keys, Missing, SortedEdit};
 
 const MEMBERS: Slot = 3;
 /// ZADD writes multiples of this number.

@@ -1,6 +1,6 @@
 //! Formats what clients see of a key of any type, to compare nodes.
 
-use headcount::store::{KeyRef, Keys, Keyspace, Kind, Mode};
+use headcount_store::{KeyRef, Keys, Keyspace, Kind, Mode};
 
 /// Returns the type, the value and the deadlines of a key as a text.
 pub fn visible_value(keyspace: &Keyspace, key: KeyRef<'_>, now_ms: u64) -> String {

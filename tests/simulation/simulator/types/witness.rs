@@ -3,7 +3,7 @@
 use super::look;
 use crate::simulator::oracle::{Done, Effect, EventId, History};
 use crate::simulator::places::{Place, key_of};
-use headcount::store::{Keyspace, Mode};
+use headcount_store::{Keyspace, Mode};
 
 /// The commands on a key that must have reached the node, because it shows something that no other
 /// command has written.

@@ -5,7 +5,7 @@ mod names;
 mod synopsis;
 mod tree;
 
-use crate::command::registry::Entry;
+use crate::registry::Entry;
 
 /// An argument, or a group of arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]

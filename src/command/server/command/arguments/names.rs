@@ -2,8 +2,8 @@
 //! groups, and versions. `facts.txt` has them.
 
 use super::Kind;
-use crate::command::server::command::facts::find;
-use crate::command::table::Place;
+use crate::server::command::facts::find;
+use crate::table::Place;
 
 /// The name of a block that can be repeated.
 pub const REPEATED: &str = "data";

@@ -3,9 +3,9 @@
 use super::names;
 use super::synopsis::{self, Piece, is_token};
 use super::{Argument, Kind};
-use crate::command::registry::Entry;
-use crate::command::server::command::facts::find;
-use crate::command::table::{KeySpec, Place};
+use crate::registry::Entry;
+use crate::server::command::facts::find;
+use crate::table::{KeySpec, Place};
 
 /// Returns the arguments in the synopsis of a command or subcommand.
 pub fn read(entry: &Entry) -> Vec<Argument> {

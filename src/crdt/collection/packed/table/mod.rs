@@ -13,11 +13,11 @@ mod record;
 use super::super::Value;
 use super::super::member::Member;
 use super::record::Header;
-use crate::base::Name;
-use crate::base::chunks::Chunks;
-use crate::base::hash::hash_name;
 pub use block::MemberRef;
 use block::{Block, Members, Spot};
+use headcount_base::Name;
+use headcount_base::chunks::Chunks;
+use headcount_base::hash::hash_name;
 
 /// Average number of members in a block. More would save memory, but a search reads half a block.
 const MEMBERS_OF_BLOCK: usize = 16;

@@ -1,8 +1,8 @@
 //! Scans of a table, and numbers by which to draw its members at random.
 
 use super::{Block, MemberRef, MemberTable};
-use crate::base::hash::hash_name;
-use crate::crdt::{CURSOR_BITS, Value};
+use crate::{CURSOR_BITS, Value};
+use headcount_base::hash::hash_name;
 
 const END: u64 = 1 << CURSOR_BITS;
 

@@ -17,8 +17,8 @@ use super::super::super::dots::{Dot, DotState, Dots};
 use super::super::super::member::Member;
 use super::super::record::{Header, put_stamp, read_stamp, tag_of};
 use super::super::{PackedValue, Packer, Unpacker};
-use crate::base::Tag;
-use crate::base::codec::{Reader, put_signed};
+use headcount_base::Tag;
+use headcount_base::codec::{Reader, put_signed};
 use std::ops::Range;
 
 /// Longer records are not worth moving whenever another member of their block changes.

@@ -1,7 +1,7 @@
 use super::super::super::dots::{Dot, DotState};
 use super::*;
-use crate::base::{Replica, Stamp};
-use crate::crdt::Field;
+use crate::Field;
+use headcount_base::{Replica, Stamp};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ fn member(stamp: u64, kind: u8) -> Member<Field> {
     let mut value = Field::default();
     let latest = dots.last().expect("a dot");
     let text = vec![b'x'; if stamp.is_multiple_of(50) { 3_000 } else { stamp as usize % 200 }];
-    value.write(crate::base::Tag::new(latest.stamp, latest.replica), &text);
+    value.write(headcount_base::Tag::new(latest.stamp, latest.replica), &text);
     Member::new(dots.into_iter().collect(), value)
 }
 

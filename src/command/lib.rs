@@ -1,0 +1,84 @@
+//! The commands.
+//!
+//! | folder | contents |
+//! |---|---|
+//! | `table` | describes the commands: the type of their rows, and what is derived from the rows |
+//! | `request` | what is known of a request before it runs: its command, keys and permission |
+//! | `dispatch` | runs requests: checks them, locks their keys, and calls the commands' functions |
+//! | `shared` | what several families use |
+//! | all others | the families: their rows in [`FAMILIES`], and the functions of their commands |
+
+mod args;
+pub mod blocking;
+mod call;
+mod dispatch;
+mod error;
+pub mod request;
+mod session;
+pub mod shared;
+pub mod table;
+
+pub mod bitmap;
+pub mod cluster;
+pub mod connection;
+pub mod hash;
+pub mod hyperloglog;
+pub mod key;
+pub mod limit;
+pub mod list;
+pub mod pubsub;
+pub mod script;
+pub mod server;
+pub mod set;
+pub mod sorted_set;
+pub mod stream;
+pub mod string;
+pub mod transaction;
+
+pub use args::Args;
+pub use call::{Call, CommandFn};
+use dispatch::run_script;
+pub use dispatch::{ABORTED_BECAUSE, Batch, Plan};
+pub use error::CommandError;
+pub use request::key_positions::find_keys;
+pub use request::refusal::write_refusal;
+pub use request::resolved::ResolvedRequest;
+pub use request::script_request::{ScriptDone, ScriptRequest};
+pub use request::users;
+pub use server::SHUTDOWN_REFUSED;
+pub use session::{After, AwaitConfirmed, ReplyMode, Session};
+pub use shared::script_refusals::{busy, busy_with};
+pub use table::help::subcommand_refused;
+pub use table::registry;
+
+use table::Command;
+
+/// The table rows of all commands, by family.
+pub const FAMILIES: &[&[Command]] = &[
+    bitmap::ROWS,
+    cluster::ROWS,
+    connection::ROWS,
+    hash::ROWS,
+    hyperloglog::ROWS,
+    key::ROWS,
+    limit::ROWS,
+    list::ROWS,
+    pubsub::ROWS,
+    script::ROWS,
+    server::ROWS,
+    set::ROWS,
+    sorted_set::ROWS,
+    sorted_set::geo::ROWS,
+    sorted_set::range::ROWS,
+    stream::ROWS,
+    string::ROWS,
+    transaction::ROWS,
+];
+
+const _: () = {
+    let mut families = FAMILIES;
+    while let [rows, rest @ ..] = families {
+        table::check_routes(rows);
+        families = rest;
+    }
+};

@@ -1,0 +1,11 @@
+//! The durable side of linearizable keys: the log of a voter, and the order in which the effects of
+//! the [`Router`](headcount_paxos::router::Router) take place.
+
+mod effects;
+mod store;
+
+pub use effects::{Runtime, run_effects};
+pub use store::{Limits, Store, Voter, check_log, is_voters, repair_log};
+
+/// The log's folder within `dir`.
+pub const FOLDER: &str = "linearizable";

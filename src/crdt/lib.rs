@@ -1,0 +1,132 @@
+//! State-based CRDTs, of which everything in the store is made.
+//!
+//! They share one idea: each replica has a pair (contributed, forgotten), merged by pointwise
+//! maximum. Only the replica itself raises what it has contributed. Any replica may raise what is
+//! forgotten, up to what it has seen of the key. Every `merge` is commutative, associative and
+//! idempotent, and a merged state is never below its parts (`tests/core/laws*.rs` check this).
+//! Nothing here reads a clock, draws a random number or takes a lock: time is an argument, so a
+//! simulator can run the same code.
+//!
+//! Prior art: Shapiro et al., "A comprehensive study of CRDTs" (INRIA RR-7506, 2011) for
+//! PN-Counters and observed-remove sets. The rule "base + per site (added − observed when deleted)"
+//! follows XRedis-CRDT. Hybrid logical clocks order the writes to registers.
+
+mod canonical;
+mod collection;
+mod collections;
+mod counter;
+mod deadline;
+mod delivered;
+mod field;
+mod float_slot;
+mod incarnation;
+mod key;
+mod limit;
+mod list;
+mod local_contribution;
+mod members;
+mod overlay;
+mod packed_field;
+mod place;
+mod plain;
+mod reading;
+mod register;
+mod repeats;
+mod replica_map;
+mod score;
+mod set;
+mod slot;
+mod stream;
+mod text_patch;
+#[cfg(feature = "trial")]
+mod trial;
+mod types;
+pub mod wire;
+
+pub(crate) use collection::Member;
+pub use collection::{
+    Chunked, ChunkedValues, Collection, Compact, Emptied, Index, MemberDeadline, MemberRemoval,
+    Ordered, Packed, PackedValue, Packer, Sequence, Series, Unpacker, Value,
+};
+pub use collections::{Collections, InCollections};
+pub use counter::Counter;
+pub use deadline::DeadlineRegister;
+pub use delivered::{Delivery, Missing};
+pub use field::{Field, Hash};
+pub use float_slot::FloatSlot;
+pub use incarnation::Incarnation;
+pub use key::{Deadline, Delta, GuestWrite, Key, KeyDelta};
+pub use limit::{Ends, Limit, Taken, Taker};
+pub use list::{End, Item, List, LongList, Side, Texts, Writer};
+pub use local_contribution::{LocalContribution, LocalFloat, LocalMembers, LocalScore};
+pub use members::Members;
+pub use overlay::{Bits, Overlay, Overlays, Registers};
+pub use plain::{Plain, PlainSlot};
+pub use reading::{LayeredBase, Reading, Visible};
+pub use register::Register;
+pub use repeats::{Cancel, RepeatedSlot, Repeats};
+pub use replica_map::ReplicaMap;
+pub use score::{Score, ScoreOrder, SortedSet};
+pub use set::Set;
+pub use slot::Slot;
+pub use stream::{
+    Activity, ChunkSize, Delivered, Entries, Entry, EntryId, GroupView, Ledger, NodeLedger,
+    PartKind, PartName, Pending, PlainPart, Progress, Stream, StreamOrder, StreamPart, TokenIndex,
+    TokenSettings, fields, put_fields, validate_part,
+};
+pub use text_patch::TextPatch;
+#[cfg(feature = "trial")]
+pub use trial::Highest;
+pub use types::Kind;
+
+use headcount_base::{Replica, Stamp, Tag};
+
+/// A period in which tombstones are recorded, numbered consecutively. The numbers are local to this
+/// node: peers have their own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GcEpoch(pub u32);
+
+/// What happens to a contribution that is forgotten.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tombstones {
+    /// It is kept as a tombstone of this GC epoch, so that peers learn of it.
+    Keep(GcEpoch),
+    /// It is dropped at once, because there is no peer and no log that could bring it back.
+    Drop,
+}
+
+impl Tombstones {
+    /// Keeps tombstones, in the first GC epoch.
+    pub const KEEP: Tombstones = Tombstones::Keep(GcEpoch(0));
+
+    /// The GC epoch in which new tombstones are recorded.
+    pub fn gc_epoch(self) -> GcEpoch {
+        match self {
+            Tombstones::Keep(gc_epoch) => gc_epoch,
+            Tombstones::Drop => GcEpoch(0),
+        }
+    }
+}
+
+/// The context of a write: its time, its tag, and what happens to tombstones.
+#[derive(Clone, Copy, Debug)]
+pub struct Write {
+    /// Unix milliseconds by this node's clock, which decide what has expired.
+    pub now_ms: u64,
+    /// The stamp and the replica of the write. The stamp exceeds every stamp in the written key.
+    pub tag: Tag,
+    pub tombstones: Tombstones,
+}
+
+impl Write {
+    pub fn replica(&self) -> Replica {
+        self.tag.replica
+    }
+
+    pub fn stamp(&self) -> Stamp {
+        self.tag.stamp
+    }
+}
+
+/// Number of bits of the cursor with which a scan of a collection goes on.
+pub const CURSOR_BITS: u32 = 32;

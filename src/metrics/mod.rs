@@ -1,3 +1,0 @@
-//! Measurements of the process itself.
-
-pub mod memory;

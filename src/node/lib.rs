@@ -1,0 +1,341 @@
+//! The node: the state that all connections of a server share.
+
+mod access;
+mod activity;
+mod background;
+pub mod client_flag;
+mod client_memory;
+pub mod clients;
+pub mod clock;
+pub mod cluster;
+mod config_cell;
+mod confirmed;
+mod consensus;
+mod cross_slot;
+mod directory;
+mod disk;
+pub mod health;
+mod hot_keys;
+mod inbox;
+mod internal_client;
+pub mod latency;
+mod log_limit;
+mod meetings;
+mod memory;
+pub mod monitors;
+mod notify;
+pub mod pause;
+mod posts;
+pub mod pubsub;
+mod rates;
+mod reconfigure;
+pub mod scripts;
+mod shutdown;
+pub mod slowlog;
+mod snapshots;
+pub mod stats;
+pub mod system;
+mod tokens;
+pub mod tracking;
+mod wake;
+
+pub use access::{Access, Account};
+pub use background::{Background, BackgroundFigures};
+pub use clients::{ClientHandle, Clients, NewClient, Unblock};
+pub use cluster::Cluster;
+pub use config_cell::{CachedConfig, ConfigCell};
+pub use confirmed::Confirmation;
+pub use consensus::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
+pub use cross_slot::CrossSlotCommands;
+pub use directory::{Directory, Listing, Listings, Presence};
+pub use disk::{Disk, DiskFigures};
+pub use hot_keys::{Cost, HotKeys, HotKeysOptions, HotKeysReport};
+pub use internal_client::{InternalClient, InternalConnector, Origin};
+pub use latency::LatencyMonitor;
+pub use log_limit::{LogLimit, LogLimits};
+pub use meetings::Met;
+pub use memory::MemoryFigures;
+pub use monitors::Monitors;
+pub use pause::{Pause, PauseMode};
+pub use pubsub::{PubSub, Space};
+pub use rates::Rates;
+pub use reconfigure::{CannotListen, Reconfigure};
+pub use scripts::{Kind as ScriptKind, NotKilled, Scripts};
+pub use shutdown::{Shutdown, ShutdownRequest};
+pub use slowlog::SlowLog;
+pub use snapshots::{Snapshot, Snapshots};
+pub use stats::{Recorder, Stats};
+pub use tokens::Tokens;
+pub use tracking::{Overlap, Remember, Tracking, TrackingOptions};
+
+use headcount_config::Config;
+use headcount_net::Tls;
+use headcount_replication::Progress;
+use headcount_store::{Keyspace, Room};
+use notify::Notifier;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+/// The version of Redis that this server emulates. Clients read it from HELLO and INFO.
+pub const REDIS_VERSION: &str = "7.4.0";
+
+/// Writes the data of a node as an RDB file of this name, or returns why that failed.
+pub type SaveRdb = fn(&Arc<Node>, &Path) -> Result<(), String>;
+
+/// Everything that the connections of one server share.
+pub struct Node {
+    /// The current configuration.
+    pub config: Arc<ConfigCell>,
+    /// The configuration file that the server was started with. CONFIG REWRITE writes to it.
+    pub config_file: Option<PathBuf>,
+    /// The data.
+    pub keyspace: Keyspace,
+    /// Replication with peers; `None` if the node has no `cluster-port`.
+    pub cluster: Option<Arc<Cluster>>,
+    /// See [`Node::disk`].
+    disk: OnceLock<Arc<Disk>>,
+    /// Consensus on linearizable keys; `None` if there is no `linearizable-prefix`.
+    pub consensus: Option<Arc<Consensus>>,
+    /// Certificates and settings for connections that use TLS.
+    pub tls: Tls,
+    /// The users of the ACL.
+    pub access: Access,
+    pub clients: Arc<Clients>,
+    pub stats: Stats,
+    /// Statistics of the timers.
+    pub background: Background,
+    /// The problems of the node and its cluster.
+    pub health: health::Board,
+    pub slowlog: SlowLog,
+    /// Limits of what strangers can have logged.
+    pub log_limits: LogLimits,
+    /// Latencies of slow events, for LATENCY.
+    pub latency: LatencyMonitor,
+    /// Keys that take most time and bytes, for HOTKEYS.
+    pub hot_keys: HotKeys,
+    /// Clients in MONITOR mode.
+    pub monitors: Monitors,
+    pub pubsub: Arc<PubSub>,
+    /// Client-side caching.
+    pub tracking: Arc<Tracking>,
+    /// CLIENT PAUSE.
+    pub pause: Pause,
+    /// Cached scripts, function libraries, and the running script.
+    pub scripts: Scripts,
+    pub shutdown: Shutdown,
+    /// The number of idempotency tokens that ONCE has stored.
+    pub tokens: Tokens,
+    /// The server around the node, which applies configuration changes to sockets and the log.
+    server: OnceLock<Box<dyn Reconfigure>>,
+    /// Whether timers remove expired keys (DEBUG SET-ACTIVE-EXPIRE). Reads always hide them.
+    pub active_expiry: AtomicBool,
+    /// When the last scheduled backup was complete, in Unix seconds; 0 if there is none.
+    pub last_backup_s: AtomicU64,
+    /// When a scheduled backup was last left out because there were no keys, in Unix seconds.
+    pub backup_unneeded_s: AtomicU64,
+    /// Writes the data as an RDB file, for `export-redis-data`. The program sets it, because the
+    /// exporter belongs to a higher layer.
+    pub save_rdb: Option<SaveRdb>,
+    /// Whether the last scheduled backup has failed.
+    pub has_backup_failed: AtomicBool,
+    /// Whether the data files of another server are still being imported at the start.
+    pub is_importing: AtomicBool,
+    /// Whether timers neither remove keys nor close clients (DEBUG PAUSE-CRON).
+    pub are_timers_paused: AtomicBool,
+    /// When the server started, on the monotonic clock.
+    pub started: Instant,
+    /// When the server started, in Unix milliseconds.
+    pub started_ms: u64,
+    /// Allocated bytes before the first client connected.
+    startup_bytes: u64,
+    /// A random id of 40 hexadecimal digits, new at every start.
+    pub run_id: String,
+}
+
+impl Node {
+    /// Creates a node without connections. `commands` is the length of the command registry, which
+    /// determines the size of the statistics.
+    pub fn new(config: Config, keyspace: Keyspace, commands: usize) -> Node {
+        let scripts = Scripts::new(keyspace.locks.overrun());
+        let access = Access::new(config.requirepass.as_deref());
+        keyspace.observed.select_events(config.notify_keyspace_events);
+        keyspace.access_clock.configure(&config);
+        let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
+        let stats = Stats::new(commands);
+        stats.track_latencies(config.get().latency.tracking);
+        let clients = Arc::new(Clients::default());
+        let tracking = Arc::new(Tracking::new(config.clone(), clients.clone()));
+        keyspace.observed.set_observer(Notifier {
+            config: config.clone(),
+            pubsub: pubsub.clone(),
+            tracking: tracking.clone(),
+        });
+        Node {
+            access,
+            config,
+            config_file: None,
+            keyspace,
+            cluster: None,
+            disk: OnceLock::new(),
+            consensus: None,
+            tls: Tls::default(),
+            clients,
+            stats,
+            background: Background::default(),
+            health: health::Board::default(),
+            slowlog: SlowLog::default(),
+            log_limits: LogLimits::default(),
+            latency: LatencyMonitor::default(),
+            hot_keys: HotKeys::default(),
+            monitors: Monitors::default(),
+            pubsub,
+            tracking,
+            pause: Pause::default(),
+            scripts,
+            shutdown: Shutdown::default(),
+            tokens: Tokens::default(),
+            server: OnceLock::new(),
+            active_expiry: AtomicBool::new(true),
+            last_backup_s: AtomicU64::new(0),
+            backup_unneeded_s: AtomicU64::new(0),
+            save_rdb: None,
+            has_backup_failed: AtomicBool::new(false),
+            is_importing: AtomicBool::new(false),
+            are_timers_paused: AtomicBool::new(false),
+            started: Instant::now(),
+            started_ms: clock::unix_ms(),
+            startup_bytes: headcount_store::allocator::used_bytes(),
+            run_id: random_hex_40(),
+        }
+    }
+
+    /// The state of the log and snapshots; `None` while the node keeps its data in memory only.
+    /// CONFIG SET can turn persistence on later.
+    pub fn disk(&self) -> Option<&Arc<Disk>> {
+        self.disk.get()
+    }
+
+    /// Turns persistence on. If the node has a disk already, `disk` is ignored.
+    pub fn set_disk(&self, disk: Arc<Disk>) {
+        self.disk.get_or_init(|| disk);
+    }
+
+    /// Ends client-side caching for this client, so that it receives no more invalidations.
+    pub fn stop_tracking(&self, client: &ClientHandle) {
+        self.tracking.end(client, |on| self.keyspace.observed.report_changes(on));
+    }
+
+    /// CLIENT PAUSE: commands selected by `mode` wait until `until_ms` (Unix milliseconds), and no
+    /// key expires or is evicted.
+    pub fn pause_clients(&self, mode: PauseMode, until_ms: u64, now_ms: u64) {
+        self.pause.begin(mode, until_ms, now_ms);
+        if let Some((_, until_ms)) = self.pause.active(now_ms) {
+            self.keyspace.sweep.pause_until(until_ms);
+        }
+    }
+
+    /// CLIENT UNPAUSE: ends the pause, and lets keys expire again.
+    pub fn unpause_clients(&self) {
+        self.keyspace.sweep.pause_until(0);
+        self.pause.end();
+    }
+
+    /// The current configuration. Serving threads use a [`CachedConfig`] instead, which is cheaper.
+    pub fn config(&self) -> Arc<Config> {
+        self.config.get()
+    }
+
+    /// Whether protected mode refuses a client: it is on another machine, and the default user
+    /// needs no password.
+    pub fn is_protected_from(&self, client: SocketAddr) -> bool {
+        self.config().protected_mode
+            && !client.ip().to_canonical().is_loopback()
+            && self.access.default_account().user().needs_no_password()
+    }
+
+    /// Whether the data is still being loaded from the disk or from peers. Clients are answered
+    /// `-LOADING` until then.
+    pub fn is_loading(&self) -> bool {
+        self.is_reading()
+            || self.cluster.as_ref().is_some_and(|cluster| !cluster.readiness.is_ready())
+    }
+
+    /// Whether the data is still being read from the disk, or imported.
+    pub fn is_reading(&self) -> bool {
+        self.is_importing.load(Relaxed) || self.disk().is_some_and(|disk| disk.is_loading())
+    }
+
+    /// Calls [`Keyspace::make_room`], without counting the records that wait for the disk.
+    pub fn make_room(&self, config: &Config, now_ms: u64, is_needed: bool) -> Room {
+        self.keyspace.make_room(config, self.log_buffer_bytes(), now_ms, is_needed)
+    }
+
+    /// Memory of the records that wait to be written to disk, in bytes.
+    pub fn log_buffer_bytes(&self) -> u64 {
+        self.disk().map_or(0, |disk| {
+            disk.figures.buffer_bytes.load(Relaxed)
+                + disk.cluster.progress.buffer_bytes()
+                + self.keyspace.removals.unlogged_bytes()
+        })
+    }
+
+    /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node
+    /// has neither peers nor a disk.
+    pub fn progress(&self) -> Option<&Progress> {
+        Some(&self.engine()?.progress)
+    }
+
+    /// Number of changes since the start, by clients, peers and garbage collection. Save points
+    /// count them.
+    pub fn changes(&self) -> u64 {
+        let merged = self.progress().map_or(0, Progress::merged);
+        self.stats.changes() + merged + self.keyspace.gc_changes()
+    }
+
+    /// The replication engine; `None` if the node has neither peers nor a disk.
+    pub fn engine(&self) -> Option<&Cluster> {
+        let of_disk = self.disk().map(|disk| &disk.cluster);
+        of_disk.or(self.cluster.as_ref()).map(Arc::as_ref)
+    }
+
+    /// Seconds since the server started.
+    pub fn uptime_seconds(&self) -> u64 {
+        self.started.elapsed().as_secs()
+    }
+}
+
+/// A random id in the format of Redis's run ids: 40 hexadecimal digits.
+fn random_hex_40() -> String {
+    let bytes: [u8; 20] = rand::random();
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_base::Replica;
+    use headcount_store::ChangeHistory;
+
+    #[test]
+    fn protected_mode_keeps_other_machines_out() {
+        let node = |protected_mode, password: Option<&[u8]>| {
+            let requirepass = password.map(<[u8]>::to_vec);
+            let config = Config { protected_mode, requirepass, ..Config::default() };
+            let me = Replica { node: 1, epoch: 1 };
+            Node::new(config, Keyspace::new(1, me, ChangeHistory::None, 0), 1)
+        };
+        let is_refused = |node: &Node, peer: &str| node.is_protected_from(peer.parse().unwrap());
+        let protected = node(true, None);
+        assert!(is_refused(&protected, "10.0.0.1:1234"));
+        assert!(is_refused(&protected, "[2001:db8::1]:1234"));
+        assert!(!is_refused(&protected, "127.0.0.1:1234"));
+        assert!(!is_refused(&protected, "[::1]:1234"));
+        assert!(!is_refused(&protected, "[::ffff:127.0.0.1]:1234"));
+        assert!(!is_refused(&node(true, Some(b"secret")), "10.0.0.1:1234"));
+        assert!(!is_refused(&node(false, None), "10.0.0.1:1234"));
+    }
+}

@@ -1,0 +1,436 @@
+//! The consensus thread. Each turn takes everything that has arrived, passes it to the router, and
+//! executes the router's effects. Operations that arrive during a disk write share the next one, so
+//! batching needs no timer.
+
+mod envelope_batch;
+
+use envelope_batch::EnvelopeBatch;
+use headcount_base::Name;
+use headcount_config::Config;
+use headcount_consensus::{FOLDER, Runtime, Store, run_effects};
+use headcount_node::clock::since_boot;
+use headcount_node::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
+use headcount_paxos::envelope::Envelope;
+use headcount_paxos::message::Record;
+use headcount_paxos::router::{
+    BatchId, BootstrapConfig, Identity, MembershipChangeError, PeerId, Router,
+};
+use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::{NodeId, Outcome, ProcessId, Range};
+use std::collections::{BTreeSet, HashMap};
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Interval between updates of the figures for INFO.
+const FIGURES_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Why a node with `linearizable-prefix` refuses to start.
+#[derive(Debug, thiserror::Error)]
+pub enum ConsensusError {
+    #[error(
+        "linearizable-prefix needs `appendonly yes`: a voter must not forget its promises in a crash"
+    )]
+    NoDisk,
+    #[error("linearizable-prefix needs linearizable-voters on a node that has a cluster-port")]
+    NoVoters,
+    #[error(
+        "linearizable-voters needs a cluster-port: without one, this node cannot reach the other voters"
+    )]
+    NoPort,
+    #[error("linearizable-voters: {0}")]
+    Quorums(#[from] headcount_paxos::configuration::QuorumError),
+    #[error("Cannot start with the log of linearizable keys in {0}")]
+    Unreadable(String),
+    #[error(
+        "linearizable-voters or the quorum sizes have changed since the first start, but the voters have not all reached \
+         each other yet. Restore the old values. Or stop all voters and remove their folders {FOLDER}, which have no keys yet"
+    )]
+    OtherVoters,
+    #[error(
+        "linearizable-prefix has changed since the first start. Restore the old prefixes. Without the folder {FOLDER} the \
+         node would start, but would lose its linearizable keys"
+    )]
+    OtherPrefixes,
+    #[error("Cannot start: {0}")]
+    Io(#[from] io::Error),
+}
+
+/// Creates the state that connections and peers share with the thread, or returns `None` if no key
+/// is linearizable.
+///
+/// # Errors
+/// The configuration lacks a directive that linearizable keys need.
+pub fn make_consensus(config: &Config) -> Result<Option<Arc<Consensus>>, ConsensusError> {
+    let linearizable = &config.linearizable;
+    if linearizable.prefixes.is_empty() {
+        return Ok(None);
+    }
+    if !config.appendonly {
+        return Err(ConsensusError::NoDisk);
+    }
+    if config.cluster_port != 0 && linearizable.voters.is_empty() {
+        return Err(ConsensusError::NoVoters);
+    }
+    if config.cluster_port == 0 && !linearizable.voters.is_empty() {
+        return Err(ConsensusError::NoPort);
+    }
+    Ok(Some(Arc::new(Consensus::new(linearizable.prefixes.clone()))))
+}
+
+/// Returns the configured voters and quorums. Without a cluster port, `address` is the only voter.
+fn bootstrap_config(config: &Config, address: &Name) -> Result<BootstrapConfig, ConsensusError> {
+    let named = config.linearizable.voters.iter().map(|it| Name::from_slice(it.as_bytes()));
+    let mut voters: BTreeSet<Name> = named.collect();
+    if config.cluster_port == 0 {
+        voters = [address.clone()].into();
+    }
+    let majority = voters.len() / 2 + 1;
+    let size = |configured: u16| if configured == 0 { majority } else { configured.into() };
+    let (read, write) =
+        (size(config.linearizable.read_quorum), size(config.linearizable.write_quorum));
+    let ids = (0..voters.len() as u64).map(NodeId).collect();
+    // The voters' ids are unknown until they have met, so placeholders serve to check the quorums.
+    headcount_paxos::configuration::VoterSet::new(ids, read, write)?;
+    Ok(BootstrapConfig { voters, read, write })
+}
+
+/// Hash of the linearizable prefixes, which must be the same on all nodes.
+fn rules(config: &Config) -> u64 {
+    let mut prefixes = config.linearizable.prefixes.clone();
+    prefixes.sort_unstable();
+    xxh3_64(format!("{prefixes:?}").as_bytes())
+}
+
+/// Combines two hashes. The upper half covers the prefixes, which can never change. The lower half
+/// covers the configured voters and quorums, which matter until a configuration is known.
+fn bootstrap_hash(rules: u64, bootstrap_config: &BootstrapConfig) -> u64 {
+    rules >> 32 << 32 | bootstrap_config.hash() >> 32
+}
+
+/// Checks the current configuration file against the hash in the voter's log.
+fn check_bootstrap_hash(
+    recorded: u64,
+    bootstrap_hash: u64,
+    records: &[Record],
+) -> Result<(), ConsensusError> {
+    let has_configuration =
+        |record: &Record| matches!(record, Record::Configuration(it) if it.number > 0);
+    if recorded >> 32 != bootstrap_hash >> 32 {
+        return Err(ConsensusError::OtherPrefixes);
+    }
+    if recorded != bootstrap_hash && !records.iter().any(has_configuration) {
+        Err(ConsensusError::OtherVoters)
+    } else {
+        Ok(())
+    }
+}
+
+/// Handle to the running thread.
+pub struct ConsensusThread {
+    consensus: Arc<Consensus>,
+    thread: JoinHandle<bool>,
+}
+
+impl ConsensusThread {
+    /// Opens the log and starts the thread. Other nodes reach this one at `address`.
+    ///
+    /// # Errors
+    /// The log cannot be read or belongs to another configuration, or the system cannot start a
+    /// thread.
+    pub fn start(
+        config: &Config,
+        consensus: Option<&Arc<Consensus>>,
+        address: &str,
+    ) -> Result<Option<ConsensusThread>, ConsensusError> {
+        let Some(consensus) = consensus.cloned() else { return Ok(None) };
+        let address = Name::from_slice(address.as_bytes());
+        let bootstrap_config = bootstrap_config(config, &address)?;
+        let rules = rules(config);
+        let bootstrap_hash = bootstrap_hash(rules, &bootstrap_config);
+        let folder = config.dir.join(FOLDER);
+        let (store, records) =
+            Store::open(&folder, bootstrap_hash).map_err(ConsensusError::Unreadable)?;
+        check_bootstrap_hash(store.voter.bootstrap_hash, bootstrap_hash, &records)?;
+        let process = ProcessId { node: NodeId(store.voter.node), start: rand::random() };
+        let identity = Identity { process, address, rules };
+        let mut router = Router::new(identity, bootstrap_config, settings(config), rand::random());
+        router.restore(records, now(&consensus));
+        let mut work = Work::new(consensus.clone(), router, store);
+        // INFO names the voter before the thread's first update.
+        consensus.set_figures(work.figures());
+        let work = move || {
+            let ended = catch_unwind(AssertUnwindSafe(|| work.run()));
+            if ended.is_err() {
+                tracing::error!(
+                    "Commands on linearizable keys fail until the server is restarted, because their thread has panicked. \
+                     This is a bug: please report it"
+                );
+                work.consensus.end();
+            }
+            work.close()
+        };
+        let thread = std::thread::Builder::new().name("consensus".to_owned()).spawn(work)?;
+        Ok(Some(ConsensusThread { consensus, thread }))
+    }
+
+    /// Stops the thread. Returns false if its log could not be closed.
+    pub fn stop(self) -> bool {
+        self.consensus.end();
+        self.thread.join().unwrap_or(false)
+    }
+}
+
+fn settings(config: &Config) -> Settings {
+    let linearizable = &config.linearizable;
+    let tokens = TokenLimits {
+        max: linearizable.tokens_max as usize,
+        age_ms: u64::from(linearizable.token_retention_s) * 1000,
+    };
+    Settings { tokens, lease_ms: linearizable.lease_ms.into(), ..Settings::default() }
+}
+
+struct Work {
+    consensus: Arc<Consensus>,
+    router: Router,
+    envelopes: EnvelopeBatch,
+    store: Option<Store>,
+    /// Clients waiting for the outcomes of their batch.
+    submitted: HashMap<BatchId, oneshot::Sender<Vec<Outcome>>>,
+    /// Clients waiting for a change of voters.
+    changes_pending: HashMap<BatchId, oneshot::Sender<Result<(), MembershipChangeError>>>,
+    last_batch: u64,
+    node: u64,
+    /// When the figures for INFO were last updated.
+    figures_updated: Instant,
+    /// The number of the configuration that CLUSTER VOTER LIST shows; `None` before the first.
+    listed_configuration: Option<u64>,
+    has_failed: bool,
+}
+
+impl Work {
+    fn new(consensus: Arc<Consensus>, router: Router, store: Store) -> Work {
+        let node = store.voter.node;
+        Work {
+            consensus,
+            router,
+            envelopes: EnvelopeBatch::default(),
+            store: Some(store),
+            submitted: HashMap::new(),
+            changes_pending: HashMap::new(),
+            last_batch: 0,
+            node,
+            figures_updated: Instant::now(),
+            listed_configuration: None,
+            has_failed: false,
+        }
+    }
+
+    fn run(&mut self) {
+        let mut next_tick = Instant::now();
+        loop {
+            let inbox = self.consensus.take(next_tick);
+            if inbox.is_ending {
+                break;
+            }
+            let arrived = now(&self.consensus);
+            for (from, frame) in inbox.envelopes {
+                self.handle(from, &frame, arrived);
+            }
+            for submission in inbox.asked {
+                self.submit(submission, arrived);
+            }
+            for requested_change in inbox.changes {
+                self.change(requested_change);
+            }
+            let is_due = Instant::now() >= next_tick;
+            if is_due {
+                self.router.tick(now(&self.consensus));
+            }
+            self.router.flush(now(&self.consensus));
+            self.publish_configuration();
+            self.run_effects();
+            self.answer_changes();
+            self.update_figures();
+            let latest = Instant::now() + self.pause();
+            next_tick = if is_due { latest } else { latest.min(next_tick) };
+        }
+    }
+
+    /// Maximum time until the next tick.
+    fn pause(&self) -> Duration {
+        let is_saving = !self.has_failed && self.store.as_ref().is_some_and(Store::is_saving);
+        Duration::from_millis(if is_saving {
+            1
+        } else {
+            self.router.tick_in_ms(now(&self.consensus))
+        })
+    }
+
+    fn handle(&mut self, from: PeerId, frame: &[u8], now: Now) {
+        if let Err(malformed) =
+            envelope_batch::open(frame, |envelope| self.router.handle(from, envelope, now))
+        {
+            tracing::debug!("Ignoring a malformed message of peer {:08x}: {}", from.0, malformed.0);
+        }
+    }
+
+    fn submit(&mut self, submission: Asked, now: Now) {
+        let Asked { requests, timeout, done } = submission;
+        self.last_batch += 1;
+        let batch = BatchId(self.last_batch);
+        self.submitted.insert(batch, done);
+        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        self.router.submit(batch, requests, now.elapsed_ms.saturating_add(timeout_ms), now);
+    }
+
+    fn change(&mut self, requested_change: RequestedMembershipChange) {
+        let RequestedMembershipChange { change, timeout, done } = requested_change;
+        self.last_batch += 1;
+        let (batch, now) = (BatchId(self.last_batch), now(&self.consensus));
+        self.changes_pending.insert(batch, done);
+        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        self.router.change(batch, &change, now.elapsed_ms.saturating_add(timeout_ms), now);
+    }
+
+    /// Publishes a new configuration before any command is answered under it.
+    fn publish_configuration(&mut self) {
+        let number = self.router.engine().map(|engine| engine.configuration().number);
+        if std::mem::replace(&mut self.listed_configuration, number) != number {
+            self.consensus.set_figures(self.figures());
+        }
+    }
+
+    fn answer_changes(&mut self) {
+        for (batch, ended) in self.router.changes_ended() {
+            // The client may query the voters at once, so the figures are updated first.
+            self.consensus.set_figures(self.figures());
+            if let Some(done) = self.changes_pending.remove(&batch) {
+                let _ = done.send(ended);
+            }
+        }
+    }
+
+    fn run_effects(&mut self) {
+        let store = self.store.as_mut().filter(|_| !self.has_failed);
+        let mut runtime = Connections {
+            consensus: &self.consensus,
+            envelopes: &mut self.envelopes,
+            submitted: &mut self.submitted,
+        };
+        if let Err(error) = run_effects(&mut self.router, store, &mut runtime) {
+            tracing::error!(
+                "This node does not vote on linearizable keys until it is restarted, because their log failed: {error}"
+            );
+            self.has_failed = true;
+        }
+    }
+
+    fn update_figures(&mut self) {
+        self.step_snapshot();
+        if self.figures_updated.elapsed() >= FIGURES_INTERVAL {
+            self.figures_updated = Instant::now();
+            self.consensus.set_figures(self.figures());
+        }
+    }
+
+    fn step_snapshot(&mut self) {
+        let (Some(store), Some(engine)) = (&mut self.store, self.router.engine()) else { return };
+        if !self.has_failed
+            && let Err(error) = store.step_snapshot(engine)
+        {
+            tracing::error!("The snapshot of linearizable keys failed: {error}");
+        }
+    }
+
+    fn figures(&self) -> ConsensusFigures {
+        let router = self.router.counts();
+        let shown = |names: &mut dyn Iterator<Item = &Name>| {
+            names.map(|it| String::from_utf8_lossy(it).into_owned()).collect()
+        };
+        let mut figures = ConsensusFigures {
+            node: self.node,
+            has_failed: self.has_failed,
+            missing: shown(&mut self.router.missing()),
+            foreign_peers: shown(&mut self.router.foreign_peers()),
+            forwards: self.router.forwards(),
+            submitted: router.submitted,
+            forwarded: router.forwarded,
+            forwarded_here: router.forwarded_here,
+            forwards_lost: router.forwards_lost,
+            log_bytes: self.store.as_ref().map_or(0, Store::log_bytes),
+            fsyncs: self.store.as_ref().map_or(0, |store| store.fsyncs),
+            ..ConsensusFigures::default()
+        };
+        if let Some(engine) = self.router.engine() {
+            let (configuration, me) = (engine.configuration(), NodeId(self.node));
+            figures.configuration = configuration.number;
+            figures.voters = configuration.voters().len();
+            figures.members = self.router.voters(configuration, now(&self.consensus));
+            figures.read_quorum = configuration.current.read();
+            figures.write_quorum = configuration.current.write();
+            figures.is_voter = configuration.is_voter(me);
+            figures.ranges_proposed =
+                Range::all().filter(|range| self.router.proposer(*range) == Some(me)).count();
+            figures.registers = engine.registers();
+            figures.pending = engine.pending();
+            figures.counts = engine.counts();
+            figures.times = engine.times();
+            figures.tokens = engine.tokens();
+            (figures.leases_held, figures.leases_granted) = engine.leases(now(&self.consensus));
+            figures.proposers = self.router.proposers(now(&self.consensus));
+        }
+        figures
+    }
+
+    fn close(&mut self) -> bool {
+        let closed = self.store.take().map_or(Ok(()), Store::close);
+        if let Err(error) = &closed {
+            tracing::error!("The log of linearizable keys could not be closed: {error}");
+        }
+        closed.is_ok()
+    }
+}
+
+/// Connects the router's effects to clients and peers.
+struct Connections<'w> {
+    consensus: &'w Consensus,
+    envelopes: &'w mut EnvelopeBatch,
+    submitted: &'w mut HashMap<BatchId, oneshot::Sender<Vec<Outcome>>>,
+}
+
+impl Runtime for Connections<'_> {
+    fn now(&mut self) -> Now {
+        now(self.consensus)
+    }
+
+    fn send(&mut self, to: Option<PeerId>, envelope: &Envelope) {
+        self.envelopes.add(to, envelope, self.consensus);
+    }
+
+    fn flush(&mut self) {
+        self.envelopes.send(self.consensus);
+    }
+
+    fn reply(&mut self, batch: BatchId, outcomes: Vec<Outcome>) {
+        if let Some(done) = self.submitted.remove(&batch) {
+            // The client may have disconnected.
+            let _ = done.send(outcomes);
+        }
+    }
+}
+
+/// The current time: Unix time checked against the cluster's clocks, and time since boot, which
+/// keeps counting while the machine is suspended.
+fn now(consensus: &Consensus) -> Now {
+    let elapsed = since_boot();
+    Now {
+        unix_ms: consensus.unix_ms(),
+        elapsed_ms: elapsed.as_millis() as u64,
+        elapsed_us: elapsed.as_micros() as u64,
+    }
+}

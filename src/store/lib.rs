@@ -1,0 +1,38 @@
+//! The sharded in-memory store. ARCHITECTURE.md draws how its folders build on one another.
+
+mod access;
+pub mod allocator;
+mod changes;
+mod forms;
+mod key;
+mod locks;
+mod scope;
+mod table;
+mod watchers;
+
+pub use access::{
+    Amount, AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, Guest, GuestChange,
+    HashEdit, HashView, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEnd, Missing,
+    Retries, Room, ScanPage, SetEdit, SetView, SortedEdit, SortedView, StreamBuilder, StreamEdit,
+    StreamView, Value, View, Written, once_tokens, stream_elements,
+};
+pub use changes::{
+    Drained, KeyTombstones, Loaded, Merged, MultiKeyBlocked, NotMerged, Part, Readers, Undrained,
+};
+#[cfg(feature = "model")]
+pub use forms::AtomicCounter;
+pub use forms::{AccessClock, AccessError, Text, TextForm};
+pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
+pub use locks::{LockManager, Overrun, ScriptsBlocked};
+pub use scope::{Keys, Mode, Scope};
+pub use table::{
+    ChangeHistory, DatabaseStats, DeferredFrees, EvictionState, ExpirySweep, Keyspace,
+    KeyspaceStats, LargeReplies, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, Removals, SlotSet,
+};
+pub use watchers::{
+    BlockedOperation, BlockedRead, Edge, Observed, Observer, Reader, Requester, Served, Stage,
+    Waiter, Wakeups, Watch, WatchedKey,
+};
+
+pub use headcount_config::EventClasses;
+pub use headcount_crdt::{Deadline, End, EntryId, Kind, MemberDeadline, Side};

@@ -1,0 +1,10 @@
+//! `headcount dump` and `headcount restore`: write all keys of a running server to a file, and
+//! back. See docs/design/backup.md for when a backup can be merged.
+
+mod check;
+mod error;
+mod file;
+
+pub use check::check;
+pub use error::BackupError;
+pub use file::{BackupReader, BackupWriter, Input, Saved};

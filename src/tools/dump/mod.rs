@@ -1,0 +1,109 @@
+//! Writes all keys of a running server or cluster to a backup: `headcount dump` to standard output.
+
+mod schedule;
+
+pub use schedule::Schedule;
+
+use std::io::{self, IsTerminal, Write};
+use std::time::Instant;
+
+use crate::backup::BackupError;
+use crate::backup::{BackupWriter, Saved};
+use crate::cli::Login;
+use crate::remote::{self, AllKeys, KeyPage, Link, Progress, RemoteError, grouped};
+use headcount_client::Reply;
+use headcount_log::{Header, Identity, Totals};
+use headcount_node::clock::unix_ms;
+use headcount_rdb::state_in;
+use headcount_resp::{Protocol, ReplyWriter};
+
+/// Number of keys that are requested at once.
+const AT_ONCE: usize = 256;
+
+/// Runs `headcount dump`. The backup goes to standard output, everything else to standard error.
+///
+/// # Errors
+/// Fails if the server or standard output ended the dump. The backup then lacks its footer, so it
+/// cannot be mistaken for a complete one.
+pub fn dump(login: &Login) -> Result<(), BackupError> {
+    if io::stdout().is_terminal() {
+        return Err(BackupError::OutputIsTerminal);
+    }
+    let mut all = AllKeys::connect(login)?;
+    let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
+    let (begun, mut progress) = (Instant::now(), Progress::begin(0));
+    let result = write_backup(&mut all, out, |bytes, keys| progress.show(bytes, keys));
+    progress.end();
+    let (totals, bytes) = result?;
+    let (megabytes, seconds) = (bytes as f64 / 1e6, begun.elapsed().as_secs_f64());
+    let keys = grouped(totals.entries);
+    writeln!(io::stderr(), "Dumped {keys} keys to {megabytes:.1} MB in {seconds:.1} s").ok();
+    Ok(())
+}
+
+/// Writes all keys to `out`, and returns the totals and the number of bytes. `progress` gets the
+/// bytes and keys so far.
+///
+/// # Errors
+/// Fails if the server or `out` ended the backup, which then lacks its footer.
+pub fn write_backup<W: Write>(
+    all: &mut AllKeys,
+    out: W,
+    progress: impl FnMut(u64, u64),
+) -> Result<(Totals, u64), BackupError> {
+    let header = Header {
+        identity: Identity { node: node_id(all.link())?, incarnation: 0 },
+        number: unix_ms(),
+        salt: rand::random(),
+    };
+    let mut dump = Dump { writer: BackupWriter::begin(out, &header)?, progress, keys: 0 };
+    while let Some((KeyPage { db, names }, link)) = all.next_page()? {
+        for names in names.chunks(AT_ONCE) {
+            dump.keys(link, db, names)?;
+        }
+    }
+    let bytes = dump.writer.bytes();
+    Ok((dump.writer.finish()?, bytes))
+}
+
+struct Dump<W: Write, P> {
+    writer: BackupWriter<W>,
+    progress: P,
+    keys: u64,
+}
+
+impl<W: Write, P: FnMut(u64, u64)> Dump<W, P> {
+    fn keys(&mut self, link: &mut dyn Link, db: u64, names: &[Vec<u8>]) -> Result<(), BackupError> {
+        let mut commands = Vec::new();
+        let mut writer = ReplyWriter::new(&mut commands, Protocol::Resp2);
+        for name in names {
+            writer.request(&[b"DUMP", name]);
+        }
+        link.send(&commands).map_err(RemoteError::Broken)?;
+        for name in names {
+            match link.receive().map_err(RemoteError::Broken)? {
+                Reply::Bulk(payload) => {
+                    // Earlier releases return only the state.
+                    let payload = state_in(&payload).unwrap_or(payload);
+                    self.writer.add(Saved { db, name, payload: &payload })?;
+                    self.keys += 1;
+                }
+                // The key was deleted or expired since SCAN returned it.
+                Reply::Null => {}
+                other => return Err(remote::unexpected(&other).into()),
+            }
+            (self.progress)(self.writer.bytes(), self.keys);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the node id of the server, which a backup contains for information only, or 0 if the
+/// server does not report one.
+fn node_id(link: &mut dyn Link) -> Result<u32, BackupError> {
+    let asked = remote::ask(link, &[b"CLUSTER", b"MYID"])?;
+    let Reply::Bulk(id) = asked else { return Ok(0) };
+    let digits = String::from_utf8_lossy(&id).into_owned();
+    let last = digits.get(digits.len().saturating_sub(8)..).unwrap_or_default();
+    Ok(u32::from_str_radix(last, 16).unwrap_or(0))
+}

@@ -1,0 +1,254 @@
+//! The keys that have changed in Headcount and are still to be written to Redis.
+//!
+//! CLIENT TRACKING in BCAST mode names every changed key, whatever has changed it: a client, a
+//! peer, expiry or eviction. A thread receives the names all the time, because Headcount closes
+//! connections that do not read.
+
+use crate::cli::Login;
+use crate::remote::{self, RemoteError, unexpected};
+use headcount_client::{Client, Reply};
+use parking_lot::Mutex;
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::io::{self, BufRead, ErrorKind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+/// Maximum memory of the names. If there are more, all keys are compared instead.
+const NAMES_BYTES: usize = 256 << 20;
+/// Memory that a name takes besides its bytes.
+const NAME_COST: usize = 64;
+/// Maximum time that a read may block.
+const READ: Duration = Duration::from_secs(5);
+/// Time without any message after which the connection counts as broken. Meanwhile Headcount is
+/// asked for an answer.
+const SILENCE: Duration = Duration::from_secs(30);
+
+pub type Name = Arc<[u8]>;
+
+/// The changed keys, each once, in the order in which they have changed.
+#[derive(Default)]
+pub struct Queue {
+    waiting: VecDeque<Name>,
+    known: HashSet<Name>,
+    bytes: usize,
+    /// Large keys that were written a short time ago. If one changes all the time, it is written
+    /// again only after its pause.
+    resting: HashMap<Name, Rest>,
+    /// Whether any key may have changed.
+    everything: bool,
+}
+
+struct Rest {
+    until: Instant,
+    has_changed: bool,
+}
+
+impl Queue {
+    /// Adds a key that has changed.
+    pub fn note(&mut self, name: &[u8]) {
+        // The comparison of all keys begins later, so it will find this change.
+        if self.everything || self.known.contains(name) {
+            return;
+        }
+        if let Some(rest) = self.resting.get_mut(name) {
+            rest.has_changed = true;
+            return;
+        }
+        self.bytes += name.len() + NAME_COST;
+        if self.bytes > NAMES_BYTES {
+            self.note_everything();
+            return;
+        }
+        let name: Name = name.into();
+        self.known.insert(name.clone());
+        self.waiting.push_back(name);
+    }
+
+    /// Notes that any key may have changed.
+    pub fn note_everything(&mut self) {
+        *self = Queue { everything: true, ..Queue::default() };
+    }
+
+    /// Returns whether any key may have changed since the last call.
+    pub fn take_everything(&mut self) -> bool {
+        std::mem::take(&mut self.everything)
+    }
+
+    /// Removes and returns the first names.
+    pub fn take(&mut self, count: usize, now: Instant) -> Vec<Name> {
+        let rested: Vec<Name> = self
+            .resting
+            .extract_if(|_, rest| rest.until <= now)
+            .filter_map(|(name, rest)| rest.has_changed.then_some(name))
+            .collect();
+        rested.iter().for_each(|name| self.note(name));
+        let names: Vec<Name> = self.waiting.drain(..count.min(self.waiting.len())).collect();
+        for name in &names {
+            self.known.remove(name);
+            self.bytes -= name.len() + NAME_COST;
+        }
+        names
+    }
+
+    /// Holds a key back until then, however often it changes.
+    pub fn rest(&mut self, name: &Name, until: Instant) {
+        // A change since the key was read is written after the pause, too.
+        let has_changed = self.known.remove(name);
+        if has_changed {
+            self.waiting.retain(|waiting| waiting != name);
+            self.bytes -= name.len() + NAME_COST;
+        }
+        self.resting.insert(name.clone(), Rest { until, has_changed });
+    }
+
+    /// Number of keys that are still to be written.
+    pub fn len(&self) -> usize {
+        self.waiting.len() + self.resting.values().filter(|rest| rest.has_changed).count()
+    }
+}
+
+/// The thread that receives the names.
+pub struct Watch {
+    pub queue: Arc<Mutex<Queue>>,
+    must_end: Arc<AtomicBool>,
+    thread: Option<JoinHandle<RemoteError>>,
+}
+
+impl Watch {
+    /// Begins with all changes from now on to keys whose names have one of the prefixes.
+    pub fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<Watch, RemoteError> {
+        let mut client = remote::connect(login)?;
+        let mut tracking: Vec<&[u8]> = vec![b"CLIENT", b"TRACKING", b"ON", b"BCAST"];
+        tracking.extend(prefixes.iter().flat_map(|prefix| [&b"PREFIX"[..], prefix]));
+        for reply in [client.hello3(), client.call(&tracking)] {
+            if let refused @ Reply::Error(_) = reply.map_err(RemoteError::Broken)? {
+                return Err(unexpected(&refused));
+            }
+        }
+        client.set_timeout(Some(READ)).map_err(RemoteError::Broken)?;
+        let (queue, must_end) = (Arc::<Mutex<Queue>>::default(), Arc::<AtomicBool>::default());
+        let (names, stop) = (queue.clone(), must_end.clone());
+        let thread = thread::spawn(move || match receive(&mut client, &names, &stop) {
+            Ok(()) => RemoteError::Broken(ErrorKind::ConnectionAborted.into()),
+            Err(error) => RemoteError::Broken(error),
+        });
+        Ok(Watch { queue, must_end, thread: Some(thread) })
+    }
+
+    /// Returns an error once the connection has broken.
+    pub fn check(&mut self) -> Result<(), RemoteError> {
+        match self.thread.take_if(|thread| thread.is_finished()).map(JoinHandle::join) {
+            None if self.thread.is_some() => Ok(()),
+            Some(Ok(error)) => Err(error),
+            _ => Err(RemoteError::Broken(ErrorKind::ConnectionAborted.into())),
+        }
+    }
+}
+
+impl Drop for Watch {
+    /// Lets the thread end when its present read does.
+    fn drop(&mut self) {
+        self.must_end.store(true, Relaxed);
+    }
+}
+
+fn receive(client: &mut Client, queue: &Mutex<Queue>, must_end: &AtomicBool) -> io::Result<()> {
+    while let Some(push) = client.take_push() {
+        note(&push, queue);
+    }
+    let (mut heard, mut has_asked) = (Instant::now(), false);
+    while !must_end.load(Relaxed) {
+        // Only a wait for the beginning of a message may be repeated: an interrupted one is lost.
+        match client.input().fill_buf() {
+            Ok([]) => return Err(ErrorKind::UnexpectedEof.into()),
+            Ok(_) => {
+                note(&client.receive()?, queue);
+                (heard, has_asked) = (Instant::now(), false);
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                if heard.elapsed() >= SILENCE {
+                    return Err(ErrorKind::TimedOut.into());
+                }
+                if !has_asked {
+                    client.send(&[&["PING"][..]])?;
+                    has_asked = true;
+                }
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+fn note(message: &Reply, queue: &Mutex<Queue>) {
+    let Reply::Push(parts) = message else { return };
+    match parts.as_slice() {
+        [Reply::Bulk(what), Reply::Array(names)] if what == b"invalidate" => {
+            let mut queue = queue.lock();
+            for name in names {
+                if let Reply::Bulk(name) = name {
+                    queue.note(name);
+                }
+            }
+        }
+        // FLUSHALL, FLUSHDB and SWAPDB name no keys.
+        [Reply::Bulk(what), Reply::Null] if what == b"invalidate" => queue.lock().note_everything(),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn taken(queue: &mut Queue, count: usize, now: Instant) -> Vec<String> {
+        let names = queue.take(count, now);
+        names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect()
+    }
+
+    #[test]
+    fn a_key_waits_once() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        ["a", "b", "a", "c", "b"].iter().for_each(|name| queue.note(name.as_bytes()));
+        assert_eq!(queue.len(), 3);
+        assert_eq!(taken(&mut queue, 2, now), ["a", "b"]);
+        queue.note(b"a");
+        assert_eq!(taken(&mut queue, 9, now), ["c", "a"]);
+        assert_eq!((queue.len(), queue.bytes), (0, 0));
+    }
+
+    #[test]
+    fn a_large_key_rests() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        let (large, later): (Name, _) = (b"large"[..].into(), now + Duration::from_secs(1));
+        // It has changed again while it was written.
+        queue.note(&large);
+        queue.rest(&large, later);
+        queue.note(b"small");
+        queue.note(&large);
+        assert_eq!(queue.len(), 2);
+        assert_eq!(taken(&mut queue, 9, now), ["small"]);
+        assert_eq!(taken(&mut queue, 9, later), ["large"]);
+        queue.rest(&large, later);
+        assert!(taken(&mut queue, 9, later).is_empty(), "it has not changed since");
+        queue.note(&large);
+        assert_eq!(taken(&mut queue, 9, later), ["large"]);
+        assert_eq!((queue.len(), queue.bytes), (0, 0));
+    }
+
+    #[test]
+    fn too_many_names_are_everything() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        let long = vec![b'x'; NAMES_BYTES / 4];
+        for number in 0..4 {
+            queue.note(&[&long[..], &[number]].concat());
+        }
+        queue.note(b"later");
+        assert!(taken(&mut queue, 9, now).is_empty());
+        assert!(queue.take_everything() && !queue.take_everything());
+        queue.note(b"later");
+        assert_eq!(taken(&mut queue, 9, now), ["later"]);
+    }
+}

@@ -1,0 +1,203 @@
+//! The comparison of all keys by which `headcount follow --back` begins.
+
+use super::key_reader::{Found, read_keys};
+use super::own_slots::own_slots;
+use super::redis_writer::RedisWriter;
+use crate::cli::{KeyMap, MigrateOptions};
+use crate::follow::checkpoint::KEY_PREFIX;
+use crate::follow::error::MigrateError;
+use crate::follow::left_out::LeftOut;
+use crate::remote::{self, KeyPage, Pages, ask, databases, shown};
+use crate::transfer::{contents, pipeline};
+use headcount_base::key_slot;
+use headcount_client::{Client, Reply};
+use headcount_store::SlotSet;
+use std::collections::BTreeSet;
+
+/// Number of keys that show whether Headcount still has its data. SCAN returns keys in the order of
+/// their hashes, so the first ones are a random sample.
+const SAMPLE: u64 = 10_000;
+
+/// Names in Headcount, and those of the same keys in Redis.
+type Names = (Vec<Vec<u8>>, Vec<Vec<u8>>);
+
+/// Connections to both servers, and which keys belong together.
+pub struct Servers<'o> {
+    pub headcount: Client,
+    pub redis: RedisWriter,
+    pub map: &'o KeyMap,
+    /// Redis's databases that may have keys.
+    pub redis_databases: BTreeSet<u64>,
+    /// Slots whose keys this Redis has, if it is a node of a cluster.
+    slots: Option<SlotSet>,
+}
+
+impl<'o> Servers<'o> {
+    pub fn connect(
+        options: &'o MigrateOptions,
+        left_out: LeftOut,
+    ) -> Result<Servers<'o>, MigrateError> {
+        let mut headcount = remote::connect(&options.target)?;
+        if !remote::has_all_keys(&mut headcount)? {
+            return Err(MigrateError::Divided(options.target.target.clone()));
+        }
+        // Reading all keys must not change which ones are evicted.
+        ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
+        let mut redis = RedisWriter::connect(&options.source, left_out)?;
+        let slots = own_slots(&mut redis.link, &options.source.target)?;
+        let redis_databases = databases(&mut redis.link)?.into_iter().collect();
+        Ok(Servers { headcount, redis, map: &options.map, redis_databases, slots })
+    }
+
+    /// Reports what cannot be copied to Redis.
+    pub fn report_limits(&mut self) -> Result<(), MigrateError> {
+        let deadlines = self.redis.deadlines;
+        let lacks = match (deadlines.hashes, deadlines.sets) {
+            (true, true) => "members of sorted sets",
+            (true, false) => "members of sets and sorted sets",
+            (false, _) => "fields of hashes and members of sets and sorted sets",
+        };
+        let redis = &self.redis.target;
+        eprintln!(
+            "{redis} cannot expire {lacks}. This program removes them there when they expire in Headcount; once it has \
+             ended, they stay for ever"
+        );
+        let prefix: [&[u8]; 3] = [b"CONFIG", b"GET", b"linearizable-prefix"];
+        if let Reply::Array(pair) = ask(&mut self.headcount, &prefix)?
+            && let Some(Reply::Bulk(prefix)) = pair.get(1)
+            && !prefix.is_empty()
+        {
+            let prefix = shown(prefix);
+            eprintln!("Linearizable keys, which begin with {prefix}, are not written to {redis}");
+        }
+        Ok(())
+    }
+
+    /// Asks again which slots Redis has. Returns whether they have changed.
+    pub fn refresh_slots(&mut self) -> Result<bool, MigrateError> {
+        if self.slots.is_none() {
+            return Ok(false);
+        }
+        let slots = own_slots(&mut self.redis.link, &self.redis.target)?;
+        let has_changed = slots != self.slots;
+        self.slots = slots;
+        Ok(has_changed)
+    }
+
+    /// Selects one of Headcount's databases and the one that belongs to it. Returns the names that
+    /// are copied, or `None` if there are no such databases.
+    pub fn select<'n>(
+        &mut self,
+        to: u64,
+        names: impl Iterator<Item = &'n [u8]>,
+    ) -> Result<Option<Names>, MigrateError> {
+        let Some(from) = self.map.source_database(to) else { return Ok(None) };
+        if !remote::select(&mut self.headcount, to)? || !self.redis.select(from)? {
+            return Ok(None);
+        }
+        self.redis_databases.insert(from);
+        let is_data = |name: &&[u8]| !name.starts_with(KEY_PREFIX.as_bytes());
+        let is_in =
+            |name: &&[u8]| self.slots.as_ref().is_none_or(|slots| slots.contains(key_slot(name)));
+        let pair = |name| {
+            let there = self.map.source_name(name).filter(is_in)?;
+            Some((<[u8]>::to_vec(name), there.to_vec()))
+        };
+        Ok(Some(names.filter(is_data).filter_map(pair).unzip()))
+    }
+
+    /// Writes those keys of a page of Headcount that differ.
+    fn write_differences(&mut self, page: &KeyPage) -> Result<(), MigrateError> {
+        let names = page.names.iter().map(Vec::as_slice);
+        let Some((own, theirs)) = self.select(page.db, names)? else { return Ok(()) };
+        let redis = &mut self.redis;
+        read_keys(&mut self.headcount, &own, redis.deadlines, |first, found| {
+            redis.flush()?;
+            let names = theirs.get(first..first + found.len()).unwrap_or_default();
+            let there = contents(&mut redis.link, names)?;
+            for ((name, found), there) in names.iter().zip(found).zip(there) {
+                let Found::Key(key) = found else { continue };
+                let is_same = there.is_some_and(|there| there.is_like(&key.content()));
+                // Deadlines of members are not compared, but always written.
+                if !is_same || !key.ends.is_empty() {
+                    redis.put(name, &key)?;
+                }
+            }
+            Ok::<(), MigrateError>(())
+        })?;
+        redis.flush()
+    }
+
+    /// Returns those keys of a page of Redis that Headcount could have and does not have.
+    fn extra(&mut self, page: &KeyPage) -> Result<Vec<Vec<u8>>, MigrateError> {
+        let to = self.map.database(page.db);
+        if self.map.source_database(to) != Some(page.db)
+            || !remote::select(&mut self.headcount, to)?
+        {
+            return Ok(Vec::new());
+        }
+        let names: Vec<&Vec<u8>> = page.names.iter().filter(|name| self.map.takes(name)).collect();
+        let own: Vec<_> = names.iter().map(|name| self.map.name(name)).collect();
+        let commands: Vec<Vec<&[u8]>> =
+            own.iter().map(|name| vec![&b"EXISTS"[..], &**name]).collect();
+        let missing = names.into_iter().zip(pipeline(&mut self.headcount, &commands)?);
+        let missing = missing.filter(|(_, reply)| *reply == Reply::Integer(0));
+        let missing: Vec<Vec<u8>> = missing.map(|(name, _)| name.clone()).collect();
+        self.redis.deletable(&missing)
+    }
+
+    /// Fails if Headcount lacks most keys of Redis. It may have restarted without its data, and the
+    /// copy in Redis must not be lost, too.
+    pub fn refuse_lost_data(&mut self) -> Result<(), MigrateError> {
+        let (mut looked, mut missing) = (0, 0);
+        let mut pages = Pages::of(&mut self.redis.link)?;
+        while looked < SAMPLE
+            && let Some(page) = pages.next(&mut self.redis.link)?
+        {
+            looked += page.names.iter().filter(|name| self.map.takes(name)).count() as u64;
+            missing += self.extra(&page)?.len() as u64;
+        }
+        match 2 * missing > looked {
+            true => {
+                Err(MigrateError::LostData { server: self.redis.target.clone(), missing, looked })
+            }
+            false => Ok(()),
+        }
+    }
+}
+
+/// A comparison that proceeds page by page, so that changes can be written in between.
+pub struct Pass {
+    pages: Pages,
+    /// Whether the pages are Redis's, to find keys that Headcount does not have.
+    finds_extra: bool,
+    compared: u64,
+}
+
+impl Pass {
+    pub fn begin(servers: &mut Servers<'_>) -> Result<Pass, MigrateError> {
+        let pages = Pages::of(&mut servers.headcount)?;
+        Ok(Pass { pages, finds_extra: false, compared: 0 })
+    }
+
+    /// Number of Headcount's keys that were compared.
+    pub fn compared(&self) -> u64 {
+        self.compared
+    }
+
+    /// Compares the next page. Returns `None` at the end.
+    pub fn step(mut self, servers: &mut Servers<'_>) -> Result<Option<Pass>, MigrateError> {
+        if self.finds_extra {
+            let Some(page) = self.pages.next(&mut servers.redis.link)? else { return Ok(None) };
+            let extra = servers.extra(&page)?;
+            servers.redis.unlink(&extra)?;
+        } else if let Some(page) = self.pages.next(&mut servers.headcount)? {
+            self.compared += page.names.len() as u64;
+            servers.write_differences(&page)?;
+        } else {
+            self.pages = Pages::of(&mut servers.redis.link)?;
+            self.finds_extra = true;
+        }
+        Ok(Some(self))
+    }
+}

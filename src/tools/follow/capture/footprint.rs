@@ -1,0 +1,116 @@
+//! Which part of its keys a command can change. Without that, a large collection would have to be
+//! compared as a whole after each command.
+
+use headcount_base::number::parse_u64;
+use headcount_command::Args;
+
+/// What a command can change in its keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Touch {
+    /// A text is written as a whole.
+    Text,
+    /// An integer is counted.
+    Count,
+    /// The members or fields at these arguments are added, changed or removed.
+    Members(Vec<usize>),
+    /// Only the deadlines of the members or fields at these arguments change.
+    MemberDeadlines(Vec<usize>),
+    /// The member or field at this argument is counted.
+    CountMember(usize),
+    /// Elements are pushed or taken at the ends of a list.
+    Ends,
+    /// Only the deadline of the key changes.
+    Deadline,
+    /// The parts of a stream that the arguments name.
+    StreamParts,
+    /// Bits or HyperLogLog registers are written. Headcount merges the command itself.
+    Cells,
+    /// Anything may change.
+    Any,
+}
+
+impl Touch {
+    /// `name` is the lower-case name of the command.
+    pub fn of(name: &str, args: Args<'_>) -> Touch {
+        let every =
+            |from: usize, step: usize| Touch::Members((from..args.len()).step_by(step).collect());
+        match name {
+            "set" | "setnx" | "getset" | "append" | "setrange" | "mset" | "msetnx" | "msetex"
+            | "incrbyfloat" => Touch::Text,
+            "incr" | "decr" | "incrby" | "decrby" | "increx" => Touch::Count,
+            "sadd" | "srem" | "hdel" | "zrem" => every(2, 1),
+            "smove" => Touch::Members(vec![3]),
+            "hset" | "hmset" | "hsetnx" => every(2, 2),
+            "hincrby" => Touch::CountMember(2),
+            "hincrbyfloat" => Touch::Members(vec![2]),
+            "zincrby" => Touch::CountMember(3),
+            "zadd" => scored(args),
+            "hexpire" | "hpexpire" | "hexpireat" | "hpexpireat" | "hpersist" | "hgetex" => {
+                fields(args, 1).map_or(Touch::Any, Touch::MemberDeadlines)
+            }
+            "hgetdel" => fields(args, 1).map_or(Touch::Any, Touch::Members),
+            "hsetex" => fields(args, 2).map_or(Touch::Any, Touch::Members),
+            "lpush" | "rpush" | "lpushx" | "rpushx" | "lpop" | "rpop" | "ltrim" | "lmove"
+            | "blmove" | "rpoplpush" | "brpoplpush" => Touch::Ends,
+            "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" | "getex" => {
+                Touch::Deadline
+            }
+            "setbit" | "bitfield" | "pfadd" => Touch::Cells,
+            "xadd" | "xtrim" | "xdel" | "xdelex" | "xack" | "xackdel" | "xclaim" | "xnack"
+            | "xsetid" | "xgroup" => stream(args),
+            _ => Touch::Any,
+        }
+    }
+}
+
+/// ZADD: the members after the options, each after its score.
+fn scored(args: Args<'_>) -> Touch {
+    let is = |at: usize, option: &str| args[at].eq_ignore_ascii_case(option.as_bytes());
+    let options = ["nx", "xx", "gt", "lt", "ch", "incr"];
+    let first = (2..args.len()).find(|at| !options.iter().any(|option| is(*at, option)));
+    let first = first.unwrap_or(args.len());
+    match (2..first).any(|at| is(at, "incr")) {
+        true => Touch::CountMember((first + 1).min(args.len() - 1)),
+        false => Touch::Members((first + 1..args.len()).step_by(2).collect()),
+    }
+}
+
+/// Some commands also remove parts that they do not name.
+fn stream(args: Args<'_>) -> Touch {
+    let removes_more = |word: &[u8]| {
+        let removers = ["destroy", "delconsumer", "delref", "acked"];
+        removers.iter().any(|remover| word.eq_ignore_ascii_case(remover.as_bytes()))
+    };
+    if args.iter().any(removes_more) { Touch::Any } else { Touch::StreamParts }
+}
+
+/// The places of the fields after `FIELDS number`. Options may follow them.
+fn fields(args: Args<'_>, step: usize) -> Option<Vec<usize>> {
+    let option = (2..args.len()).find(|at| args[*at].eq_ignore_ascii_case(b"fields"))?;
+    let count = usize::try_from(parse_u64(args.get(option + 1)?)?).ok()?;
+    Some((option + 2..args.len()).step_by(step).take(count).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_resp::Words;
+
+    #[test]
+    fn members_are_found_among_the_arguments() {
+        for (command, expected) in [
+            ("SADD s a b", Touch::Members(vec![2, 3])),
+            ("HSET h a 1 b 2", Touch::Members(vec![2, 4])),
+            ("ZADD z NX CH 1 a 2 b", Touch::Members(vec![5, 7])),
+            ("ZADD z INCR 1 a", Touch::CountMember(4)),
+            ("HPEXPIREAT h 99 FIELDS 2 a b", Touch::MemberDeadlines(vec![5, 6])),
+            ("HSETEX h PXAT 99 FIELDS 2 a 1 b 2", Touch::Members(vec![6, 8])),
+            ("HSETEX h FIELDS 1 a 1 PXAT 99", Touch::Members(vec![4])),
+            ("SUNIONSTORE s a b", Touch::Any),
+        ] {
+            let words = Words::new(command.split(' ').map(str::as_bytes));
+            let name = command.split(' ').next().unwrap_or_default().to_lowercase();
+            assert_eq!(Touch::of(&name, Args::of(&words)), expected, "{command}");
+        }
+    }
+}

@@ -1,0 +1,416 @@
+//! What a command of the source changes.
+//!
+//! The command runs on a copy of the source's data, where it does exactly what it did there. What
+//! has changed is then read from the copy: which element RPOP has taken, or whether SET … NX has
+//! written. Only these effects go to Headcount, where the same command might do something else.
+
+mod footprint;
+mod list_ends;
+mod stream_parts;
+
+use super::external_writes::{Edits, SourceKey, deadline_word, has_nearly_expired};
+use crate::remote::{Local, RemoteError, call, databases};
+use crate::transfer::{copy_database, key_names};
+use footprint::Touch;
+use headcount_base::number::{parse_i64, parse_u64};
+use headcount_client::Reply;
+use headcount_command::registry::{self, Entry};
+use headcount_command::table::Flags;
+use headcount_command::{Args, find_keys};
+use headcount_store::{KeyRef, Keys, Kind, Value};
+use list_ends::Taken;
+use stream_parts::named_parts;
+
+/// Why a script has no effect in Headcount. Nobody knows which keys it has written.
+const WHOLE_SCRIPT: &str =
+    "the script was replicated instead of its writes: set `lua-replicate-commands yes` in Redis";
+
+/// A key before a command.
+#[derive(Default)]
+struct Before {
+    kind: Option<Kind>,
+    ends_ms: Option<u64>,
+    /// The value, if anything may change.
+    value: Option<Value>,
+    /// The text or score of the member that is counted.
+    counted: Option<Vec<u8>>,
+    taken: Taken,
+    /// Members that have nearly expired and get another deadline.
+    ending: Vec<Vec<u8>>,
+    /// Fields that are written after their deadline has passed.
+    expired: Vec<Vec<u8>>,
+    /// The DUMP of a key that has nearly expired.
+    payload: Option<Vec<u8>>,
+}
+
+impl Before {
+    fn has_nearly_expired(&self, now_ms: u64) -> bool {
+        self.ends_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, now_ms))
+    }
+}
+
+pub struct Effects<'e, 'm> {
+    pub copy: &'e mut Local,
+    pub edits: &'e mut Edits<'m>,
+    pub now_ms: u64,
+    /// Whether the source may delete a key to free memory.
+    pub evicts: bool,
+    /// Whether the source sends relative deadlines, which are therefore known only approximately.
+    pub has_relative_deadlines: bool,
+}
+
+/// A command with its name in the command table.
+#[derive(Clone, Copy)]
+struct Request<'r> {
+    name: &'static str,
+    args: Args<'r>,
+}
+
+impl Effects<'_, '_> {
+    /// Runs a command on the copy, and adds its effects to the edits.
+    ///
+    /// # Errors
+    /// Returns why Headcount cannot run the command, which then has no effect.
+    pub fn run(&mut self, args: Args<'_>) -> Result<(), String> {
+        let entry = registry::named(args).ok_or("unknown command")?;
+        let name = entry.command.name;
+        let request = Request { name, args };
+        match name {
+            "flushall" => return self.flush(request, None),
+            "flushdb" => return self.flush(request, Some(self.copy.db())),
+            "swapdb" => return self.swap(request),
+            "eval" | "evalsha" => return self.execute(request).and(Err(WHOLE_SCRIPT.to_owned())),
+            _ if !entry.command.flags.has(Flags::WRITE) => return self.execute(request),
+            _ => {}
+        }
+        let touch = Touch::of(name, args);
+        let keys = self.keys(request, entry);
+        let before: Vec<Before> =
+            keys.iter().map(|(db, key)| self.before(*db, key, &touch, request)).collect();
+        self.execute(request)?;
+        for ((db, key), before) in keys.iter().zip(before) {
+            self.effect(*db, key, &before, &touch, request);
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, request: Request<'_>) -> Result<(), String> {
+        self.copy.execute(request.args);
+        self.copy.take_error().map_or(Ok(()), Err)
+    }
+
+    /// The keys that a command may change, with their databases. MOVE and COPY name another one.
+    fn keys(&self, request: Request<'_>, entry: &'static Entry) -> Vec<(u16, Vec<u8>)> {
+        let Request { name, args } = request;
+        let number = |at: usize| u16::try_from(args.get(at).and_then(parse_u64)?).ok();
+        let db = self.copy.db();
+        let found = find_keys(entry, args);
+        let written = found.iter().filter(|key| !key.spec.access.contains(&"RO"));
+        let mut keys: Vec<(u16, Vec<u8>)> =
+            written.filter_map(|key| Some((db, args.get(key.at)?.to_vec()))).collect();
+        match name {
+            "move" => keys.extend(number(2).zip(args.get(1).map(<[u8]>::to_vec))),
+            "copy" => {
+                if let (Some(to), Some(key)) = (copy_database(args), keys.last_mut()) {
+                    key.0 = to;
+                }
+            }
+            _ => {}
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    fn before(&mut self, db: u16, name: &[u8], touch: &Touch, request: Request<'_>) -> Before {
+        let key = KeyRef::new(db, name);
+        let mut keys = self.copy.open(key);
+        let (kind, ends_ms) = head(&keys, key);
+        let mut before = Before { kind, ends_ms, ..Before::default() };
+        match touch {
+            Touch::Any | Touch::Count => before.value = keys.value(key).map(|(value, _)| value),
+            Touch::CountMember(at) => before.counted = member_text(&keys, key, &request.args[*at]),
+            Touch::MemberDeadlines(places) => {
+                let names = places.iter().filter_map(|at| request.args.get(*at));
+                let ends_soon = |name: &&[u8]| {
+                    let at_ms = member(&keys, key, kind, name).and_then(|(_, at_ms)| at_ms);
+                    at_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, self.now_ms))
+                };
+                before.ending = names.filter(ends_soon).map(<[u8]>::to_vec).collect();
+            }
+            Touch::Members(places) if kind == Some(Kind::Hash) => {
+                let names = places.iter().filter_map(|at| request.args.get(*at));
+                let is_over = |name: &&[u8]| {
+                    field_deadline(&keys, key, name).flatten().is_some_and(|at| at <= self.now_ms)
+                };
+                before.expired = names.filter(is_over).map(<[u8]>::to_vec).collect();
+            }
+            Touch::StreamParts => before.value = stream_parts(&keys, key, request),
+            Touch::Ends => {
+                if let Ok(Some(list)) = keys.list(key) {
+                    before.taken = Taken::by(request.name, request.args, name, &list);
+                }
+            }
+            _ => {}
+        }
+        drop(keys);
+        if before.has_nearly_expired(self.now_ms) && db == self.copy.db() {
+            before.payload = match call(self.copy, &[b"DUMP", name]) {
+                Ok(Reply::Bulk(payload)) => Some(payload),
+                _ => None,
+            };
+        }
+        before
+    }
+
+    fn effect(
+        &mut self,
+        db: u16,
+        name: &[u8],
+        before: &Before,
+        touch: &Touch,
+        request: Request<'_>,
+    ) {
+        let key = KeyRef::new(db, name);
+        let keys = self.copy.open(key);
+        let (kind, ends_ms) = head(&keys, key);
+        let of = SourceKey { db: db.into(), name, ends_ms };
+        let had_nearly_expired = before.has_nearly_expired(self.now_ms);
+        let Some(kind) = kind else {
+            if before.kind.is_some() {
+                let may_have_ended = self.has_relative_deadlines && before.ends_ms.is_some();
+                let is_expiry = had_nearly_expired || may_have_ended || self.evicts;
+                self.edits.change(of, if is_expiry { "expired" } else { "del" }, &[]);
+            }
+            return;
+        };
+        let is_over = ends_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+        if let Some(payload) =
+            before.payload.as_ref().filter(|_| before.ends_ms != ends_ms && !is_over)
+        {
+            // The key may have expired in Headcount before it was renewed.
+            self.edits.change(of, "revive", &[payload]);
+        }
+        if before.kind.is_some_and(|before| before != kind) {
+            self.edits.change(of, "del", &[]);
+        }
+        Changed { keys, key, of, kind }.tell(before, touch, request, self.edits);
+        if before.ends_ms != ends_ms {
+            self.edits.change(of, "pexpireat", &[&deadline_word(ends_ms)]);
+        }
+    }
+
+    /// FLUSHDB and FLUSHALL delete what clients of the source have written.
+    fn flush(&mut self, request: Request<'_>, db: Option<u16>) -> Result<(), String> {
+        let in_use = databases(self.copy).map_err(text)?;
+        for of in in_use.into_iter().filter(|of| db.is_none_or(|db| u64::from(db) == *of)) {
+            for name in key_names(self.copy, of).map_err(text)? {
+                self.edits.change(SourceKey { db: of, name: &name, ends_ms: None }, "del", &[]);
+            }
+        }
+        self.execute(request)
+    }
+
+    /// SWAPDB changes every key of two databases.
+    fn swap(&mut self, request: Request<'_>) -> Result<(), String> {
+        let number = |at: usize| request.args.get(at).and_then(parse_u64);
+        let both: Vec<u64> = [number(1), number(2)].into_iter().flatten().collect();
+        let mut keys = Vec::new();
+        for db in &both {
+            keys.extend(key_names(self.copy, *db).map_err(text)?);
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        let keys = both
+            .iter()
+            .filter_map(|db| u16::try_from(*db).ok())
+            .flat_map(|db| keys.iter().map(move |name| (db, name)));
+        let keys: Vec<(u16, &Vec<u8>)> = keys.collect();
+        let before: Vec<Before> =
+            keys.iter().map(|(db, name)| self.before(*db, name, &Touch::Any, request)).collect();
+        self.execute(request)?;
+        for ((db, name), before) in keys.into_iter().zip(before) {
+            self.effect(db, name, &before, &Touch::Any, request);
+        }
+        Ok(())
+    }
+}
+
+/// A key of the copy after a command.
+struct Changed<'c, 'k> {
+    keys: Keys<'k>,
+    key: KeyRef<'c>,
+    of: SourceKey<'c>,
+    kind: Kind,
+}
+
+impl Changed<'_, '_> {
+    /// Removes the expired fields that the command has created again. Valkey sends only HSET for a
+    /// count in such a field, without the HDEL that Redis sends.
+    fn remove_replaced(&self, expired: &[Vec<u8>], edits: &mut Edits<'_>) {
+        let is_new = |name: &&[u8]| field_deadline(&self.keys, self.key, name) == Some(None);
+        let names: Vec<&[u8]> = expired.iter().map(Vec::as_slice).filter(is_new).collect();
+        edits.chunks(self.of, "hdel", &names);
+    }
+
+    /// Adds what the command has changed in the value.
+    fn tell(
+        &mut self,
+        before: &Before,
+        touch: &Touch,
+        request: Request<'_>,
+        edits: &mut Edits<'_>,
+    ) {
+        match touch {
+            Touch::Deadline => {}
+            Touch::Cells => {
+                let words: Vec<&[u8]> = request.args.from(2).iter().collect();
+                edits.change(self.of, request.name, &words);
+            }
+            Touch::Text => {
+                if let Ok(Some(text)) = self.keys.text(self.key) {
+                    edits.change(self.of, "set", &[&text]);
+                }
+            }
+            Touch::Members(places) | Touch::MemberDeadlines(places) => {
+                let names = places.iter().filter_map(|at| request.args.get(*at));
+                // If only the deadline has changed, others may have written the value meanwhile.
+                // But a member may have expired in Headcount before it was renewed.
+                let is_written = |name: &[u8]| {
+                    matches!(touch, Touch::Members(_)) || before.ending.iter().any(|it| it == name)
+                };
+                let names: Vec<&[u8]> = names.collect();
+                self.remove_replaced(&before.expired, edits);
+                members(&self.keys, self.key, self.of, &names, is_written, edits);
+            }
+            Touch::CountMember(at) => {
+                let name = &request.args[*at];
+                if let Some(after) = member_text(&self.keys, self.key, name) {
+                    let counted = before.counted.as_deref();
+                    count_member(self.kind, self.of, name, counted, &after, edits);
+                }
+            }
+            Touch::Ends => {
+                if let Ok(Some(list)) = self.keys.list(self.key) {
+                    before.taken.tell(request.name, request.args, self.of, &list, edits);
+                }
+            }
+            Touch::StreamParts => {
+                let before = before.value.as_ref();
+                if let Some(parts) = stream_parts(&self.keys, self.key, request) {
+                    edits.difference(self.of, before, &parts);
+                }
+            }
+            Touch::Any | Touch::Count => {
+                if let Some((value, _)) = self.keys.value(self.key) {
+                    let before = before.value.as_ref().filter(|_| before.kind == Some(self.kind));
+                    edits.difference(self.of, before, &value);
+                }
+            }
+        }
+    }
+}
+
+fn text(error: RemoteError) -> String {
+    error.to_string()
+}
+
+fn head(keys: &Keys<'_>, key: KeyRef<'_>) -> (Option<Kind>, Option<u64>) {
+    (keys.kind(key).ok().flatten(), keys.deadline(key).ok().flatten().flatten())
+}
+
+/// The deadline of a field; `None` if there is no such field.
+fn field_deadline(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Option<u64>> {
+    keys.hash(key).ok()??.deadline(name)
+}
+
+/// Those parts of a stream that a command may change.
+fn stream_parts(keys: &Keys<'_>, key: KeyRef<'_>, request: Request<'_>) -> Option<Value> {
+    Some(Value::Stream(named_parts(keys.stream(key).ok()??.all(), request.args)))
+}
+
+/// The text of a field, or the score of a member.
+fn member_text(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Vec<u8>> {
+    match keys.kind(key).ok()?? {
+        Kind::Hash => keys.hash(key).ok()??.get(name).map(|text| text.to_vec()),
+        Kind::SortedSet => {
+            keys.sorted(key).ok()??.score(name).map(|score| score.to_string().into())
+        }
+        _ => None,
+    }
+}
+
+fn count_member(
+    kind: Kind,
+    key: SourceKey<'_>,
+    name: &[u8],
+    before: Option<&[u8]>,
+    after: &[u8],
+    edits: &mut Edits<'_>,
+) {
+    if kind == Kind::SortedSet {
+        return edits.change(key, "zincrby", &[name, before.unwrap_or(b"0"), after]);
+    }
+    let before = before.map_or(Some(0), parse_i64);
+    match parse_i64(after).zip(before).and_then(|(after, before)| after.checked_sub(before)) {
+        Some(by) => edits.change(key, "hincrby", &[name, by.to_string().as_bytes()]),
+        None => edits.change(key, "hset", &[name, after]),
+    }
+}
+
+/// Adds the present state of members that a command has named. Where `is_written` is false, only
+/// the deadline has changed.
+fn members(
+    keys: &Keys<'_>,
+    key: KeyRef<'_>,
+    of: SourceKey<'_>,
+    names: &[&[u8]],
+    is_written: impl Fn(&[u8]) -> bool,
+    edits: &mut Edits<'_>,
+) {
+    let (mut written, mut removed): (Vec<Vec<u8>>, Vec<&[u8]>) = Default::default();
+    let mut ends: Vec<(Option<u64>, &[u8])> = Vec::new();
+    let kind = keys.kind(key).ok().flatten();
+    let (put, remove, expire) = match kind {
+        Some(Kind::Set) => ("sadd", "srem", "sexpireat"),
+        Some(Kind::Hash) => ("hset", "hdel", "hexpireat"),
+        _ => ("zadd", "zrem", "zexpireat"),
+    };
+    for name in names {
+        match member(keys, key, kind, name) {
+            Some((words, at_ms)) if is_written(name) => {
+                written.extend(words);
+                ends.extend(at_ms.map(|at_ms| (Some(at_ms), *name)));
+            }
+            Some((_, at_ms)) => ends.push((at_ms, name)),
+            None => removed.push(name),
+        }
+    }
+    edits.chunks(of, put, &written.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    edits.chunks(of, remove, &removed);
+    for (at_ms, name) in ends {
+        edits.change(of, expire, &[&deadline_word(at_ms), name]);
+    }
+}
+
+/// The words by which a member is added, and its deadline. `None` if there is no such member.
+type Member = Option<(Vec<Vec<u8>>, Option<u64>)>;
+
+fn member(keys: &Keys<'_>, key: KeyRef<'_>, kind: Option<Kind>, name: &[u8]) -> Member {
+    match kind? {
+        Kind::Set => {
+            let set = keys.set(key).ok()??;
+            Some((vec![name.to_vec()], set.deadline(name)?))
+        }
+        Kind::Hash => {
+            let hash = keys.hash(key).ok()??;
+            Some((vec![name.to_vec(), hash.get(name)?.to_vec()], hash.deadline(name)?))
+        }
+        Kind::SortedSet => {
+            let set = keys.sorted(key).ok()??;
+            let score = set.score(name)?.to_string().into_bytes();
+            Some((vec![score, name.to_vec()], set.deadline(name)?))
+        }
+        _ => None,
+    }
+}

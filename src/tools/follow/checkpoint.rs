@@ -1,0 +1,119 @@
+//! The position up to which Headcount has the changes of a source. Headcount itself stores it.
+//!
+//! It is written in the same transaction as the changes, so that each change is applied once even
+//! if `headcount follow` or the server is killed and started again.
+
+use super::spool::Place;
+use crate::cli::{KeyMap, Target};
+use crate::remote::{Link, RemoteError, call};
+use headcount_client::Reply;
+
+/// Prefix of the keys that contain a position.
+pub const KEY_PREFIX: &str = "headcount:follow:";
+
+/// A position in a source's stream of changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// Redis's replication id, which names a history of the data.
+    pub id: String,
+    /// Number of bytes of the stream before the position.
+    pub offset: u64,
+    /// The database that the next command concerns. Redis names it only when it changes.
+    pub db: u64,
+}
+
+/// What Headcount has of a source.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// The position in the source's stream.
+    pub source: Position,
+    /// The node id under which Headcount merges what the source writes.
+    pub guest: u32,
+    /// The folder with the copy of the source's data, by its id.
+    pub copy: u64,
+    /// The position in the segments of that folder.
+    pub place: Place,
+    /// A time (Unix ms) before which the source has not made the changes that follow; 0 if none is
+    /// known.
+    pub made_after_ms: u64,
+}
+
+/// What the position's key contains.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stored {
+    Nothing,
+    /// The position of a release that had no copy of the source's data.
+    Earlier,
+    Progress(Progress),
+}
+
+impl Stored {
+    /// The copy to which the position belongs, by the id of its folder.
+    pub fn copy(&self) -> Option<u64> {
+        match self {
+            Stored::Progress(progress) if progress.place.segment > 0 => Some(progress.copy),
+            _ => None,
+        }
+    }
+}
+
+/// The key that contains the position in a server's stream. Each selection of keys has its own.
+pub fn key_of(source: &Target, map: &KeyMap) -> Vec<u8> {
+    format!("{KEY_PREFIX}{source}{map}").into_bytes()
+}
+
+/// Reads what an earlier run, or an earlier connection, has stored.
+pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<Stored, RemoteError> {
+    call(link, &[b"SELECT", b"0"])?;
+    Ok(match call(link, &[b"GET", key])? {
+        Reply::Bulk(text) => Progress::decode(&String::from_utf8_lossy(&text))
+            .map_or(Stored::Earlier, Stored::Progress),
+        _ => Stored::Nothing,
+    })
+}
+
+/// Reads the position, and watches it until the next transaction.
+pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<Stored, RemoteError> {
+    call(link, &[b"SELECT", b"0"])?;
+    call(link, &[b"WATCH", key])?;
+    read(link, key)
+}
+
+impl Progress {
+    /// The value of the key. It begins with the position in the source's stream, which is all that
+    /// earlier releases read.
+    pub fn encode(&self) -> Vec<u8> {
+        let Progress { source: Position { id, offset: at, db }, guest, copy, .. } = self;
+        let (Place { segment, offset }, made_after_ms) = (self.place, self.made_after_ms);
+        format!("{id} {at} {db} {guest} {copy} {segment} {offset} {made_after_ms}").into_bytes()
+    }
+
+    fn decode(text: &str) -> Option<Progress> {
+        let mut words = text.split(' ');
+        let id = words.next()?.to_owned();
+        let mut number = || words.next()?.parse::<u64>().ok();
+        let source = Position { id, offset: number()?, db: number()? };
+        let guest = u32::try_from(number()?).ok()?;
+        let copy = number()?;
+        let place = Place { segment: number()?, offset: number()? };
+        Some(Progress { source, guest, copy, place, made_after_ms: number().unwrap_or(0) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_is_read_as_it_was_written() {
+        let source = Position { id: "abc".to_owned(), offset: 7, db: 3 };
+        let place = Place { segment: 2, offset: 99 };
+        let progress = Progress { source, guest: 5, copy: 6, place, made_after_ms: 1_000 };
+        let text = String::from_utf8(progress.encode()).expect("a text");
+        assert_eq!(text, "abc 7 3 5 6 2 99 1000");
+        assert_eq!(Progress::decode(&text), Some(progress.clone()));
+        let without_time = Progress { made_after_ms: 0, ..progress };
+        assert_eq!(Progress::decode("abc 7 3 5 6 2 99"), Some(without_time));
+        assert_eq!(Progress::decode("abc 7 3"), None, "of an earlier release");
+    }
+}

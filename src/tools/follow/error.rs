@@ -1,0 +1,126 @@
+//! Errors of moving between servers.
+
+use crate::cli::Target;
+use crate::import::ImportError;
+use crate::remote::{RemoteError, grouped, keys};
+use headcount_node::system::error_text;
+use std::io;
+use std::path::PathBuf;
+
+/// Why a server cannot be followed, compared or exported. The text is shown to the user.
+#[derive(Debug, thiserror::Error)]
+pub enum MigrateError {
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    /// An error of the connection to the Redis or Valkey server.
+    #[error("{}", of_source(.0))]
+    Source(RemoteError),
+    #[error(
+        "{0} is not a Headcount server. --host and --port name the Headcount server, and redis://HOST:PORT the Redis \
+         server"
+    )]
+    NotHeadcount(Target),
+    #[error(
+        "The cluster of {0} divides its keys over groups of nodes, and `headcount follow` needs a node that has all of \
+         them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
+    )]
+    Divided(Target),
+    /// Unlike [`MigrateError::Remote`], this ends `follow`, whose copy is ahead of Headcount.
+    #[error(
+        "Headcount does not take the next changes. {0}\nNone of them is lost: remove the cause, and start `headcount \
+         follow` again"
+    )]
+    Rejected(RemoteError),
+    #[error("Cannot load the other server's data: {0}")]
+    Import(#[from] ImportError),
+    #[error(
+        "The other server does not accept a replica: {0}. If its provider forbids PSYNC, export a backup there and import \
+         it: headcount import dump.rdb"
+    )]
+    Refused(String),
+    /// The other server will accept a replica later.
+    #[error("The other server is not ready for a replica yet: {0}")]
+    NotReady(String),
+    #[error("The other server has sent invalid data: {0}")]
+    Protocol(String),
+    #[error(
+        "Cannot keep a copy of the other server's data in {}: {error}. --dir names another directory",
+        path.display()
+    )]
+    Folder { path: PathBuf, error: io::Error },
+    #[error("Another `headcount follow` uses {}", .0.display())]
+    InUse(PathBuf),
+    #[error(
+        "HOME is not set, so --dir has to name a directory for a copy of the other server's data"
+    )]
+    NoFolder,
+    #[error(
+        "Headcount has data of this server, but the copy that an earlier `headcount follow` has kept is not in {}. It is \
+         needed to find out what has changed since. If it is in another directory, name that by --dir. Otherwise copy \
+         everything anew with --again: this replaces keys, including what clients of Headcount have counted in them",
+        .0.display()
+    )]
+    Gone(PathBuf),
+    #[error(
+        "The copy of the other server's data takes more than the {} bytes of memory that --memory allows",
+        grouped(*.0)
+    )]
+    Memory(u64),
+    #[error(
+        "This Headcount server is older than `headcount follow` and cannot merge what another server writes. Update it first"
+    )]
+    OldTarget,
+    /// The server may accept writes later.
+    #[error("{server} does not accept writes: {reason}")]
+    NotWritten { server: Target, reason: String },
+    #[error(
+        "`headcount follow` still copies the changes of {0} to Headcount. In both directions at once they would run in a \
+         circle: stop it first"
+    )]
+    Circle(Target),
+    #[error(
+        "Headcount lacks {} of {} sampled keys of {server}. Has it lost its data? Nothing was deleted. --pattern, \
+         --prefix and --db-map have to be the same as when the data was moved to Headcount. If the keys were deleted on \
+         purpose, delete them in {server} too, and start again",
+        grouped(*missing), grouped(*looked)
+    )]
+    LostData { server: Target, missing: u64, looked: u64 },
+    #[error("{0} has no slots in its Redis Cluster. Run one `--back` for each master")]
+    NoSlots(Target),
+    #[error(
+        "{server} has sent all its data again, and lacks {} of {} keys that it had. Has it lost its data? Nothing was deleted \
+         in Headcount. To accept the loss, start again with --again: this deletes the missing keys in Headcount too. To keep \
+         them, delete the key {position} in Headcount, and start again without --again",
+        grouped(*missing), grouped(*looked)
+    )]
+    SourceLostData { server: Target, missing: u64, looked: u64, position: String },
+    #[error(
+        "The move is not complete. These keys and writes were left out:{0}\n`headcount compare` lists the keys that differ"
+    )]
+    LeftOut(String),
+    #[error("Cannot start: {0}")]
+    Start(io::Error),
+    #[error("{} different", keys(*.0))]
+    Different(u64),
+    #[error("The file cannot be written: {0}")]
+    Write(io::Error),
+    #[error(
+        "This server is older than `headcount export`, and cannot write its values for Redis. Update it first"
+    )]
+    OldServer,
+    #[error("An RDB file is not text, so write it to a file: headcount export > dump.rdb")]
+    Terminal,
+}
+
+/// The options that other errors suggest are those for the Headcount server.
+fn of_source(error: &RemoteError) -> String {
+    match error {
+        RemoteError::Connect { target, error } => {
+            format!("Cannot connect to Redis at {target}: {}", error_text(error))
+        }
+        RemoteError::NoPassword(target) => {
+            format!("{target} needs a password: redis://[USER]:PASSWORD@HOST:PORT")
+        }
+        error => error.to_string(),
+    }
+}

@@ -1,0 +1,186 @@
+//! Polls INFO of the source on a separate connection.
+//!
+//! A thread asks many times a second how long the source's stream of changes is. So `follow` knows
+//! whether Headcount has everything, and the earliest time at which a change can have been made,
+//! even if it arrives much later.
+
+use crate::cli::Login;
+use crate::follow::checkpoint::Position;
+use crate::remote;
+use headcount_client::{Client, Reply};
+use headcount_node::clock::unix_ms;
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_millis(20);
+/// Number of questions after which the source is asked about its memory again.
+const ASK_MEMORY: u32 = 50;
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of unanswered questions after which the source counts as silent.
+const SILENT: u32 = 10;
+/// Maximum number of answers that are remembered.
+const SAMPLES_MAX: usize = 10_000;
+
+/// Answers of the source. The thread that asks ends when this is dropped.
+pub struct Observer(Arc<Mutex<Observed>>);
+
+struct Observed {
+    /// The replication id of the stream that is followed. Others have other offsets.
+    id: String,
+    /// How many bytes of changes the source has produced, by the latest answer.
+    produced: Option<u64>,
+    /// Number of questions in a row that it has not answered.
+    unanswered: u32,
+    /// Whether it may delete keys to free memory.
+    evicts: bool,
+    samples: Samples,
+}
+
+/// Times at which the source was asked (Unix ms), each with the length of its stream. Of samples
+/// with the same length only the latest is kept.
+#[derive(Default)]
+struct Samples(VecDeque<(u64, u64)>);
+
+impl Observer {
+    pub fn start(login: &Login) -> Observer {
+        let observed = Observed {
+            id: String::new(),
+            produced: None,
+            unanswered: 0,
+            evicts: true,
+            samples: Samples::default(),
+        };
+        let observed = Arc::new(Mutex::new(observed));
+        let (shared, login) = (Arc::downgrade(&observed), login.clone());
+        thread::spawn(move || {
+            let (mut client, mut count) = (None, 0u32);
+            while let Some(observed) = shared.upgrade() {
+                poll(&login, &mut client, count.is_multiple_of(ASK_MEMORY), &observed);
+                count = count.wrapping_add(1);
+                drop(observed);
+                thread::sleep(INTERVAL);
+            }
+        });
+        Observer(observed)
+    }
+
+    pub fn produced(&self) -> Option<u64> {
+        self.0.lock().produced
+    }
+
+    /// Whether the source does not say how much it has produced, for instance because the user may
+    /// not run INFO.
+    pub fn is_silent(&self) -> bool {
+        self.0.lock().unanswered >= SILENT
+    }
+
+    pub fn evicts(&self) -> bool {
+        self.0.lock().evicts
+    }
+
+    /// A time (Unix ms) before which the source has not produced what follows `offset`; `None` if
+    /// it does not say.
+    pub fn produced_after(&self, offset: u64) -> Option<u64> {
+        self.0.lock().samples.before(offset)
+    }
+
+    /// Begins with the stream after a position. What follows was produced after `since_ms`.
+    pub fn begin(&self, since_ms: u64, position: &Position) {
+        let mut observed = self.0.lock();
+        observed.id.clone_from(&position.id);
+        observed.samples = Samples(VecDeque::from([(since_ms, position.offset)]));
+        observed.produced = None;
+    }
+
+    /// Goes on with the same stream under another id.
+    pub fn rename(&self, id: &str) {
+        id.clone_into(&mut self.0.lock().id);
+    }
+}
+
+impl Samples {
+    fn note(&mut self, asked_ms: u64, produced: u64) {
+        match self.0.back_mut() {
+            Some((at_ms, known)) if *known == produced => *at_ms = asked_ms,
+            _ => self.0.push_back((asked_ms, produced)),
+        }
+        if self.0.len() > SAMPLES_MAX {
+            // Fewer answers only make the result less precise.
+            let mut nth = 0;
+            self.0.retain(|_| {
+                nth += 1;
+                nth % 2 == 1
+            });
+        }
+    }
+
+    fn before(&mut self, offset: u64) -> Option<u64> {
+        while self.0.get(1).is_some_and(|(_, produced)| *produced <= offset) {
+            self.0.pop_front();
+        }
+        self.0.front().filter(|(_, produced)| *produced <= offset).map(|(at_ms, _)| *at_ms)
+    }
+}
+
+fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, observed: &Mutex<Observed>) {
+    if client.is_none() {
+        *client = remote::connect(login).ok();
+        if let Some(client) = client {
+            // Without a limit, a stalled connection would keep this thread for ever.
+            let _ = client.set_timeout(Some(TIMEOUT));
+        }
+    }
+    let asked_ms = unix_ms();
+    let replication = section(client, "replication").unwrap_or_default();
+    let offset = line(&replication, "master_repl_offset:").and_then(|text| text.parse().ok());
+    let memory = if asks_memory { section(client, "memory") } else { None };
+    let mut observed = observed.lock();
+    let is_same = line(&replication, "master_replid:").is_none_or(|id| *id == *observed.id);
+    let produced = offset.filter(|_| is_same);
+    observed.produced = produced;
+    observed.unanswered =
+        if produced.is_some() { 0 } else { observed.unanswered.saturating_add(1) };
+    if let Some(produced) = produced {
+        observed.samples.note(asked_ms, produced);
+    }
+    if let Some(memory) = memory {
+        let has_limit = line(&memory, "maxmemory:").is_none_or(|bytes| bytes != "0");
+        let policy = line(&memory, "maxmemory_policy:");
+        observed.evicts = has_limit && policy.is_none_or(|policy| policy != "noeviction");
+    }
+}
+
+/// A section of INFO; `None` if the connection is broken or the user may not run INFO.
+fn section(client: &mut Option<Client>, name: &str) -> Option<String> {
+    match client.as_mut()?.call(&["INFO", name]) {
+        Ok(Reply::Bulk(text)) => Some(String::from_utf8_lossy(&text).into_owned()),
+        Ok(_) => None,
+        Err(_) => {
+            *client = None;
+            None
+        }
+    }
+}
+
+fn line<'t>(info: &'t str, name: &str) -> Option<&'t str> {
+    info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_was_made_after_the_last_look_that_did_not_show_it() {
+        let mut samples = Samples::default();
+        for (asked_ms, produced) in [(100, 10), (120, 10), (140, 30), (160, 50)] {
+            samples.note(asked_ms, produced);
+        }
+        assert_eq!(samples.before(5), None, "from before the first sample");
+        assert_eq!((samples.before(10), samples.before(29)), (Some(120), Some(120)));
+        assert_eq!((samples.before(30), samples.before(70)), (Some(140), Some(160)));
+    }
+}

@@ -1,0 +1,206 @@
+//! A connection to Redis or Valkey as one of its replicas.
+//!
+//! After the handshake the server sends either all its data as an RDB file and then its stream of
+//! changes, or only the changes since a position. It has to hear from a replica at least once a
+//! minute (`repl-timeout`).
+
+use crate::cli::Login;
+use crate::follow::checkpoint::Position;
+use crate::follow::error::MigrateError;
+use crate::remote::{self, RemoteError};
+use headcount_client::Client;
+use std::io::{self, BufRead, Write};
+use std::time::{Duration, Instant};
+
+/// Interval between acknowledgements.
+const ACKNOWLEDGE: Duration = Duration::from_secs(1);
+/// The same interval until the stream begins. The source sends it only once it has heard that its
+/// data has arrived, and does not listen before it has cleaned up.
+const FIRST_ACKNOWLEDGE: Duration = Duration::from_millis(50);
+/// Maximum time that a read waits for changes. Acknowledgements may have to wait as long.
+const READ: Duration = Duration::from_millis(10);
+/// Size of the client's buffer. A read that fills it has probably left something behind.
+const BUFFER_BYTES: usize = 8 << 10;
+/// Time for the server to prepare its data.
+const SNAPSHOT: Duration = Duration::from_secs(600);
+/// Length of the mark that ends data whose length was not known in advance.
+const MARK_BYTES: usize = 40;
+
+/// A version that is above all others. Valkey writes its data for the version of the replica, and
+/// cannot write deadlines of hash fields for an old one.
+const NEWEST: &str = "255.255.255";
+/// A port that does not exist. Sentinel takes every replica that names one for a server to which it
+/// can fail over.
+const NO_PORT: &str = "65536";
+/// Beginnings of temporary errors: the server is loading its data, or is itself a replica that has
+/// not synchronised yet. It will accept a replica later.
+const PASSING: [&str; 6] =
+    ["NOMASTERLINK", "LOADING", "MASTERDOWN", "TRYAGAIN", "BUSY", "ERR Can't SYNC"];
+
+pub struct Source {
+    client: Client,
+    acknowledged: Instant,
+    /// Whether any changes have arrived.
+    has_begun: bool,
+}
+
+/// How the stream begins.
+pub enum Beginning {
+    /// With the changes since the position that was asked for. The id may be new.
+    Changes(Position),
+    /// With all data, which is that of this position.
+    Everything(Position),
+}
+
+impl Source {
+    /// Connects, and asks for what has changed since `position`, or for everything.
+    pub fn connect(
+        login: &Login,
+        position: Option<&Position>,
+    ) -> Result<(Source, Beginning), MigrateError> {
+        let mut client = remote::connect(login).map_err(MigrateError::Source)?;
+        for words in [
+            &["REPLCONF", "listening-port", NO_PORT][..],
+            &["REPLCONF", "capa", "eof", "capa", "psync2"],
+            &["REPLCONF", "version", NEWEST],
+        ] {
+            // Old servers do not know these options, and do without.
+            client.call(words).map_err(RemoteError::Broken)?;
+        }
+        let (id, next) = match position {
+            Some(position) => (position.id.clone(), (position.offset + 1).to_string()),
+            None => ("?".to_owned(), "-1".to_owned()),
+        };
+        client.set_timeout(Some(SNAPSHOT)).map_err(RemoteError::Broken)?;
+        let psync: &[&str] = &["PSYNC", &id, &next];
+        client.send(&[psync]).map_err(RemoteError::Broken)?;
+        let mut source = Source { client, acknowledged: Instant::now(), has_begun: false };
+        let answer = source.line()?;
+        let words: Vec<&str> = answer.split_whitespace().collect();
+        let beginning = match (words.as_slice(), position) {
+            (["+FULLRESYNC", id, offset], _) => {
+                let offset = offset.parse().map_err(|_| MigrateError::Protocol(answer.clone()))?;
+                Beginning::Everything(Position { id: (*id).to_owned(), offset, db: 0 })
+            }
+            (["+CONTINUE"], Some(position)) => Beginning::Changes(position.clone()),
+            (["+CONTINUE", id], Some(position)) => {
+                Beginning::Changes(Position { id: (*id).to_owned(), ..position.clone() })
+            }
+            _ => {
+                let reason = answer.trim_start_matches('-').to_owned();
+                let is_passing = PASSING.iter().any(|text| reason.starts_with(text));
+                return Err(match is_passing {
+                    true => MigrateError::NotReady(reason),
+                    false => MigrateError::Refused(reason),
+                });
+            }
+        };
+        Ok((source, beginning))
+    }
+
+    /// Reads the next line that is not empty. The server sends empty ones while it is busy.
+    fn line(&mut self) -> Result<String, MigrateError> {
+        loop {
+            let mut line = Vec::new();
+            let read = self.client.input().read_until(b'\n', &mut line);
+            if read.map_err(RemoteError::Broken)? == 0 {
+                return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into()).into());
+            }
+            let line = String::from_utf8_lossy(&line).trim().to_owned();
+            if !line.is_empty() {
+                return Ok(line);
+            }
+        }
+    }
+
+    /// Writes the server's data, an RDB file, to `out`.
+    pub fn receive_data(&mut self, out: &mut impl Write) -> Result<(), MigrateError> {
+        let head = self.line()?;
+        if let Some(mark) = head.strip_prefix("$EOF:") {
+            return self.receive_until(mark.as_bytes(), out);
+        }
+        let length = head.strip_prefix('$').and_then(|digits| digits.parse().ok());
+        let length: u64 = length.ok_or(MigrateError::Protocol(head))?;
+        let mut left = length;
+        while left > 0 {
+            let input = self.client.input();
+            let read = input.fill_buf().map_err(RemoteError::Broken)?;
+            if read.is_empty() {
+                return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into()).into());
+            }
+            let count = read.len().min(usize::try_from(left).unwrap_or(usize::MAX));
+            out.write_all(&read[..count]).map_err(MigrateError::Write)?;
+            input.consume(count);
+            left -= count as u64;
+        }
+        Ok(())
+    }
+
+    fn receive_until(&mut self, mark: &[u8], out: &mut impl Write) -> Result<(), MigrateError> {
+        if mark.len() != MARK_BYTES {
+            return Err(MigrateError::Protocol(
+                "the mark of its data's end is malformed".to_owned(),
+            ));
+        }
+        // The last bytes are held back, because they may be the mark.
+        let mut held: Vec<u8> = Vec::new();
+        loop {
+            let input = self.client.input();
+            let read = input.fill_buf().map_err(RemoteError::Broken)?;
+            if read.is_empty() {
+                return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into()).into());
+            }
+            // The mark is the last thing that is sent until the replica answers.
+            let count = read.len();
+            held.extend_from_slice(read);
+            input.consume(count);
+            let whole = held.len().saturating_sub(MARK_BYTES);
+            out.write_all(&held[..whole]).map_err(MigrateError::Write)?;
+            held.drain(..whole);
+            if held == mark {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Appends what has arrived to `changes`, after a short wait if there is nothing. Returns
+    /// whether that was all.
+    pub fn receive_changes(&mut self, changes: &mut Vec<u8>) -> Result<bool, RemoteError> {
+        self.client.set_timeout(Some(READ)).map_err(RemoteError::Broken)?;
+        let input = self.client.input();
+        let count = match input.fill_buf() {
+            Ok([]) => return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into())),
+            Ok(read) => {
+                changes.extend_from_slice(read);
+                self.has_begun = true;
+                read.len()
+            }
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::WouldBlock
+                        | io::ErrorKind::TimedOut
+                        // The process was suspended for a while.
+                        | io::ErrorKind::Interrupted
+                ) =>
+            {
+                0
+            }
+            Err(error) => return Err(RemoteError::Broken(error)),
+        };
+        input.consume(count);
+        Ok(count < BUFFER_BYTES)
+    }
+
+    /// Acknowledges the changes up to `offset`, if that is due or the server has asked for it.
+    pub fn acknowledge(&mut self, offset: u64, is_asked: bool) -> Result<(), RemoteError> {
+        let interval = if self.has_begun { ACKNOWLEDGE } else { FIRST_ACKNOWLEDGE };
+        if is_asked || self.acknowledged.elapsed() >= interval {
+            let offset = offset.to_string();
+            let words: &[&str] = &["REPLCONF", "ACK", &offset];
+            self.client.send(&[words]).map_err(RemoteError::Broken)?;
+            self.acknowledged = Instant::now();
+        }
+        Ok(())
+    }
+}

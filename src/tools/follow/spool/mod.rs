@@ -1,0 +1,260 @@
+//! The folder in which `headcount follow` keeps what it needs after a restart: the source's data as
+//! of some moment, and all changes since, in segments (`NUMBER.stream`).
+//!
+//! The data is in `1.rdb`, as the source has sent it, which is that of the beginning of segment 1.
+//! When the changes outgrow it, it is stored again as of an offset in a segment, in
+//! `NUMBER-OFFSET.commands`, and earlier changes are removed.
+
+pub mod rebuild;
+pub mod segment;
+
+use super::checkpoint::Position;
+use super::error::MigrateError;
+use crate::cli::MigrateOptions;
+use headcount_disk::DirectoryLock;
+use segment::Segment;
+use std::ffi::OsStr;
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Below this size, changes are kept whatever the size of the data.
+const CHANGES_MIN_BYTES: u64 = 1 << 30;
+/// How many times as large as the data its changes may become.
+const CHANGES_PER_DATA: u64 = 4;
+
+const ID_FILE: &str = "id";
+const SOURCE_FILE: &str = "source";
+const LEFT_OUT_FILE: &str = "left-out";
+pub const STREAM: &str = "stream";
+
+/// The forms in which data is stored.
+pub const RDB: &str = "rdb";
+pub const COMMANDS: &str = "commands";
+
+#[derive(Clone)]
+pub struct Folder {
+    path: PathBuf,
+    /// Identifies the copy. Headcount keeps it beside the position.
+    pub id: u64,
+    /// The present id of the source's stream. It changes when another server takes over.
+    source_id: String,
+    segments: Vec<Arc<Segment>>,
+    _lock: Arc<DirectoryLock>,
+}
+
+impl Folder {
+    /// Opens the folder of the copy with this id or, if there is none, the one for this source and
+    /// this selection of its keys.
+    ///
+    /// # Errors
+    /// The folder cannot be used, or another process uses it.
+    pub fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Folder, MigrateError> {
+        let path = path_of(options, copy)?;
+        let io_error = |error| MigrateError::Folder { path: path.clone(), error };
+        // It contains all data of the source.
+        DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(io_error)?;
+        let lock = DirectoryLock::take(&path).map_err(io_error)?;
+        let lock = lock.ok_or_else(|| MigrateError::InUse(path.clone()))?;
+        let id = id_of(&path).unwrap_or_default();
+        let source_id = fs::read_to_string(path.join(SOURCE_FILE)).unwrap_or_default();
+        let mut folder = Folder {
+            path: path.clone(),
+            id,
+            source_id,
+            segments: Vec::new(),
+            _lock: Arc::new(lock),
+        };
+        folder.find_segments().map_err(io_error)?;
+        Ok(folder)
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The file that counts the writes which have not reached Headcount.
+    pub fn left_out_file(&self) -> PathBuf {
+        self.path.join(LEFT_OUT_FILE)
+    }
+
+    /// Converts an error of the file system into one that names the folder.
+    pub fn io_error(&self, error: io::Error) -> MigrateError {
+        MigrateError::Folder { path: self.path.clone(), error }
+    }
+
+    /// Opens the segments from the oldest data on, up to the first that is missing. Whatever is
+    /// after a gap belongs to a copy that was not completed.
+    fn find_segments(&mut self) -> io::Result<()> {
+        let Some((first, _)) = self.data()?.into_iter().next() else { return Ok(()) };
+        for number in first.segment.. {
+            let path = self.file(number, STREAM);
+            if !path.exists() {
+                break;
+            }
+            match Segment::open(path, number)? {
+                Some(segment) => self.segments.push(Arc::new(segment)),
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// The files with this extension, by the place that their names state.
+    fn places(&self, extension: &str) -> io::Result<Vec<(Place, PathBuf)>> {
+        let mut found = Vec::new();
+        for entry in fs::read_dir(&self.path)? {
+            let path = entry?.path();
+            let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
+            let place =
+                Place::parse(stem).filter(|_| path.extension() == Some(OsStr::new(extension)));
+            found.extend(place.map(|place| (place, path)));
+        }
+        Ok(found)
+    }
+
+    /// All data, the oldest first.
+    fn data(&self) -> io::Result<Vec<(Place, PathBuf)>> {
+        let mut data = [self.places(RDB)?, self.places(COMMANDS)?].concat();
+        data.sort_unstable();
+        Ok(data)
+    }
+
+    /// Where data as of a place is stored.
+    pub fn data_file(&self, place: Place) -> PathBuf {
+        self.path.join(format!("{}-{}.{COMMANDS}", place.segment, place.offset))
+    }
+
+    pub fn file(&self, number: u64, extension: &str) -> PathBuf {
+        self.path.join(format!("{number}.{extension}"))
+    }
+
+    /// The file with the latest data that is not after a place, and the place of the data.
+    ///
+    /// # Errors
+    /// The folder cannot be read.
+    pub fn data_before(&self, place: Place) -> io::Result<Option<(Place, PathBuf)>> {
+        Ok(self.data()?.into_iter().rfind(|(at, _)| *at <= place))
+    }
+
+    pub fn segment(&self, number: u64) -> Option<&Arc<Segment>> {
+        self.segments.iter().find(|segment| segment.number == number)
+    }
+
+    pub fn last(&self) -> Option<&Arc<Segment>> {
+        self.segments.last()
+    }
+
+    /// The position up to which the source's stream is in the folder.
+    pub fn end(&self) -> Option<Position> {
+        let end = self.segments.iter().rev().find_map(|segment| segment.end())?;
+        Some(Position { id: self.source_id.clone(), ..end })
+    }
+
+    /// Notes the id under which the source's stream continues.
+    ///
+    /// # Errors
+    /// The folder cannot be written.
+    pub fn rename_source(&mut self, id: &str) -> io::Result<()> {
+        if self.source_id != id {
+            fs::write(self.path.join(SOURCE_FILE), id)?;
+            id.clone_into(&mut self.source_id);
+        }
+        Ok(())
+    }
+
+    /// Whether the changes since the latest data take so much more room than the data that it
+    /// should be stored again.
+    pub fn is_overgrown(&self) -> bool {
+        let Some((place, data)) = self.data().ok().and_then(|mut data| data.pop()) else {
+            return false;
+        };
+        let data_bytes = fs::metadata(data).map_or(0, |metadata| metadata.len());
+        let since = self.segments.iter().filter(|segment| segment.number >= place.segment);
+        let bytes = since.map(|segment| segment.len()).sum::<u64>().saturating_sub(place.offset);
+        bytes > CHANGES_MIN_BYTES.max(CHANGES_PER_DATA * data_bytes)
+    }
+
+    /// Number of the next segment.
+    pub fn next_number(&self) -> u64 {
+        self.last().map_or(1, |segment| segment.number + 1)
+    }
+
+    /// Begins a new copy, of a stream with this id: removes everything.
+    ///
+    /// # Errors
+    /// The folder cannot be written.
+    pub fn start_anew(&mut self, source_id: &str) -> io::Result<()> {
+        self.segments.clear();
+        for (_, path) in [self.data()?, self.places(STREAM)?].concat() {
+            fs::remove_file(path)?;
+        }
+        self.rename_source(source_id)?;
+        self.id = rand::random::<u64>() >> 1;
+        fs::write(self.path.join(ID_FILE), self.id.to_string())
+    }
+
+    /// Adds a segment, whose number has to be the next.
+    pub fn add(&mut self, segment: Arc<Segment>) {
+        self.segments.push(segment);
+    }
+
+    /// Keeps the latest data and that before it, and removes what is older. The earlier data is
+    /// needed if Headcount is restarted with an older state.
+    ///
+    /// # Errors
+    /// The folder cannot be written.
+    pub fn remove_old(&mut self) -> io::Result<()> {
+        let mut data = self.data()?;
+        let latest = data.pop();
+        let Some((kept, _)) = latest.and(data.pop()) else { return Ok(()) };
+        self.segments.retain(|segment| segment.number >= kept.segment);
+        let segments = self.places(STREAM)?.into_iter();
+        let segments = segments.filter(|(place, _)| place.segment < kept.segment);
+        for (_, path) in data.into_iter().chain(segments) {
+            fs::remove_file(path)?;
+        }
+        self.segment(kept.segment).map_or(Ok(()), |segment| segment.free(kept.offset))
+    }
+}
+
+/// A place in the segments.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub segment: u64,
+    pub offset: u64,
+}
+
+impl Place {
+    /// Parses the name of a file without its extension: `SEGMENT` or `SEGMENT-OFFSET`.
+    fn parse(stem: &str) -> Option<Place> {
+        let (segment, offset) = stem.split_once('-').unwrap_or((stem, "0"));
+        Some(Place { segment: segment.parse().ok()?, offset: offset.parse().ok()? })
+    }
+}
+
+fn id_of(folder: &Path) -> Option<u64> {
+    fs::read_to_string(folder.join(ID_FILE)).ok()?.trim().parse().ok()
+}
+
+/// A folder below `--dir` or, without that, below one of the user.
+fn path_of(options: &MigrateOptions, copy: Option<u64>) -> Result<PathBuf, MigrateError> {
+    let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
+    let base = options.dir.clone().or_else(|| {
+        let state = variable("XDG_STATE_HOME").map(PathBuf::from);
+        let state = state.or_else(|| Some(PathBuf::from(variable("HOME")?).join(".local/state")));
+        Some(state?.join("headcount/follow"))
+    });
+    let base = base.ok_or(MigrateError::NoFolder)?;
+    let mut folders = fs::read_dir(&base).into_iter().flatten().flatten().map(|entry| entry.path());
+    let known = folders.find(|path| copy.is_some() && id_of(path) == copy);
+    let name = format!("{} to {}{}", options.source.target, options.target.target, options.map);
+    let plain = |letter: char| match letter {
+        'a'..='z' | 'A'..='Z' | '0'..='9' | '.' | '-' | '_' => letter,
+        _ => '_',
+    };
+    let name: String = name.chars().map(plain).take(200).collect();
+    Ok(known.unwrap_or_else(|| base.join(name)))
+}

@@ -1,0 +1,205 @@
+//! Parts of the source's stream, as files. One thread appends what arrives; another reads it as
+//! fast as Headcount takes it, also after a restart.
+
+use crate::follow::checkpoint::Position;
+use parking_lot::{Condvar, Mutex};
+use rustix::fs::{FallocateFlags, fallocate};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
+
+/// Begins the first line. The position of the first byte after that line in the source's stream
+/// follows, if it is from there, and the database that the first command concerns, if it is not the
+/// one of the segment before.
+const HEAD: &str = "headcount-follow 1";
+
+pub struct Segment {
+    /// Segments are read in the order of their numbers.
+    pub number: u64,
+    /// Where the segment begins in the source's stream.
+    pub source: Option<Position>,
+    /// The database that the first command concerns; `None` for that of the segment before.
+    pub db: Option<u64>,
+    path: PathBuf,
+    file: File,
+    head_bytes: u64,
+    /// Length of the content, and whether more may follow.
+    state: Mutex<State>,
+    has_grown: Condvar,
+}
+
+/// The content of the first line, and its length.
+struct Header {
+    number: u64,
+    source: Option<Position>,
+    db: Option<u64>,
+    head_bytes: u64,
+}
+
+#[derive(Clone, Copy)]
+struct State {
+    bytes: u64,
+    is_open: bool,
+}
+
+impl Segment {
+    /// Creates an empty segment in place of any file of that name.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn create(
+        path: PathBuf,
+        number: u64,
+        source: Option<Position>,
+        db: Option<u64>,
+    ) -> io::Result<Segment> {
+        let mut file =
+            File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
+        let mut head = HEAD.to_owned();
+        if let Some(position) = &source {
+            head += &format!(" {} {}", position.id, position.offset);
+            head += &db.map(|db| format!(" {db}")).unwrap_or_default();
+        }
+        head.push('\n');
+        file.write_all(head.as_bytes())?;
+        let header = Header { number, source, db, head_bytes: head.len() as u64 };
+        Ok(Segment::of(path, file, header, State { bytes: 0, is_open: true }))
+    }
+
+    /// Opens a segment of an earlier run. Returns `None` if the file is none.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn open(path: PathBuf, number: u64) -> io::Result<Option<Segment>> {
+        let file = File::options().read(true).write(true).open(&path)?;
+        let mut head = String::new();
+        let head_bytes = BufReader::new(&file).read_line(&mut head)? as u64;
+        let Some(rest) = head.strip_prefix(HEAD).and_then(|rest| rest.strip_suffix('\n')) else {
+            return Ok(None);
+        };
+        let mut words = rest.split_whitespace();
+        let id = words.next().map(str::to_owned);
+        let mut number_of = || words.next()?.parse().ok();
+        let (offset, db) = (number_of(), number_of());
+        let source = id.zip(offset).map(|(id, offset)| Position { id, offset, db: 0 });
+        let bytes = file.metadata()?.len().saturating_sub(head_bytes);
+        let header = Header { number, source, db, head_bytes };
+        Ok(Some(Segment::of(path, file, header, State { bytes, is_open: false })))
+    }
+
+    fn of(path: PathBuf, file: File, header: Header, state: State) -> Segment {
+        let Header { number, source, db, head_bytes } = header;
+        let (state, has_grown) = (Mutex::new(state), Condvar::new());
+        Segment { number, source, db, path, file, head_bytes, state, has_grown }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// When something was last appended, in Unix milliseconds.
+    pub fn written_ms(&self) -> Option<u64> {
+        let modified = self.file.metadata().ok()?.modified().ok()?;
+        let since = modified.duration_since(UNIX_EPOCH).ok()?;
+        u64::try_from(since.as_millis()).ok()
+    }
+
+    /// Length of the content.
+    pub fn len(&self) -> u64 {
+        self.state.lock().bytes
+    }
+
+    /// The position after the content in the source's stream.
+    pub fn end(&self) -> Option<Position> {
+        let source = self.source.clone()?;
+        Some(Position { offset: source.offset + self.len(), ..source })
+    }
+
+    /// Appends to the content. If that fails, nothing is appended.
+    ///
+    /// # Errors
+    /// The file cannot be written, for instance because the disk is full.
+    pub fn append(&self, bytes: &[u8]) -> io::Result<()> {
+        let at = self.len();
+        self.file.write_all_at(bytes, self.head_bytes + at).inspect_err(|_| {
+            // What was written is overwritten later, and left out by the next start.
+            let _ = self.file.set_len(self.head_bytes + at);
+        })?;
+        self.state.lock().bytes += bytes.len() as u64;
+        self.has_grown.notify_all();
+        Ok(())
+    }
+
+    /// Frees the disk space of the content before an offset.
+    ///
+    /// # Errors
+    /// The file system cannot do that.
+    pub fn free(&self, offset: u64) -> io::Result<()> {
+        if offset > 0 {
+            let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+            fallocate(&self.file, hole, self.head_bytes, offset)?;
+        }
+        Ok(())
+    }
+
+    /// Says whether more may follow.
+    pub fn set_open(&self, is_open: bool) {
+        self.state.lock().is_open = is_open;
+        self.has_grown.notify_all();
+    }
+
+    /// Appends what follows `at` to `buffer`, at most `max` bytes. If there is nothing, waits for a
+    /// while. Returns false if nothing will follow.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn read(
+        &self,
+        at: u64,
+        max: usize,
+        wait: Duration,
+        buffer: &mut Vec<u8>,
+    ) -> io::Result<bool> {
+        let state = {
+            let mut state = self.state.lock();
+            if state.bytes <= at && state.is_open {
+                self.has_grown.wait_for(&mut state, wait);
+            }
+            *state
+        };
+        let count = usize::try_from(state.bytes.saturating_sub(at)).unwrap_or(usize::MAX).min(max);
+        let before = buffer.len();
+        buffer.resize(before + count, 0);
+        self.file.read_exact_at(&mut buffer[before..], self.head_bytes + at)?;
+        Ok(count > 0 || state.is_open)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_segment_is_read_while_it_grows_and_after_a_restart() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("1.stream");
+        let from = Position { id: "abc".to_owned(), offset: 100, db: 0 };
+        let segment =
+            Segment::create(path.clone(), 1, Some(from.clone()), Some(3)).expect("a file");
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                segment.append(b"one ").expect("written");
+                segment.append(b"two").expect("written");
+                segment.set_open(false);
+            });
+            let (mut read, wait) = (Vec::new(), Duration::from_secs(60));
+            while segment.read(read.len() as u64, 3, wait, &mut read).expect("read") {}
+            assert_eq!(read, b"one two");
+        });
+        let again = Segment::open(path, 1).expect("read").expect("a segment");
+        assert_eq!((again.source.clone(), again.db, again.len()), (Some(from.clone()), Some(3), 7));
+        assert_eq!(again.end(), Some(Position { offset: 107, ..from }));
+    }
+}

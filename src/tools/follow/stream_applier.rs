@@ -1,0 +1,187 @@
+//! Applies the source's replication stream to a copy of its data, and collects what that changes
+//! for Headcount.
+
+use super::capture::Effects;
+use super::error::MigrateError;
+use super::external_writes::Edits;
+use super::left_out::LeftOut;
+use super::spool::Place;
+use super::spool::segment::Segment;
+use crate::remote::Local;
+use crate::transfer::{concerns, run_replicated, with_absolute_deadline};
+use headcount_command::Args;
+use headcount_node::clock::unix_ms;
+use headcount_resp::{Limits, RequestParser, Span};
+use std::time::Duration;
+
+/// Maximum number of commands whose effects go to Headcount in one transaction. Those of a
+/// transaction of the source stay together even if there are more.
+const COMMANDS: usize = 500;
+/// Number of bytes that are read at once.
+const READ_BYTES: usize = 1 << 20;
+
+/// A copy of the source's data, to which the stream is applied.
+pub struct Applier {
+    pub copy: Local,
+    /// The position up to which the stream is applied.
+    pub place: Place,
+    /// Bytes of the stream that were read and not applied yet.
+    input: Vec<u8>,
+    /// Whether the source has asked for the position.
+    pub is_asked: bool,
+    /// Whether the source has sent a relative deadline, as Redis up to 6.2 does.
+    has_relative_deadlines: bool,
+}
+
+/// Collects what the commands of the stream have changed.
+pub struct EffectSink<'e, 'm> {
+    pub edits: &'e mut Edits<'m>,
+    /// Whether the source may delete a key to free memory.
+    pub evicts: bool,
+    /// Counts the commands that Headcount cannot run.
+    pub left_out: &'e LeftOut,
+}
+
+/// The result of [`Applier::step`].
+#[derive(Debug, PartialEq, Eq)]
+pub enum Step {
+    Applied,
+    /// Nothing has arrived.
+    Idle,
+    /// Nothing will follow in this segment.
+    End,
+}
+
+/// Complete commands at the beginning of the input.
+struct Commands {
+    /// The arguments of each, and where it ends.
+    requests: Vec<(Vec<Span>, usize)>,
+}
+
+impl Applier {
+    pub fn new(copy: Local) -> Applier {
+        let (place, input) = (Place::default(), Vec::new());
+        Applier { copy, place, input, is_asked: false, has_relative_deadlines: false }
+    }
+
+    /// Begins with the next segment.
+    pub fn begin(&mut self, segment: &Segment) {
+        self.place = Place { segment: segment.number, offset: 0 };
+        self.input.clear();
+        if let Some(db) = segment.db {
+            self.select(db);
+        }
+    }
+
+    fn select(&mut self, db: u64) {
+        let db = db.to_string();
+        let words = headcount_resp::Words::new([&b"SELECT"[..], db.as_bytes()].into_iter());
+        self.copy.execute(Args::of(&words));
+        self.copy.take_error();
+    }
+
+    /// Applies the next commands of the segment up to `limit`. Waits for a while if there are none.
+    /// Without `effects` only the copy changes, because Headcount has them already.
+    pub fn step(
+        &mut self,
+        segment: &Segment,
+        limit: u64,
+        wait: Duration,
+        mut effects: Option<EffectSink<'_, '_>>,
+    ) -> Result<Step, MigrateError> {
+        let mut is_open = true;
+        let mut commands = self.commands()?;
+        if commands.requests.is_empty() {
+            let read = self.place.offset + self.input.len() as u64;
+            let max = usize::try_from(limit.saturating_sub(read)).unwrap_or(READ_BYTES);
+            let before = self.input.len();
+            is_open = segment
+                .read(read, max.min(READ_BYTES), wait, &mut self.input)
+                .map_err(|error| MigrateError::Folder { path: segment.path().to_owned(), error })?;
+            if self.input.len() == before {
+                return Ok(if is_open && max > 0 { Step::Idle } else { Step::End });
+            }
+            commands = self.commands()?;
+        }
+        let Some((_, end)) = commands.requests.last() else {
+            return Ok(if is_open { Step::Applied } else { Step::End });
+        };
+        let end = *end;
+        let input = std::mem::take(&mut self.input);
+        for (spans, _) in &commands.requests {
+            self.run(Args::new(&input, spans), effects.as_mut());
+        }
+        self.input = input;
+        self.input.drain(..end);
+        self.place.offset += end as u64;
+        Ok(Step::Applied)
+    }
+
+    /// Parses the complete commands of the input, up to the limit. A transaction counts as complete
+    /// with its EXEC.
+    fn commands(&mut self) -> Result<Commands, MigrateError> {
+        let (mut parser, mut taken) = (RequestParser::default(), 0);
+        let limits = Limits { authenticated: true, ..Limits::default() };
+        let (mut requests, mut complete, mut is_in_transaction) = (Vec::new(), 0, false);
+        while complete < COMMANDS {
+            let mut spans = Vec::new();
+            let parsed = parser.next(&mut self.input, &mut taken, &limits, &mut spans);
+            let parsed = parsed.map_err(|error| MigrateError::Protocol(format!("{error:?}")))?;
+            if parsed.is_none() {
+                break;
+            }
+            let name = spans.first().map(|span| span.slice(&self.input)).unwrap_or_default();
+            is_in_transaction = match &name.to_ascii_lowercase()[..] {
+                b"multi" => true,
+                b"exec" => false,
+                _ => is_in_transaction,
+            };
+            requests.push((spans, taken));
+            if !is_in_transaction {
+                complete = requests.len();
+            }
+        }
+        requests.truncate(complete);
+        Ok(Commands { requests })
+    }
+
+    fn run(&mut self, args: Args<'_>, sink: Option<&mut EffectSink<'_, '_>>) {
+        let Some(first) = args.get(0) else { return };
+        let name = String::from_utf8_lossy(first).to_ascii_lowercase();
+        match name.as_str() {
+            "ping" | "multi" | "exec" => return,
+            "replconf" => {
+                self.is_asked = true;
+                return;
+            }
+            _ => {}
+        }
+        let now_ms = unix_ms();
+        self.has_relative_deadlines |= with_absolute_deadline(&name, args, now_ms).is_some();
+        let only_copy = |copy: &mut Local, args: Args<'_>| {
+            copy.execute(args);
+            copy.take_error().map_or(Ok(()), Err)
+        };
+        let Some(EffectSink { edits, evicts, left_out }) = sink else {
+            // What fails here was counted when it was handed over.
+            run_replicated(&mut self.copy, args, now_ms, only_copy).ok();
+            return;
+        };
+        if let Some(label) = ["publish", "spublish", "function"].into_iter().find(|it| *it == name)
+        {
+            // If it fails, Headcount says so.
+            edits.plain(0, label, &args.iter().collect::<Vec<_>>());
+            only_copy(&mut self.copy, args).ok();
+            return;
+        }
+        let (evicts, has_relative_deadlines) = (*evicts, self.has_relative_deadlines);
+        let result = run_replicated(&mut self.copy, args, now_ms, |copy, args| {
+            Effects { copy, edits, now_ms, evicts, has_relative_deadlines }.run(args)
+        });
+        if let Err(reason) = result
+            && concerns(edits.map, args)
+        {
+            left_out.report(&format!("{}: {reason}", name.to_uppercase()));
+        }
+    }
+}

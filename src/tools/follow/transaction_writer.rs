@@ -1,0 +1,345 @@
+//! Writes changes to the Headcount server: transactions, each with the position that it reaches.
+//!
+//! The position is watched between them. It changes if the server has lost writes, as a node does
+//! that its cluster had forgotten, and then the next transaction is not executed. The position is
+//! written as the guest, too, so that a node loses it exactly with the guest's changes.
+
+use super::checkpoint::{self, KEY_PREFIX, Progress, Stored};
+use super::error::MigrateError;
+use super::external_writes::Batch;
+use super::left_out::LeftOut;
+use crate::cli::{Login, MigrateOptions};
+use crate::remote::{
+    self, RemoteError, ask, call, databases, is_lasting, is_outcome_unknown, scan, unexpected,
+};
+use headcount_client::{Client, Reply};
+use headcount_resp::{Protocol, ReplyWriter};
+use memchr::memmem::find;
+use std::collections::{BTreeMap, BTreeSet};
+use std::thread;
+use std::time::Duration;
+
+/// Time between two attempts to reach the server, or to write while it refuses that.
+const RETRY: Duration = Duration::from_millis(500);
+/// How Headcount's error for a linearizable key in a transaction begins.
+const LINEARIZABLE: &[u8] = b"ERR linearizable keys ";
+
+pub struct Handover<'o> {
+    login: &'o Login,
+    client: Client,
+    /// The key that contains the position.
+    key: Vec<u8>,
+    /// What the server has stored, as far as is known.
+    pub stored: Stored,
+    /// Whether the server has a database of this number.
+    databases: BTreeMap<u64, bool>,
+    /// Counts the edits that the server does not take.
+    pub left_out: LeftOut,
+    pub applied: u64,
+}
+
+/// Why a transaction was not executed.
+enum Failure {
+    /// The connection broke or the reply is UNKNOWN, so it may have been executed.
+    Broken(RemoteError),
+    /// The server refuses writes at present, for instance because its memory is full.
+    Refused(String),
+    /// Somebody else has changed the position.
+    Moved,
+    /// These edits concern keys that cannot be in a transaction.
+    Unfit(Vec<usize>),
+    Fatal(MigrateError),
+}
+
+/// A command in a transaction.
+struct Sent {
+    label: &'static str,
+    /// The index of the edit, if it is one.
+    edit: Option<usize>,
+}
+
+/// The result of writing a transaction.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Written {
+    Done,
+    /// The server was restarted with an older state, and lacks the changes since then.
+    FellBack,
+}
+
+impl<'o> Handover<'o> {
+    /// Connects to the server and reads the position that it has stored.
+    pub fn connect(
+        options: &'o MigrateOptions,
+        left_out: LeftOut,
+    ) -> Result<Handover<'o>, MigrateError> {
+        let mut client = connect_loaded(&options.target)?;
+        let info = ask(&mut client, &[b"INFO", b"server"])?;
+        if matches!(&info, Reply::Bulk(text) if find(text, b"headcount_version").is_none()) {
+            return Err(MigrateError::NotHeadcount(options.target.target.clone()));
+        }
+        if !remote::has_all_keys(&mut client)? {
+            return Err(MigrateError::Divided(options.target.target.clone()));
+        }
+        let key = checkpoint::key_of(&options.source.target, &options.map);
+        let stored = checkpoint::watch(&mut client, &key)?;
+        let (login, databases) = (&options.target, BTreeMap::new());
+        Ok(Handover { login, client, key, stored, databases, left_out, applied: 0 })
+    }
+
+    /// Writes edits in one transaction, which also stores `progress` if there is any. Waits while
+    /// the server cannot be reached or refuses writes. After an error the move must not go on,
+    /// because the server lacks these edits.
+    pub fn write(
+        &mut self,
+        edits: &Batch,
+        progress: Option<&Progress>,
+    ) -> Result<Written, MigrateError> {
+        let (mut said, mut unfit) = (None, BTreeSet::new());
+        loop {
+            match self.try_to_write(edits, &mut unfit, progress) {
+                Ok(()) => {
+                    self.left_out.save();
+                    if let Some(progress) = progress {
+                        self.stored = Stored::Progress(progress.clone());
+                    }
+                    return Ok(Written::Done);
+                }
+                Err(Failure::Fatal(error)) => return Err(error),
+                Err(Failure::Unfit(places)) => {
+                    for _ in &places {
+                        self.left_out.report("keys that are linearizable in Headcount");
+                    }
+                    unfit.extend(places);
+                }
+                Err(Failure::Refused(text)) => {
+                    if said.as_ref() != Some(&text) {
+                        eprintln!(
+                            "Headcount refuses writes: {text}. The changes wait until it accepts them"
+                        );
+                        said = Some(text);
+                    }
+                    thread::sleep(RETRY);
+                }
+                Err(failure) => {
+                    let before = match failure {
+                        Failure::Broken(error) => {
+                            eprintln!("Not connected to Headcount: {error}");
+                            self.reconnect()?
+                        }
+                        _ => self.read_again().or_else(|_| self.reconnect())?,
+                    };
+                    match progress.cloned().map(Stored::Progress) {
+                        Some(written) if self.stored == written => return Ok(Written::Done),
+                        Some(_) if self.stored != before => return Ok(Written::FellBack),
+                        _ => {}
+                    }
+                }
+            }
+        }
+    }
+
+    /// Reads what is stored. Returns what was stored before.
+    fn read_again(&mut self) -> Result<Stored, MigrateError> {
+        let stored = checkpoint::watch(&mut self.client, &self.key)?;
+        Ok(std::mem::replace(&mut self.stored, stored))
+    }
+
+    /// Connects again, and reads what is stored. Returns what was stored before.
+    fn reconnect(&mut self) -> Result<Stored, MigrateError> {
+        loop {
+            thread::sleep(RETRY);
+            let connected = remote::connect(self.login).and_then(|mut client| {
+                let stored = checkpoint::watch(&mut client, &self.key)?;
+                Ok((client, stored))
+            });
+            match connected {
+                Ok((client, stored)) => {
+                    eprintln!("Connected to Headcount again");
+                    self.client = client;
+                    self.databases.clear();
+                    return Ok(std::mem::replace(&mut self.stored, stored));
+                }
+                Err(error @ (RemoteError::Login { .. } | RemoteError::NoPassword(_))) => {
+                    return Err(MigrateError::Rejected(error));
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Sends the transaction once, without the edits in `unfit`. Those that it leaves out are added
+    /// there, so that another attempt does not count them again.
+    fn try_to_write(
+        &mut self,
+        edits: &Batch,
+        unfit: &mut BTreeSet<usize>,
+        progress: Option<&Progress>,
+    ) -> Result<(), Failure> {
+        let mut request = Vec::new();
+        let command = |request: &mut Vec<u8>, words: &[&[u8]]| {
+            ReplyWriter::new(request, Protocol::Resp2).request(words);
+        };
+        command(&mut request, &[b"MULTI"]);
+        let (mut selected, mut sent) = (None, Vec::new());
+        let of_own = |label| Sent { label, edit: None };
+        for (at, (edit, bytes)) in edits.iter().enumerate() {
+            if unfit.contains(&at) {
+                continue;
+            }
+            if !self.has_database(edit.db)? {
+                unfit.insert(at);
+                self.left_out.report(&format!(
+                    "database {}, which Headcount does not have: raise `databases` there, or map it by --db-map",
+                    edit.db
+                ));
+                continue;
+            }
+            if selected.replace(edit.db) != Some(edit.db) {
+                command(&mut request, &[b"SELECT", edit.db.to_string().as_bytes()]);
+                sent.push(of_own("SELECT"));
+            }
+            request.extend_from_slice(bytes);
+            sent.push(Sent { label: edit.label, edit: Some(at) });
+        }
+        command(&mut request, &[b"SELECT", b"0"]);
+        sent.push(of_own("SELECT"));
+        if let Some(progress) = progress {
+            let (guest, text) = (progress.guest.to_string(), progress.encode());
+            let words = [b"GUEST", &self.key[..], guest.as_bytes(), b"0", b"-1", b"set", &text];
+            command(&mut request, &words);
+            sent.push(of_own("GUEST"));
+        }
+        command(&mut request, &[b"EXEC"]);
+        command(&mut request, &[b"WATCH", &self.key]);
+        // The counts are on disk before the position moves past their writes.
+        self.left_out.save();
+        self.client.send_raw(&request).map_err(broken)?;
+        self.replies(&sent)
+    }
+
+    /// Reads the replies to MULTI, to each of the commands and to EXEC.
+    fn replies(&mut self, sent: &[Sent]) -> Result<(), Failure> {
+        let (mut refusal, mut unfit) = (None, Vec::new());
+        for place in std::iter::once(None).chain(sent.iter().map(|sent| sent.edit)) {
+            match (self.client.receive().map_err(broken)?, place) {
+                (Reply::Error(text), Some(place)) if text.starts_with(LINEARIZABLE) => {
+                    unfit.push(place);
+                }
+                (Reply::Error(text), _) => {
+                    refusal.get_or_insert(text);
+                }
+                _ => {}
+            }
+        }
+        let result = self.client.receive().map_err(broken)?;
+        // It refuses WATCH only if it refuses the transaction, too.
+        self.client.receive().map_err(broken)?;
+        match (refusal, result) {
+            (None, _) if !unfit.is_empty() => Err(Failure::Unfit(unfit)),
+            (None, Reply::Array(results)) => {
+                for (Sent { label, edit }, result) in sent.iter().zip(results) {
+                    let Reply::Error(text) = result else {
+                        self.applied += u64::from(edit.is_some());
+                        continue;
+                    };
+                    let text = String::from_utf8_lossy(&text);
+                    self.left_out.report(&format!("{}: {text}", label.to_uppercase()));
+                }
+                Ok(())
+            }
+            (Some(text), _) | (None, Reply::Error(text)) => Err(failure(&text, self.login)),
+            (None, Reply::Null | Reply::NullArray) => Err(Failure::Moved),
+            (None, other) => Err(Failure::Fatal(MigrateError::Rejected(unexpected(&other)))),
+        }
+    }
+
+    fn has_database(&mut self, db: u64) -> Result<bool, Failure> {
+        if let Some(known) = self.databases.get(&db) {
+            return Ok(*known);
+        }
+        let reply = ask(&mut self.client, &[b"SELECT", db.to_string().as_bytes()]);
+        let is_there = !matches!(reply.map_err(Failure::Broken)?, Reply::Error(_));
+        self.databases.insert(db, is_there);
+        Ok(is_there)
+    }
+
+    /// The key in which the position is stored.
+    pub fn key(&self) -> String {
+        String::from_utf8_lossy(&self.key).into_owned()
+    }
+
+    /// The positions of all moves, with their keys.
+    pub fn positions(&mut self) -> Result<Vec<(Vec<u8>, Progress)>, MigrateError> {
+        call(&mut self.client, &[b"SELECT", b"0"])?;
+        let (mut found, mut cursor) = (Vec::new(), b"0".to_vec());
+        let pattern = format!("{KEY_PREFIX}*");
+        loop {
+            let words = [b"SCAN", &cursor[..], b"MATCH", pattern.as_bytes(), b"COUNT", b"10000"];
+            let page = scan(&mut self.client, &words)?;
+            for key in page.found {
+                if let Stored::Progress(progress) = checkpoint::read(&mut self.client, &key)? {
+                    found.push((key, progress));
+                }
+            }
+            cursor = page.cursor;
+            if cursor == b"0" {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Whether the same guest has also copied another selection of keys.
+    pub fn has_other_copy(&mut self, guest: u32) -> Result<bool, MigrateError> {
+        let positions = self.positions()?;
+        Ok(positions.iter().any(|(key, progress)| *key != self.key && progress.guest == guest))
+    }
+
+    /// Continues from the position of another key, which is renamed.
+    pub fn take_over(&mut self, key: &[u8], progress: Progress) -> Result<(), MigrateError> {
+        call(&mut self.client, &[b"RENAME", key, &self.key])?;
+        self.stored = Stored::Progress(progress);
+        Ok(())
+    }
+
+    /// Whether the server has no keys at all.
+    pub fn is_empty(&mut self) -> Result<bool, MigrateError> {
+        Ok(databases(&mut self.client)?.is_empty())
+    }
+}
+
+/// Connects, after a server that has just started has loaded its data.
+fn connect_loaded(login: &Login) -> Result<Client, RemoteError> {
+    let mut has_said = false;
+    loop {
+        match remote::connect(login) {
+            Err(error @ RemoteError::Loading(_)) => {
+                if !std::mem::replace(&mut has_said, true) {
+                    eprintln!("{error}");
+                }
+                thread::sleep(RETRY);
+            }
+            connected => return connected,
+        }
+    }
+}
+
+fn broken(error: std::io::Error) -> Failure {
+    Failure::Broken(RemoteError::Broken(error))
+}
+
+fn failure(text: &[u8], login: &Login) -> Failure {
+    let shown = String::from_utf8_lossy(text).into_owned();
+    if is_outcome_unknown(text) {
+        return Failure::Broken(RemoteError::Refused(shown));
+    }
+    if is_lasting(text) || text.starts_with(b"TRYAGAIN ") || text.starts_with(b"BUSY ") {
+        return Failure::Refused(shown);
+    }
+    if shown.contains("CROSSSLOT ") {
+        return Failure::Fatal(MigrateError::Divided(login.target.clone()));
+    }
+    Failure::Fatal(match shown.to_lowercase().contains("unknown command 'guest'") {
+        true => MigrateError::OldTarget,
+        false => MigrateError::Rejected(RemoteError::Refused(shown)),
+    })
+}

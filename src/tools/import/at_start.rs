@@ -1,0 +1,281 @@
+//! Automatic import at startup: a server without data of its own that finds data files of Redis or
+//! Valkey in its directory loads them, as Redis would.
+//!
+//! The import must take effect exactly once. A marker file is created before anything is written,
+//! and removed when all imported data is on disk. No client is served in between. If the next start
+//! finds the marker, all existing data comes from the interrupted import, so the start can
+//! delete it and repeat the import.
+
+use super::{ImportError, RedisData, Settings};
+use crate::remote::Local;
+use crate::remote::Progress;
+use headcount_config::Config;
+use headcount_node::clock::unix_ms;
+use headcount_node::{Disk, Node, ShutdownRequest};
+use headcount_store::{FUNCTIONS, Mode, Scope};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+use thiserror::Error;
+
+/// Name of the marker file of an unfinished import.
+const MARK: &str = "import-unfinished";
+/// Poll interval while waiting for the disk thread.
+const POLL: Duration = Duration::from_millis(5);
+
+/// Reason why a server does not start with the data that it found.
+#[derive(Debug, Error)]
+pub enum StartError {
+    #[error(
+        "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`. `headcount import` \
+         then imports as much as it can",
+        file.display()
+    )]
+    Import { file: PathBuf, error: ImportError },
+    #[error("Cannot write {}: {error}", file.display())]
+    Mark { file: PathBuf, error: io::Error },
+    #[error(
+        "An import into this directory was interrupted. To repeat it, start the server without cluster-port and with the \
+         files of Redis in `dir`. To continue with the part that was imported, remove {}",
+        mark.display()
+    )]
+    Interrupted { mark: PathBuf },
+    #[error("The imported data could not be saved; see the server's log")]
+    NotSaved,
+    #[error("Cannot start the import: {0}")]
+    Thread(io::Error),
+}
+
+/// An import that runs when the server starts.
+pub struct StartImport {
+    /// File to import, or `None` if only the remains of an interrupted import have to be removed.
+    source: Option<PathBuf>,
+    /// Path of the marker file, or `None` if the server does not persist its data.
+    mark: Option<PathBuf>,
+    was_interrupted: bool,
+}
+
+impl StartImport {
+    /// Looks for data to import. `has_data` states whether the server has data of its own.
+    /// `started_in` is the working directory at startup; data there is only reported, not imported.
+    ///
+    /// # Errors
+    /// Fails if the directory is not writable, or if an interrupted import cannot be repeated.
+    pub fn find(
+        config: &Config,
+        has_data: bool,
+        started_in: &Path,
+    ) -> Result<Option<StartImport>, StartError> {
+        let mark = config.dir.join(MARK);
+        let was_interrupted = mark.exists();
+        if has_data && !was_interrupted {
+            return Ok(None);
+        }
+        let mut source = source_in(&config.dir, config);
+        // Repeating the import would delete the imported part first, and in a cluster that would
+        // delete the keys of peers.
+        if was_interrupted && (source.is_none() || config.cluster_port != 0) {
+            return Err(StartError::Interrupted { mark });
+        }
+        if let (Some(file), Some(why)) = (&source, reason_against(config)) {
+            report_ignored(file, why);
+            source = None;
+        } else if source.is_none()
+            && let Some(file) = source_in(started_in, config)
+        {
+            report_ignored(&file, "it is not in `dir`");
+        }
+        if source.is_none() && !was_interrupted {
+            return Ok(None);
+        }
+        let mark = config.keeps_data().then_some(mark);
+        if let Some(file) = &mark {
+            write_mark(file).map_err(|error| StartError::Mark { file: file.clone(), error })?;
+        }
+        Ok(Some(StartImport { source, mark, was_interrupted }))
+    }
+
+    /// Starts to import into a node, which refuses clients until the import has succeeded. The node
+    /// shuts down if the import fails.
+    ///
+    /// # Errors
+    /// Fails if no thread can be created.
+    pub fn begin(self, node: &Arc<Node>) -> Result<Importing, StartError> {
+        node.is_importing.store(true, Relaxed);
+        let importing = node.clone();
+        let work = move || {
+            let result = self.run(&importing);
+            if result.is_err() && importing.shutdown.requested().is_some() {
+                tracing::warn!("Shutting down during the import: the next start repeats it");
+                return Ok(());
+            }
+            match &result {
+                Ok(()) => importing.is_importing.store(false, Relaxed),
+                Err(error) => {
+                    // The error is also logged, because nobody sees the standard error of a server
+                    // in the background.
+                    tracing::error!("{error}");
+                    stop(&importing);
+                }
+            }
+            result
+        };
+        let thread = std::thread::Builder::new().name("import".to_owned());
+        let thread = thread.spawn(work).map_err(StartError::Thread)?;
+        Ok(Importing { thread, node: node.clone() })
+    }
+
+    fn run(self, node: &Arc<Node>) -> Result<(), StartError> {
+        if !has_loaded(node) {
+            // The disk thread has logged the reason, or the server is shutting down.
+            return Ok(());
+        }
+        if self.was_interrupted {
+            tracing::warn!("The last import was interrupted: removing its keys to repeat it");
+            empty(node);
+        }
+        if let Some(source) = &self.source {
+            import(source, node)
+                .map_err(|error| StartError::Import { file: source.clone(), error })?;
+        }
+        if let (Some(mark), Some(disk)) = (&self.mark, node.disk()) {
+            if !save(node, disk) {
+                return Err(StartError::NotSaved);
+            }
+            let removed = fs::remove_file(mark).and_then(|()| sync_folder(mark));
+            removed.map_err(|error| StartError::Mark { file: mark.clone(), error })?;
+        }
+        if self.source.is_some() {
+            tracing::info!("The import is complete: accepting clients");
+        }
+        Ok(())
+    }
+}
+
+fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
+    tracing::info!("Importing {}: this server has no data of its own yet", source.display());
+    let data = RedisData::open(source)?;
+    let (begun, mut progress) = (Instant::now(), Progress::in_log(data.files.bytes()));
+    let mut link = Local::running(node.clone());
+    let (summary, result) = data.import(&Settings::default(), &mut link, &mut progress);
+    result?;
+    let has_problems = summary.problems().is_some() || !summary.missing().is_empty();
+    for line in summary.report(progress.total(0), begun.elapsed()).lines() {
+        match has_problems {
+            true => tracing::warn!("{line}"),
+            false => tracing::info!("{line}"),
+        }
+    }
+    // Clients would take a part of the data for all of it.
+    summary.problems().map_or(Ok(()), |problems| Err(ImportError::Refusals(problems)))
+}
+
+/// An import that is running.
+pub struct Importing {
+    thread: JoinHandle<Result<(), StartError>>,
+    node: Arc<Node>,
+}
+
+impl Importing {
+    /// Shuts the node down and waits for the import to end.
+    ///
+    /// # Errors
+    /// Returns the reason why the import failed.
+    pub fn stop(self) -> Result<(), StartError> {
+        stop(&self.node);
+        self.thread.join().unwrap_or(Err(StartError::NotSaved))
+    }
+}
+
+fn stop(node: &Node) {
+    let (now, force) = (true, true);
+    node.shutdown.request(ShutdownRequest { now, force, ..ShutdownRequest::default() });
+}
+
+/// Returns the file that Redis would load from this directory: with `appendonly` the append-only
+/// file, otherwise the RDB file. If that file is missing, the other one is used.
+fn source_in(folder: &Path, config: &Config) -> Option<PathBuf> {
+    let named = |directive: &str, name: &str| {
+        let value =
+            config.inert.values.get(directive).and_then(|value| std::str::from_utf8(value).ok());
+        folder.join(value.unwrap_or(name))
+    };
+    let log = named("appendfilename", "appendonly.aof");
+    let log_folder = named("appenddirname", "appendonlydir");
+    let mut manifest = log_folder.join(log.file_name()?).into_os_string();
+    manifest.push(".manifest");
+    let rdb = folder.join(&config.redis_files.dbfilename);
+    let mut candidates = [PathBuf::from(manifest), log, rdb];
+    if !config.appendonly {
+        candidates.rotate_right(1);
+    }
+    candidates.into_iter().find(|path| path.is_file())
+}
+
+/// Returns the reason why a server with this configuration does not import automatically.
+fn reason_against(config: &Config) -> Option<&'static str> {
+    if config.cluster_port != 0 {
+        Some("nodes of a cluster do not import by themselves; run the command for one of them")
+    } else if !config.linearizable.prefixes.is_empty() {
+        Some("this server has linearizable keys, which only clients can write")
+    } else {
+        (!config.redis_files.are_imported).then_some("import-redis-data is off")
+    }
+}
+
+/// Logs that a file was found but not imported, with the command to import it.
+fn report_ignored(source: &Path, why: &str) {
+    let source = source.display();
+    tracing::warn!(
+        "Redis data in {source} is not imported: {why}. To import it: headcount import {source}"
+    );
+}
+
+fn write_mark(file: &Path) -> io::Result<()> {
+    File::create(file)?.sync_all()?;
+    sync_folder(file)
+}
+
+fn sync_folder(file: &Path) -> io::Result<()> {
+    file.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+}
+
+/// Waits until the node has loaded its own data. Returns `false` if loading fails or the node is
+/// shutting down.
+fn has_loaded(node: &Node) -> bool {
+    while let Some(disk) = node.disk()
+        && disk.is_loading()
+    {
+        if disk.loading_error().is_some() || node.shutdown.requested().is_some() {
+            return false;
+        }
+        std::thread::sleep(POLL);
+    }
+    true
+}
+
+/// Removes all keys and functions.
+fn empty(node: &Node) {
+    let databases = (0..node.keyspace.databases()).chain([FUNCTIONS]);
+    for db in databases.filter(|db| node.keyspace.is_in_use(*db)) {
+        node.keyspace.open(Scope::All(&[db]), Mode::Exclusive, unix_ms()).flush(db);
+    }
+}
+
+/// Requests a snapshot and waits until it has been written. Returns whether that succeeded.
+fn save(node: &Node, disk: &Disk) -> bool {
+    let number = disk.snapshots.request_another();
+    disk.request_write();
+    while node.shutdown.requested().is_none() {
+        let snapshot = disk.snapshots.get();
+        if snapshot.ended >= number {
+            return !snapshot.has_last_failed();
+        }
+        std::thread::sleep(POLL);
+    }
+    false
+}

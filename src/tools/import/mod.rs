@@ -1,0 +1,156 @@
+//! `headcount import`: writes the data files of Redis or Valkey to a running server with ordinary
+//! commands.
+//!
+//! The keys of an RDB file are sent while the file is read, so memory does not depend on its size.
+//! An append-only file is a history of commands, which `replay` first runs in a scratch server.
+
+mod aof_replay;
+mod at_start;
+mod capabilities;
+mod error;
+mod files;
+mod key_sender;
+mod key_writer;
+mod rdb_import;
+mod scratch_copy;
+mod summary;
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::Instant;
+
+pub use at_start::{Importing, StartError, StartImport};
+pub use error::ImportError;
+
+use crate::cli::{ImportOptions, KeyMap};
+use crate::remote::{self, Link, Local, Progress};
+use aof_replay::Replay;
+use files::{FileSource, Files, open};
+use headcount_rdb::{DataFile, Reader};
+use key_writer::Writer;
+use rdb_import::KeyImport;
+use summary::Summary;
+
+/// Options of an import.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    pub map: KeyMap,
+    /// Whether keys that already exist on the server are left unchanged.
+    pub keep_existing: bool,
+}
+
+/// Runs `headcount import`. Progress goes to standard error, the summary to standard output.
+///
+/// # Errors
+/// Fails if the file or the server ended the import, or if the server refused some keys. The
+/// summary still lists what was imported.
+pub fn run(options: &ImportOptions) -> Result<(), ImportError> {
+    let source = RedisData::open(&options.file)?;
+    let mut client = remote::connect(&options.login)?;
+    let settings = Settings { map: options.map.clone(), keep_existing: options.keep_existing };
+    let (begun, mut progress) = (Instant::now(), Progress::begin(source.files.bytes()));
+    let (summary, result) = source.import(&settings, &mut client, &mut progress);
+    progress.end();
+    let read_bytes = progress.total(0);
+    write!(io::stdout(), "{}", summary.report(read_bytes, begun.elapsed())).ok();
+    match result {
+        Err(error) => Err(ImportError::Ended { error: error.into(), count: summary.keys() }),
+        Ok(()) => {
+            summary.problems().map_or(Ok(()), |problems| Err(ImportError::Refusals(problems)))
+        }
+    }
+}
+
+/// Returns the database in which the stream of the server that has sent an RDB file begins.
+///
+/// # Errors
+/// Fails if the file is damaged.
+pub fn stream_db(file: &Path) -> Result<u64, ImportError> {
+    match open(file)? {
+        DataFile::Rdb(reader) => Ok(reader.stream_db().unwrap_or_default()),
+        DataFile::Log(_) => Err(ImportError::NotRdb { file: file.to_owned() }),
+    }
+}
+
+/// What [`load_file`] has found.
+pub struct Loaded {
+    /// The summary for the user.
+    pub report: String,
+    /// The number of keys that were not loaded, for each reason.
+    pub missing: Vec<(String, u64)>,
+}
+
+/// Loads an RDB file into a scratch server. Keys whose deadline has passed are loaded, too, because
+/// commands that follow may renew them. Only keys that `selection` takes can count as missing.
+///
+/// # Errors
+/// Fails if the file is damaged.
+pub fn load_file(
+    file: &Path,
+    scratch: &mut Local,
+    selection: &KeyMap,
+) -> Result<Loaded, ImportError> {
+    let DataFile::Rdb(mut reader) = open(file)? else {
+        return Err(ImportError::NotRdb { file: file.to_owned() });
+    };
+    let file_bytes = file.metadata().map_or(0, |metadata| metadata.len());
+    let (begun, mut progress) = (Instant::now(), Progress::begin(file_bytes));
+    let mut writer = Writer::new(scratch, &Settings::default());
+    let import = KeyImport::new((file, &mut reader), &mut writer, &mut progress);
+    let loaded = import.and_then(|mut import| {
+        import.keeps_expired = true;
+        import.selection = selection.clone();
+        import.run()
+    });
+    progress.end();
+    loaded.and_then(|()| check_end(file, &mut reader))?;
+    let summary = writer.into_summary();
+    Ok(Loaded {
+        report: summary.report(reader.offset(), begun.elapsed()),
+        missing: summary.missing(),
+    })
+}
+
+/// Data files of Redis or Valkey, of which the first has been opened.
+struct RedisData {
+    files: Files,
+    first: DataFile<FileSource>,
+}
+
+impl RedisData {
+    fn open(path: &Path) -> Result<RedisData, ImportError> {
+        let files = Files::find(path)?;
+        let first = open(files.paths.first().map_or(path, |path| path.as_path()))?;
+        Ok(RedisData { files, first })
+    }
+
+    /// Writes all data to the server behind `link`.
+    fn import(
+        self,
+        settings: &Settings,
+        link: &mut dyn Link,
+        progress: &mut Progress,
+    ) -> (Summary, Result<(), ImportError>) {
+        let Files { paths, is_log } = self.files;
+        match (self.first, paths.as_slice()) {
+            (DataFile::Rdb(mut reader), [file]) if !is_log && !reader.begins_log() => {
+                let mut writer = Writer::new(link, settings);
+                let import = KeyImport::new((file, &mut reader), &mut writer, progress);
+                let result = import.and_then(|mut import| import.run());
+                let result = result.and_then(|()| check_end(file, &mut reader));
+                progress.next_file(reader.offset());
+                (writer.into_summary(), result)
+            }
+            (first, paths) => Replay::new(settings, progress).run(paths, first, link),
+        }
+    }
+}
+
+/// Verifies that nothing follows an RDB file that is not the beginning of an append-only file.
+fn check_end(file: &Path, reader: &mut Reader<FileSource>) -> Result<(), ImportError> {
+    let is_at_end = reader.is_at_end();
+    match is_at_end.map_err(|error| ImportError::file(file, error))? {
+        true => Ok(()),
+        false => Err(ImportError::Trailing { file: file.to_owned(), offset: reader.offset() }),
+    }
+}

@@ -1,0 +1,15 @@
+//! The command line, and the subcommands that work on a running server or on its files.
+
+pub mod backup;
+pub mod cli;
+pub mod compare;
+pub mod dump;
+pub mod export;
+pub mod follow;
+pub mod import;
+pub mod rebalance;
+pub mod remote;
+pub mod restore;
+pub mod scale;
+pub mod status;
+mod transfer;

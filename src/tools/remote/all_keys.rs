@@ -1,0 +1,154 @@
+//! Lists all keys of a server or, if its cluster has several groups of nodes, of the whole cluster.
+
+use super::{KeyPage, Link, Pages, RemoteError, ask, connect};
+use crate::cli::{Login, Target};
+use headcount_base::{KEY_SLOTS, key_slot};
+use headcount_client::Reply;
+use headcount_resp::info_text::field;
+use headcount_store::SlotSet;
+use std::collections::BTreeMap;
+
+/// The keys of a cluster, page by page.
+pub struct AllKeys {
+    /// The connection to the server that the user has named.
+    first: Box<dyn Link>,
+    extent: Extent,
+    /// The groups whose keys have yet to be listed, each with the address of a node.
+    groups: Vec<(Login, SlotSet)>,
+    /// The group whose keys are being listed.
+    group: Option<(Box<dyn Link>, SlotSet)>,
+    pages: Option<Pages>,
+}
+
+/// Whose keys are listed.
+enum Extent {
+    /// Those of the first server, whether or not other groups have more.
+    Server,
+    /// Those of a cluster in which the first server has all keys.
+    Undivided,
+    /// Those of groups that had these slots at the start.
+    Groups(Vec<SlotSet>),
+}
+
+impl AllKeys {
+    /// The keys of one server, whether or not other groups have more.
+    pub fn of(link: impl Link + 'static) -> AllKeys {
+        let (extent, groups) = (Extent::Server, Vec::new());
+        AllKeys { first: Box::new(link), extent, groups, group: None, pages: None }
+    }
+
+    /// The keys of the cluster to which a server belongs. All groups have to accept the login.
+    ///
+    /// # Errors
+    /// Fails if the server cannot be used, or reaches no node of some group.
+    pub fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
+        let mut all = AllKeys::of(connect(login)?);
+        if has_all_keys(&mut *all.first)? {
+            return Ok(AllKeys { extent: Extent::Undivided, ..all });
+        }
+        let primaries = primaries(&mut *all.first)?;
+        all.extent = Extent::Groups(primaries.values().cloned().collect());
+        for ((host, port), slots) in primaries {
+            all.groups.push((Login { target: Target::Tcp { host, port }, ..login.clone() }, slots));
+        }
+        Ok(all)
+    }
+
+    /// The connection to the server that the user has named.
+    pub fn link(&mut self) -> &mut dyn Link {
+        &mut *self.first
+    }
+
+    /// Returns the next page, and a connection on which its keys can be read and its database is
+    /// selected. Returns `None` after the last page.
+    ///
+    /// # Errors
+    /// Fails if a server cannot be used, or if slots have moved since the start: their keys may
+    /// have been missed.
+    pub fn next_page(&mut self) -> Result<Option<(KeyPage, &mut dyn Link)>, RemoteError> {
+        let Some(mut page) = self.scan()? else { return self.check_unmoved().map(|()| None) };
+        let Some((link, slots)) = &mut self.group else {
+            return Ok(Some((page, &mut *self.first)));
+        };
+        // A node may have copies of keys that are moving.
+        page.names.retain(|name| slots.contains(key_slot(name)));
+        Ok(Some((page, &mut **link)))
+    }
+
+    fn scan(&mut self) -> Result<Option<KeyPage>, RemoteError> {
+        loop {
+            if self.pages.is_none()
+                && let Some((login, slots)) = self.groups.pop()
+            {
+                let client = connect(&login).map_err(|error| RemoteError::OfGroup(error.into()))?;
+                self.group = Some((Box::new(client), slots));
+            }
+            let link = self.group.as_mut().map_or(&mut self.first, |(link, _)| link);
+            let pages = match &mut self.pages {
+                Some(pages) => pages,
+                none => none.insert(Pages::of(&mut **link)?),
+            };
+            match pages.next(&mut **link)? {
+                None if !self.groups.is_empty() => self.pages = None,
+                page => return Ok(page),
+            }
+        }
+    }
+
+    fn check_unmoved(&mut self) -> Result<(), RemoteError> {
+        let is_unmoved = match &self.extent {
+            Extent::Server => true,
+            Extent::Undivided => has_all_keys(&mut *self.first)?,
+            Extent::Groups(before) => {
+                primaries(&mut *self.first)?.values().all(|slots| before.contains(slots))
+            }
+        };
+        if is_unmoved { Ok(()) } else { Err(RemoteError::KeysMoved) }
+    }
+}
+
+/// Whether a server has all keys, because it is in no cluster or its group has all slots.
+///
+/// # Errors
+/// Fails if the connection broke.
+pub fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
+    Ok(match ask(link, &[b"INFO", b"replication"])? {
+        Reply::Bulk(info) => {
+            let slots = field(&String::from_utf8_lossy(&info), "slots").parse::<usize>();
+            !slots.is_ok_and(|slots| slots < KEY_SLOTS)
+        }
+        // The user may not run INFO.
+        _ => ranges(link)?.len() <= 1,
+    })
+}
+
+fn ranges(link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
+    match ask(link, &[b"CLUSTER", b"SLOTS"])? {
+        Reply::Array(ranges) => Ok(ranges),
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// The slots of each group, by the host and the port of its primary.
+fn primaries(link: &mut dyn Link) -> Result<BTreeMap<(String, u16), SlotSet>, RemoteError> {
+    let mut slots: BTreeMap<(String, u16), Vec<u16>> = BTreeMap::new();
+    for (address, range) in ranges(link)?.iter().filter_map(primary_of) {
+        slots.entry(address).or_default().extend(range);
+    }
+    if slots.values().map(Vec::len).sum::<usize>() != KEY_SLOTS {
+        return Err(RemoteError::GroupAway);
+    }
+    Ok(slots.into_iter().map(|(address, slots)| (address, slots.into_iter().collect())).collect())
+}
+
+/// Reads an item of the reply of CLUSTER SLOTS.
+fn primary_of(range: &Reply) -> Option<((String, u16), impl Iterator<Item = u16>)> {
+    let Reply::Array(parts) = range else { return None };
+    let [Reply::Integer(first), Reply::Integer(last), Reply::Array(node), ..] = &parts[..] else {
+        return None;
+    };
+    let [Reply::Bulk(host), Reply::Integer(port), ..] = &node[..] else { return None };
+    let number = |number: &i64| u16::try_from(*number).ok();
+    let address = (String::from_utf8_lossy(host).into_owned(), number(port)?);
+    Some((address, number(first)?..=number(last)?))
+}

@@ -1,0 +1,112 @@
+//! Connects to a server and authenticates.
+
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::time::Duration;
+
+use super::error::RemoteError;
+use crate::cli::{Login, Target};
+use headcount_client::{Client, Reply};
+
+/// Maximum time to wait for the replies to a batch.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum time to wait for a connection and for the reply to PING.
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Environment variable from which the password is read if no flag sets it, as redis-cli does.
+const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
+
+/// Opens a connection that is ready for commands.
+///
+/// # Errors
+/// Fails if the server cannot be reached, refuses the login, or is still loading.
+pub fn connect(login: &Login) -> Result<Client, RemoteError> {
+    let (mut client, _) = log_in(login, &[b"PING"])?;
+    client.set_timeout(Some(TIMEOUT)).map_err(RemoteError::Broken)?;
+    Ok(client)
+}
+
+/// Opens a connection for INFO, which a server also answers while it loads its data. A reply may
+/// take five seconds.
+///
+/// # Errors
+/// Fails if the server cannot be reached, or refuses the login or INFO.
+pub fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
+    Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
+}
+
+/// Verifies that a server is running, serves clients, and can write to its disk.
+///
+/// # Errors
+/// See [`connect`]. A server that refuses writes because its disk fails is an error here, too. One
+/// whose memory is full is not: this check may decide about a restart, which would not help.
+pub fn ping(login: &Login) -> Result<(), RemoteError> {
+    match log_in(login, &[b"PING"])? {
+        (_, None) => Ok(()),
+        (_, Some(reason)) => Err(RemoteError::NoWrites { target: login.target.clone(), reason }),
+    }
+}
+
+/// Returns the connection and, if the server refuses writes at present, its reason. The command
+/// `probe` finds out whether the server accepts the client.
+fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), RemoteError> {
+    let target = &login.target;
+    let connected = match target {
+        Target::Tcp { host, port } => {
+            let client = Client::connect_within((host.as_str(), *port), PING_TIMEOUT);
+            match &login.tls {
+                Some(tls) => client.and_then(|mut client| {
+                    client.set_timeout(Some(PING_TIMEOUT))?;
+                    let name = tls.name.as_deref().unwrap_or(host);
+                    client.start_tls(name, tls.config().map_err(io::Error::other)?)
+                }),
+                None => client,
+            }
+        }
+        Target::Unix(path) => Client::connect_unix(path),
+    };
+    let broken = |error| RemoteError::Connect { target: target.clone(), error };
+    let mut client = connected.map_err(broken)?;
+    client.set_timeout(Some(PING_TIMEOUT)).map_err(broken)?;
+    let from_environment = || std::env::var_os(PASSWORD_VARIABLE).map(OsStringExt::into_vec);
+    let password = login.password.clone().or_else(from_environment);
+    let refusal = match (&login.user, password) {
+        (Some(user), Some(password)) => ask(&mut client, target, &[b"AUTH", user, &password])?,
+        // Like redis-cli, this ignores the error of a server that requires no password.
+        (None, Some(password)) => ask(&mut client, target, &[b"AUTH", &password])?
+            .filter(|refusal| !refusal.starts_with("ERR AUTH ")),
+        (_, None) => None,
+    };
+    let refusal = match refusal {
+        None => ask(&mut client, target, probe)?,
+        refused => refused,
+    };
+    match refusal {
+        Some(reason) if !reason.starts_with("MISCONF ") => Err(refused(target.clone(), reason)),
+        no_writes => Ok((client, no_writes)),
+    }
+}
+
+/// Runs a command and returns the text of its error reply, if there is one.
+fn ask(
+    client: &mut Client,
+    target: &Target,
+    command: &[&[u8]],
+) -> Result<Option<String>, RemoteError> {
+    match client.call(command) {
+        Ok(Reply::Error(text)) => Ok(Some(String::from_utf8_lossy(&text).into_owned())),
+        Ok(_) => Ok(None),
+        // With TLS 1.3 the server says so only after the handshake.
+        Err(error) if error.to_string().contains("CertificateRequired") => {
+            Err(RemoteError::NoCertificate(target.clone()))
+        }
+        Err(error) => Err(RemoteError::NoAnswer { target: target.clone(), error }),
+    }
+}
+
+fn refused(target: Target, reason: String) -> RemoteError {
+    match reason.split(' ').next() {
+        Some("LOADING") => RemoteError::Loading(target),
+        Some("NOAUTH") => RemoteError::NoPassword(target),
+        _ => RemoteError::Login { target, reason },
+    }
+}

@@ -1,0 +1,21 @@
+//! Asks a server for the health of its cluster.
+
+use super::{Link, RemoteError, call, unexpected};
+use headcount_client::Reply;
+use headcount_node::health::Overview;
+use headcount_resp::info_text::field;
+
+/// Returns the overview of the cluster; `None` if the server runs a release that has none.
+///
+/// # Errors
+/// Fails if the connection broke, INFO is refused, or its reply cannot be read.
+pub fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
+    let reply = call(link, &[b"INFO", b"health"])?;
+    let (Reply::Bulk(info) | Reply::Verbatim(info)) = &reply else {
+        return Err(unexpected(&reply));
+    };
+    match field(&String::from_utf8_lossy(info), "health") {
+        "" => Ok(None),
+        json => serde_json::from_str(json).map_err(|error| RemoteError::Broken(error.into())),
+    }
+}

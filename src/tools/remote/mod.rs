@@ -1,0 +1,100 @@
+//! Shared parts of what works on a running server: the connection to another process or to the node
+//! of this one, progress output and SCAN.
+
+mod all_keys;
+mod connect;
+mod error;
+mod health;
+mod link;
+mod local;
+mod progress;
+mod scan;
+
+pub use all_keys::{AllKeys, has_all_keys};
+pub use connect::{connect, connect_for_info, ping};
+pub use error::RemoteError;
+pub use headcount_node::health::text::grouped;
+pub use health::overview;
+pub use link::{Link, ask, call};
+pub use local::Local;
+pub use progress::{Progress, bar};
+pub use scan::{KeyPage, Page, Pages, databases, libraries, scan, select, texts, unexpected};
+
+use headcount_base::number::parse_u64;
+use headcount_client::Reply;
+
+/// Default of `proto-max-bulk-len` in Redis, for servers that do not report theirs.
+const ARGUMENT_BYTES_MAX: usize = 512 << 20;
+/// Maximum number of bytes of a key's name that are shown.
+const NAME_BYTES: usize = 128;
+/// Codes of errors that are not about one key: further commands will fail too. The last three mean
+/// that other nodes do not answer.
+const LASTING: [&[u8]; 8] = [
+    b"OOM ",
+    b"MISCONF ",
+    b"READONLY ",
+    b"LOADING ",
+    b"NOAUTH ",
+    b"CLUSTERDOWN ",
+    b"UNAVAILABLE ",
+    UNKNOWN,
+];
+/// Code of the error after which a command may or may not have taken effect.
+const UNKNOWN: &[u8] = b"UNKNOWN ";
+
+/// Returns the maximum length of an argument in bytes. The server closes the connection if one is
+/// longer.
+///
+/// # Errors
+/// Fails if the connection broke.
+pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
+    let told = match &ask(link, &[b"CONFIG", b"GET", b"proto-max-bulk-len"])? {
+        Reply::Array(pair) => match pair.get(1) {
+            Some(Reply::Bulk(digits)) => {
+                parse_u64(digits).and_then(|bytes| usize::try_from(bytes).ok())
+            }
+            _ => None,
+        },
+        _ => None,
+    };
+    Ok(told.unwrap_or(ARGUMENT_BYTES_MAX))
+}
+
+/// Returns whether further commands will fail too after this error, whatever is in their keys.
+pub fn is_lasting(error: &[u8]) -> bool {
+    LASTING.iter().any(|code| error.starts_with(code))
+}
+
+/// Returns whether a command may have taken effect in spite of this error.
+pub fn is_outcome_unknown(error: &[u8]) -> bool {
+    error.starts_with(UNKNOWN)
+}
+
+/// Formats a key's name for display. It is shortened, and control characters are escaped so that
+/// the terminal does not interpret them.
+pub fn shown(key: &[u8]) -> String {
+    let start = key.get(..NAME_BYTES).unwrap_or(key);
+    let dots = if start.len() < key.len() { "…" } else { "" };
+    format!("'{}{dots}'", start.escape_ascii())
+}
+
+/// Formats a number of keys, as in `1 key` or `2,000 keys`.
+pub fn keys(count: u64) -> String {
+    format!("{} {}", grouped(count), if count == 1 { "key" } else { "keys" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_cut_and_escaped() {
+        assert_eq!(shown(b"a\nb"), "'a\\nb'");
+        assert_eq!(shown(&[b'x'; 200]), format!("'{}…'", "x".repeat(NAME_BYTES)));
+    }
+
+    #[test]
+    fn thousands_are_told_apart() {
+        assert_eq!([0, 999, 1_000, 1_234_567].map(grouped), ["0", "999", "1,000", "1,234,567"]);
+    }
+}

@@ -1,0 +1,149 @@
+//! Lists the databases, keys and function libraries of a server.
+
+use super::{Link, RemoteError, ask, call};
+use headcount_base::number::parse_u64;
+use headcount_client::Reply;
+use headcount_rdb::read_functions;
+use std::collections::VecDeque;
+
+/// Maximum number of databases that are tried if the server does not list them.
+const TRIED: u64 = 16_384;
+
+/// Returns the databases that contain keys. Another one may be selected afterwards.
+///
+/// # Errors
+/// Fails if the connection broke, or if the user may run neither INFO nor DBSIZE.
+pub fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
+    let Reply::Bulk(text) = ask(link, &[b"INFO", b"keyspace"])? else {
+        return try_databases(link);
+    };
+    let text = String::from_utf8_lossy(&text).into_owned();
+    let lines = text.lines().filter_map(|line| line.strip_prefix("db")?.split(':').next());
+    Ok(lines.filter_map(|number| number.parse().ok()).collect())
+}
+
+/// Does the work of [`databases`] for a user who may not run INFO.
+fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
+    let mut found = Vec::new();
+    for db in 0..TRIED {
+        if !select(link, db)? {
+            break;
+        }
+        if call(link, &[b"DBSIZE"])? != Reply::Integer(0) {
+            found.push(db);
+        }
+    }
+    Ok(found)
+}
+
+/// Selects a database. Returns `false` if the server has no such database.
+///
+/// # Errors
+/// Fails if the connection broke or the server refuses SELECT for another reason.
+pub fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
+    match ask(link, &[b"SELECT", db.to_string().as_bytes()])? {
+        Reply::Error(text) if text.starts_with(b"ERR DB index") => Ok(false),
+        // A node of a cluster has only the first database, and refuses to select another one.
+        Reply::Error(text) if text.starts_with(b"ERR SELECT is not allowed") => Ok(false),
+        Reply::Error(text) => {
+            Err(RemoteError::Refused(String::from_utf8_lossy(&text).into_owned()))
+        }
+        _ => Ok(true),
+    }
+}
+
+/// One page of the results of SCAN.
+pub struct Page {
+    /// Cursor of the next page, or `0` after the last page.
+    pub cursor: Vec<u8>,
+    pub found: Vec<Vec<u8>>,
+}
+
+/// Runs SCAN or a related command. `command` includes the cursor.
+///
+/// # Errors
+/// Fails if the connection broke or the server returns an error.
+pub fn scan(link: &mut dyn Link, command: &[&[u8]]) -> Result<Page, RemoteError> {
+    match call(link, command)? {
+        Reply::Array(parts) => match <[Reply; 2]>::try_from(parts) {
+            Ok([Reply::Bulk(cursor), Reply::Array(found)]) if parse_u64(&cursor).is_some() => {
+                Ok(Page { cursor, found: texts(found) })
+            }
+            Ok(parts) => Err(unexpected(&Reply::Array(parts.into()))),
+            Err(parts) => Err(unexpected(&Reply::Array(parts))),
+        },
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// Returns the bulk strings of an array.
+pub fn texts(replies: Vec<Reply>) -> Vec<Vec<u8>> {
+    let text = |reply| match reply {
+        Reply::Bulk(text) => Some(text),
+        _ => None,
+    };
+    replies.into_iter().filter_map(text).collect()
+}
+
+/// Converts an unexpected reply into an error.
+pub fn unexpected(reply: &Reply) -> RemoteError {
+    RemoteError::Refused(match reply {
+        Reply::Error(text) => String::from_utf8_lossy(text).into_owned(),
+        other => format!("{other:?}").chars().take(200).collect(),
+    })
+}
+
+/// Number of keys that SCAN looks at for a page.
+const PAGE: &[u8] = b"1000";
+const END: &[u8] = b"0";
+
+/// Lists all keys of a server page by page, so that memory does not depend on their number.
+pub struct Pages {
+    databases: VecDeque<u64>,
+    cursor: Vec<u8>,
+}
+
+/// Keys of one database.
+pub struct KeyPage {
+    pub db: u64,
+    pub names: Vec<Vec<u8>>,
+}
+
+impl Pages {
+    /// Begins with the first database that contains keys.
+    ///
+    /// # Errors
+    /// See [`databases`].
+    pub fn of(link: &mut dyn Link) -> Result<Pages, RemoteError> {
+        Ok(Pages { databases: databases(link)?.into(), cursor: END.to_vec() })
+    }
+
+    /// Selects the database of the next page, and returns the page. The caller may select others in
+    /// between. Returns `None` after the last page.
+    ///
+    /// # Errors
+    /// Fails if the connection broke or the server returns an error.
+    pub fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
+        let Some(&db) = self.databases.front() else { return Ok(None) };
+        call(link, &[b"SELECT", db.to_string().as_bytes()])?;
+        let page = scan(link, &[b"SCAN", &self.cursor, b"COUNT", PAGE])?;
+        self.cursor = page.cursor;
+        if self.cursor == END {
+            self.databases.pop_front();
+        }
+        Ok(Some(KeyPage { db, names: page.found }))
+    }
+}
+
+/// Returns the source code of all function libraries.
+///
+/// # Errors
+/// Fails if the connection broke or the server has no functions.
+pub fn libraries(link: &mut dyn Link) -> Result<Vec<Vec<u8>>, RemoteError> {
+    match call(link, &[b"FUNCTION", b"DUMP"])? {
+        Reply::Bulk(payload) => {
+            read_functions(&payload).map_err(|error| RemoteError::Refused(error.to_owned()))
+        }
+        other => Err(unexpected(&other)),
+    }
+}

@@ -1,0 +1,142 @@
+//! Asks nodes how they see their cluster.
+
+use crate::cli::{Login, PlannedNode, Target};
+use crate::remote::{self, RemoteError, ask, call, texts, unexpected};
+use headcount_client::Reply;
+use headcount_resp::info_text::{field, numbered, part};
+use std::thread;
+
+/// Another member, as one node sees it.
+#[derive(Clone, Debug, Default)]
+pub struct Member {
+    pub node: String,
+    pub address: String,
+    pub group: String,
+    /// Whether the member is alive, and both connections with it are open.
+    pub is_reached: bool,
+    /// Whether any connection with the member is open.
+    pub is_connected: bool,
+    pub lag_ms: u64,
+}
+
+/// A group, as one node sees it.
+#[derive(Clone, Debug, Default)]
+pub struct Group {
+    pub name: String,
+    pub nodes: u64,
+    /// Whether the group has key slots or is getting some.
+    pub has_slots: bool,
+}
+
+/// The cluster, as one node that serves clients sees it.
+#[derive(Clone, Debug, Default)]
+pub struct View {
+    /// The address under which the node was asked.
+    pub address: String,
+    pub has_keys: bool,
+    pub is_moving: bool,
+    pub moves_wait_for: String,
+    pub peers: Vec<Member>,
+    pub groups: Vec<Group>,
+    /// The addresses of the voters of linearizable keys.
+    pub voters: Vec<String>,
+}
+
+/// The answers of several nodes.
+#[derive(Debug, Default)]
+pub struct Survey {
+    pub views: Vec<View>,
+    /// Why each of the other nodes gave no view.
+    pub errors: Vec<String>,
+}
+
+impl Survey {
+    /// Asks all nodes at once, because each one that is away may take seconds.
+    pub fn of(nodes: &[PlannedNode], login: &Login) -> Survey {
+        let mut survey = Survey::default();
+        thread::scope(|scope| {
+            let asked: Vec<_> =
+                nodes.iter().map(|node| scope.spawn(|| view_of(&node.address, login))).collect();
+            for thread in asked {
+                match thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
+                    Ok(view) => survey.views.push(view),
+                    Err(error) => survey.errors.push(error.to_string()),
+                }
+            }
+        });
+        survey
+    }
+
+    pub fn view_at(&self, address: &str) -> Option<&View> {
+        self.views.iter().find(|view| view.address == address)
+    }
+
+    /// Returns the peers of all views, so each member may occur several times.
+    pub fn peers(&self) -> impl Iterator<Item = &Member> {
+        self.views.iter().flat_map(|view| &view.peers)
+    }
+
+    /// Returns a view in which a group has slots. Views differ for a moment after each change.
+    pub fn showing_slots_of(&self, group: &str) -> Option<&View> {
+        let shows = |view: &&View| view.groups.iter().any(|it| it.name == group && it.has_slots);
+        self.views.iter().find(shows)
+    }
+}
+
+/// Returns the login for the node that announces `address` to its peers.
+pub fn login_at(login: &Login, address: &str) -> Login {
+    let mut login = login.clone();
+    if let Target::Tcp { host, .. } = &mut login.target {
+        let announced = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        announced.trim_matches(['[', ']']).clone_into(host);
+    }
+    login
+}
+
+fn view_of(address: &str, login: &Login) -> Result<View, RemoteError> {
+    let mut client = remote::connect(&login_at(login, address))?;
+    let info = match call(&mut client, &[b"INFO", b"replication", b"keyspace"])? {
+        Reply::Bulk(text) => String::from_utf8_lossy(&text).into_owned(),
+        other => return Err(unexpected(&other)),
+    };
+    let voters = match ask(&mut client, &[b"CLUSTER", b"VOTER", b"LIST"])? {
+        Reply::Array(voters) => voters.into_iter().filter_map(voter_address).collect(),
+        Reply::Error(text) if text.starts_with(b"ERR there are no linearizable keys") => Vec::new(),
+        other => return Err(unexpected(&other)),
+    };
+    Ok(View {
+        address: address.to_owned(),
+        has_keys: numbered(&info, "db").next().is_some(),
+        is_moving: field(&info, "slots_moving") != "0",
+        moves_wait_for: field(&info, "moves_wait_for").to_owned(),
+        peers: numbered(&info, "peer").map(member).collect(),
+        groups: numbered(&info, "group").map(group).collect(),
+        voters,
+    })
+}
+
+fn voter_address(voter: Reply) -> Option<String> {
+    let Reply::Array(parts) = voter else { return None };
+    let parts = texts(parts);
+    let pair = parts.chunks_exact(2).find(|pair| pair[0] == b"address")?;
+    Some(String::from_utf8_lossy(&pair[1]).into_owned())
+}
+
+fn member(line: &str) -> Member {
+    Member {
+        node: part(line, "node").to_owned(),
+        address: part(line, "addr").to_owned(),
+        group: part(line, "group").to_owned(),
+        is_reached: part(line, "health") == "alive" && part(line, "link") == "up",
+        is_connected: part(line, "link") != "down",
+        lag_ms: part(line, "lag_ms").parse().unwrap_or(u64::MAX),
+    }
+}
+
+fn group(line: &str) -> Group {
+    Group {
+        name: part(line, "name").to_owned(),
+        nodes: part(line, "nodes").parse().unwrap_or(0),
+        has_slots: part(line, "slots") != "0" || part(line, "arriving") != "0",
+    }
+}

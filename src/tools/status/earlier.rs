@@ -1,0 +1,158 @@
+//! The overview from a node of an earlier release, as far as its INFO and CLUSTER NODES tell it.
+
+use crate::cli::{Login, Target};
+use crate::remote::{self, RemoteError, ask, call};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS};
+use headcount_client::{Client, Reply};
+use headcount_node::health::{
+    GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems, Severity, Totals,
+};
+use headcount_resp::info_text::{field, fields, numbered};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Time after which no further node is tried.
+const SEARCH: Duration = Duration::from_secs(3);
+
+/// Returns the overview of a node in `partial` that has `INFO health` and accepts the login.
+pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
+    let begun = Instant::now();
+    let others = partial.nodes.iter().filter(|node| !node.is_self && node.state == NodeState::Up);
+    let mut others: Vec<&NodeView> = others.collect();
+    // A node that has just frozen is still up, and would use up the time.
+    others.sort_by_key(|node| node.last_contact_ms);
+    others.into_iter().take_while(|_| begun.elapsed() < SEARCH).find_map(|node| {
+        let (host, port) = node.address.as_ref()?.rsplit_once(':')?;
+        let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
+        let login = Login { target: Target::Tcp { host, port }, ..login.clone() };
+        remote::overview(&mut remote::connect_for_info(&login).ok()?).ok()?
+    })
+}
+
+/// Asks a node that has no `INFO health`. Nobody can tell from the result that all is well, so it
+/// always has a problem.
+///
+/// # Errors
+/// Fails if the connection broke, or INFO is refused.
+pub fn overview(client: &mut Client) -> Result<Overview, RemoteError> {
+    let text = |reply| match reply {
+        Reply::Bulk(text) | Reply::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),
+        _ => String::new(),
+    };
+    let info = text(call(client, &[b"INFO"])?);
+    Ok(parse(&info, &text(ask(client, &[b"CLUSTER", b"NODES"])?)))
+}
+
+fn parse(info: &str, cluster_nodes: &str) -> Overview {
+    let mut nodes: Vec<NodeView> =
+        std::iter::once(of_self(info)).chain(numbered(info, "peer").map(of_peer)).collect();
+    for node in &mut nodes {
+        node.address = node.id.as_ref().and_then(|id| client_address(cluster_nodes, id));
+    }
+    let group = |name: &str, slots| GroupView {
+        name: name.to_owned(),
+        state: GroupState::of(name, slots > 0, &nodes),
+        slots,
+        keys: nodes.iter().find(|node| node.group == name).and_then(|node| node.keys),
+        last_backup_ms: None,
+    };
+    let listed = numbered(info, "group").filter_map(|line| {
+        let parts: BTreeMap<&str, &str> = fields(line).collect();
+        Some(group(parts.get("name")?, parts.get("slots")?.parse().ok()?))
+    });
+    let mut groups: Vec<GroupView> = listed.collect();
+    if groups.is_empty() {
+        groups.push(group(FIRST_GROUP, KEY_SLOTS as u64));
+    }
+    let time_ms = field(info, "server_time_usec").parse::<u64>().unwrap_or(0) / 1000;
+    let title = "The node that was asked runs an earlier release, which does not list its problems";
+    let problem = Problem::new(Severity::Warning, "earlier-release", title)
+        .effect("It knows neither the statistics of the other nodes nor the progress of moves.")
+        .advice("Ask an upgraded node by its own address, or GET /problems on an http-port.")
+        .docs("monitoring.md#earlier-releases")
+        .since(time_ms);
+    let mut problems = Problems::default();
+    problems.replace(vec![problem], time_ms);
+    Overview {
+        problems,
+        time_ms,
+        totals: Totals::of(&groups, &nodes),
+        groups,
+        nodes,
+        moves: Vec::new(),
+    }
+}
+
+fn of_self(info: &str) -> NodeView {
+    let text = |name| Some(field(info, name).to_owned()).filter(|text| !text.is_empty());
+    let number = |name| field(info, name).parse::<u64>().ok();
+    let keys = numbered(info, "db").flat_map(fields).filter(|(name, _)| *name == "keys");
+    NodeView {
+        id: text("node_id"),
+        group: text("group").unwrap_or_else(|| FIRST_GROUP.to_owned()),
+        is_self: true,
+        cluster_address: text("node_address"),
+        state: if number("loading") == Some(1) { NodeState::Loading } else { NodeState::Up },
+        keys: Some(keys.filter_map(|(_, keys)| keys.parse::<u64>().ok()).sum()),
+        memory_bytes: number("used_memory"),
+        memory_max_bytes: number("maxmemory"),
+        commands_per_second: number("instantaneous_ops_per_sec"),
+        clients: number("connected_clients"),
+        version: text("headcount_version"),
+        last_backup_ms: number("headcount_last_backup_time").map(|last_s| last_s * 1000),
+        ..NodeView::default()
+    }
+}
+
+fn of_peer(line: &str) -> NodeView {
+    let parts: BTreeMap<&str, &str> = fields(line).collect();
+    let text = |name| parts.get(name).map(|text| (*text).to_owned());
+    let number = |name| parts.get(name).and_then(|text| text.parse().ok());
+    let is_up = parts.get("health") == Some(&"alive") && parts.get("link") == Some(&"up");
+    NodeView {
+        id: text("node"),
+        group: text("group").unwrap_or_else(|| FIRST_GROUP.to_owned()),
+        cluster_address: text("addr"),
+        state: if is_up { NodeState::Up } else { NodeState::Down },
+        last_contact_ms: number("last_contact_ms"),
+        lag_ms: number("lag_ms").filter(|_| is_up),
+        ..NodeView::default()
+    }
+}
+
+/// Finds a node's address in the reply of CLUSTER NODES, whose ids end with the short ones.
+fn client_address(cluster_nodes: &str, id: &str) -> Option<String> {
+    cluster_nodes.lines().find_map(|line| {
+        let (long_id, rest) = line.split_once(' ')?;
+        Some(rest.split_once('@').filter(|_| long_id.ends_with(id))?.0.to_owned())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{screen, style::Style};
+    use super::*;
+
+    #[test]
+    fn what_an_earlier_release_does_not_tell_is_unknown() {
+        let info = "headcount_version:0.0.9\r\nused_memory:2097152\r\nmaxmemory:4194304\r\n\
+            instantaneous_ops_per_sec:1200\r\nheadcount_last_backup_time:0\r\nnode_id:00000001\r\n\
+            peer0:node=00000002,health=down,link=down,last_contact_ms=9000,lag_ms=7,group=b\r\n\
+            group:main\r\ngroup0:name=main,slots=16000\r\ngroup1:name=b,slots=384\r\n\
+            db0:keys=1000,expires=0\r\ndb3:keys=5,expires=0\r\n";
+        let overview = parse(info, "000000001 a:7001@8001 myself\n000000002 b:7002@8002 master\n");
+        assert!(!overview.is_well());
+        let screen = screen::draw(&overview, false, Style::default());
+        let expected = "\
+1 of 2 nodes up in 2 groups: at least 1,005 keys, at least 2 MB of memory and 1,200 operations/s
+
+NODE        ID        STATE         SLOTS   KEYS       MEMORY  OPS/S  LAG  VERSION  LAST BACKUP
+group main            single copy  16,000  1,005                                    ?
+  a:7001    00000001  up                   1,005  2 MB (50 %)  1,200    ?  0.0.9    none
+group b               down            384      ?                                    ?
+  b:7002    00000002  down 9 s                 ?            ?      ?    ?  ?        ?
+";
+        assert!(screen.starts_with("WARNING   The node that was asked runs an"), "{screen}");
+        assert!(screen.contains(expected), "{screen}");
+    }
+}

@@ -1,0 +1,227 @@
+//! Draws the overview as text: the problems, the totals, the groups with their nodes, and the
+//! moves.
+
+use super::style::{Style, Tone};
+use super::table::{self, Align, Cell};
+use crate::cli::wrap;
+use crate::remote::{bar, keys};
+use headcount_node::health::text::{grouped, size, time};
+use headcount_node::health::{
+    GroupState, GroupView, Move, MovePhase, NodeState, NodeView, Overview, Problem, Severity,
+};
+
+/// Maximum length of a line of prose.
+const WIDTH: usize = 100;
+/// The indentation of the lines below a problem's title, as long as the longest severity.
+const INDENT: &str = "          ";
+/// The placeholder for a statistic that is not known.
+const UNKNOWN: &str = "?";
+
+const COLUMNS: [(&str, Align); 10] = [
+    ("NODE", Align::Left),
+    ("ID", Align::Left),
+    ("STATE", Align::Left),
+    ("SLOTS", Align::Right),
+    ("KEYS", Align::Right),
+    ("MEMORY", Align::Right),
+    ("OPS/S", Align::Right),
+    ("LAG", Align::Right),
+    ("VERSION", Align::Left),
+    ("LAST BACKUP", Align::Left),
+];
+type Row = [Cell; COLUMNS.len()];
+
+/// Returns the text of the whole screen. With `uses_tls`, nodes are named by their ports for TLS.
+pub fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String {
+    let mut parts = Vec::new();
+    if overview.is_well() {
+        parts.push(style.paint(Tone::Good, "All is well") + "\n");
+    } else if overview.problems.list.iter().all(|problem| problem.severity == Severity::Hint) {
+        parts.push(style.paint(Tone::Doubtful, "Not all nodes are up") + "\n");
+    }
+    parts.extend(overview.problems.list.iter().map(|it| problem(it, overview.time_ms, style)));
+    parts.push(totals(overview) + "\n");
+    parts.push(nodes(overview, uses_tls, style));
+    if !overview.moves.is_empty() {
+        parts.push(moves(&overview.moves, style));
+    }
+    parts.join("\n")
+}
+
+fn problem(problem: &Problem, now_ms: u64, style: Style) -> String {
+    let (tone, label) = match problem.severity {
+        Severity::Critical => (Tone::Bad, "CRITICAL"),
+        Severity::Warning => (Tone::Doubtful, "WARNING"),
+        Severity::Hint => (Tone::Soft, "HINT"),
+    };
+    let title = match now_ms.saturating_sub(problem.since_ms) {
+        age_ms @ 2_000.. => format!("{} (for {})", problem.title, time(age_ms)),
+        _ => problem.title.clone(),
+    };
+    let paragraph = |tone, text: &str| -> Vec<String> {
+        wrap(text, WIDTH - INDENT.len()).iter().map(|line| style.paint(tone, line)).collect()
+    };
+    let mut lines = paragraph(Tone::Strong, &title);
+    lines.extend(paragraph(Tone::Plain, &problem.effect));
+    lines.extend(paragraph(Tone::Plain, &problem.advice));
+    lines.extend(problem.command.iter().map(|it| format!("    {}", style.paint(Tone::Strong, it))));
+    if !problem.docs.is_empty() {
+        lines.push(style.paint(Tone::Soft, &format!("See docs/{}", problem.docs)));
+    }
+    let (gap, new_line) = (" ".repeat(INDENT.len() - label.len()), format!("\n{INDENT}"));
+    format!("{}{gap}{}\n", style.paint(tone, label), lines.join(&new_line))
+}
+
+fn totals(overview: &Overview) -> String {
+    let totals = &overview.totals;
+    let nodes = match (totals.nodes_up, totals.nodes) {
+        (_, 1) => "1 node".to_owned(),
+        (up, all) if up == all => format!("{all} nodes"),
+        (up, all) => format!("{up} of {all} nodes up"),
+    };
+    let groups = match overview.groups.len() {
+        0 | 1 => String::new(),
+        count => format!(" in {count} groups"),
+    };
+    let is_estimated = totals.has_all_groups && !overview.moves.is_empty();
+    let bound = |is_whole| if is_whole { "" } else { "at least " };
+    format!(
+        "{nodes}{groups}: {}{}, {}{} of memory and {} operations/s",
+        if is_estimated { "about " } else { bound(totals.has_all_groups) },
+        keys(totals.keys),
+        bound(totals.has_all_nodes),
+        size(totals.memory_bytes),
+        grouped(totals.commands_per_second),
+    )
+}
+
+fn nodes(overview: &Overview, uses_tls: bool, style: Style) -> String {
+    let is_cluster = overview.nodes.iter().any(|node| node.id.is_some());
+    let mut rows = Vec::new();
+    for group in &overview.groups {
+        rows.extend(is_cluster.then(|| group_row(group, overview.time_ms)));
+        let members = overview.nodes.iter().filter(|node| node.group == group.name);
+        rows.extend(members.map(|node| node_row(node, uses_tls, overview.time_ms)));
+    }
+    let mut text = table::draw(COLUMNS, &rows, style);
+    if rows.iter().flatten().any(|cell| cell.text == UNKNOWN) {
+        text += &style.paint(
+            Tone::Soft,
+            "? is unknown: the node does not answer, or an earlier release does not report it",
+        );
+        text.push('\n');
+    }
+    text
+}
+
+fn known(value: Option<u64>, format: impl Fn(u64) -> String) -> Cell {
+    value.map_or_else(|| Cell::new(Tone::Soft, UNKNOWN), |value| Cell::plain(format(value)))
+}
+
+fn backup(last_ms: Option<u64>, now_ms: u64) -> Cell {
+    known(last_ms, |last_ms| match now_ms.saturating_sub(last_ms) {
+        _ if last_ms == 0 => "none".to_owned(),
+        0..2_000 => "just now".to_owned(),
+        age_ms => format!("{} ago", time(age_ms)),
+    })
+}
+
+fn group_row(group: &GroupView, now_ms: u64) -> Row {
+    let state = match group.state {
+        GroupState::Ok => Cell::new(Tone::Good, "ok"),
+        GroupState::NoSlots => Cell::plain("no slots"),
+        GroupState::SingleCopy => Cell::new(Tone::Doubtful, "single copy"),
+        GroupState::Degraded => Cell::new(Tone::Doubtful, "degraded"),
+        GroupState::DataLost => Cell::new(Tone::Bad, "data lost"),
+        GroupState::Down => Cell::new(Tone::Bad, "down"),
+        GroupState::Unknown => Cell::plain(UNKNOWN),
+    };
+    let empty = || Cell::plain("");
+    [
+        Cell::new(Tone::Strong, format!("group {}", group.name)),
+        empty(),
+        state,
+        Cell::plain(grouped(group.slots)),
+        known(group.keys, grouped),
+        empty(),
+        empty(),
+        empty(),
+        empty(),
+        backup(group.last_backup_ms, now_ms),
+    ]
+}
+
+fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> Row {
+    let addresses = [node.address.as_deref(), node.tls_address.as_deref()];
+    let address = addresses[usize::from(uses_tls)].or(addresses[usize::from(!uses_tls)]);
+    let indent = if node.id.is_some() { "  " } else { "" };
+    let memory = |bytes: u64| match bytes
+        .saturating_mul(100)
+        .checked_div(node.memory_max_bytes.unwrap_or(0))
+    {
+        Some(percent) => format!("{} ({percent} %)", size(bytes)),
+        None => size(bytes),
+    };
+    [
+        Cell::plain(format!("{indent}{}", address.unwrap_or(UNKNOWN))),
+        Cell::plain(node.id.clone().unwrap_or_default()),
+        node_state(node),
+        Cell::plain(""),
+        known(node.keys, grouped),
+        known(node.memory_bytes, memory),
+        known(node.commands_per_second, grouped),
+        if node.id.is_some() { known(node.lag_ms, time) } else { Cell::plain("") },
+        node.version.as_ref().map_or_else(|| Cell::new(Tone::Soft, UNKNOWN), Cell::plain),
+        backup(node.last_backup_ms, now_ms),
+    ]
+}
+
+fn node_state(node: &NodeView) -> Cell {
+    let (tone, name) = match node.state {
+        NodeState::Up => return Cell::new(Tone::Good, "up"),
+        NodeState::Loading => return Cell::new(Tone::Doubtful, "loading"),
+        NodeState::Unreachable => return Cell::new(Tone::Doubtful, "unreachable"),
+        NodeState::Unknown => return Cell::plain(UNKNOWN),
+        NodeState::Silent => (Tone::Doubtful, "silent"),
+        NodeState::Stopped => (Tone::Doubtful, "stopped"),
+        NodeState::Down => (Tone::Bad, "down"),
+    };
+    match node.last_contact_ms {
+        Some(silent_ms @ 2_000..) => Cell::new(tone, format!("{name} {}", time(silent_ms))),
+        _ => Cell::new(tone, name),
+    }
+}
+
+fn moves(moves: &[Move], style: Style) -> String {
+    let row = |it: &Move| {
+        let state = match (&it.stalled_on, it.phase) {
+            (Some(_), _) => Cell::new(Tone::Doubtful, "stalled"),
+            (None, MovePhase::Copying) => Cell::plain("copying"),
+            (None, MovePhase::HandingOver) => Cell::plain("handing over"),
+            (None, MovePhase::Cancelling) => Cell::plain("cancelling"),
+            (None, MovePhase::Unknown) => Cell::plain(UNKNOWN),
+        };
+        let time_left = match it.seconds_left {
+            _ if it.phase != MovePhase::Copying || it.stalled_on.is_some() => Cell::plain(""),
+            Some(0..2) => Cell::plain("1 s"),
+            left_s => known(left_s, |left_s| time(left_s.saturating_mul(1000))),
+        };
+        [
+            Cell::plain(format!("{} -> {}", it.from, it.to)),
+            state,
+            Cell::plain(grouped(it.slots)),
+            known(it.keys, grouped),
+            known(it.percent, |percent| format!("{} {percent:2} %", bar(percent, 100))),
+            time_left,
+        ]
+    };
+    let columns = [
+        ("MOVE", Align::Left),
+        ("STATE", Align::Left),
+        ("SLOTS", Align::Right),
+        ("KEYS", Align::Right),
+        ("COPIED", Align::Left),
+        ("TIME LEFT", Align::Left),
+    ];
+    table::draw(columns, &moves.iter().map(row).collect::<Vec<_>>(), style)
+}

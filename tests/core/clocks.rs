@@ -1,0 +1,224 @@
+//! Wall clocks that are wrong for a while: whose writes are accepted at which moment, and which of
+//! two writes wins.
+
+use crate::engines::{self, Node, at};
+use headcount_crdt::Deadline;
+use headcount_replication::message::{KIND_CONTROL, Message};
+use headcount_replication::{Fault, FrameReader, LinkId, Now, SealedFrame};
+use headcount_store::{KeyRef, Mode};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// A node whose wall clock may run ahead.
+struct Clocked {
+    node: Node,
+    ahead_ms: u64,
+    /// Whether the node acts as an older release, which does not announce whether it serves
+    /// clients.
+    is_old: bool,
+}
+
+impl Clocked {
+    fn new(id: u32, ahead_ms: u64) -> Clocked {
+        Clocked { node: Node::new(id, 1, engines::WINDOW_BYTES), ahead_ms, is_old: false }
+    }
+
+    fn now(&self, ms: u64) -> Now {
+        Now { wall_ms: at(ms).wall_ms + self.ahead_ms, ..at(ms) }
+    }
+
+    fn tick(&mut self, ms: u64) {
+        let now = self.now(ms);
+        self.node.engine.tick(&self.node.keyspace, now);
+    }
+
+    fn count(&self, ms: u64) {
+        self.node.count(b"n", ms + self.ahead_ms);
+    }
+
+    fn set(&self, text: &[u8], ms: u64) {
+        let key = KeyRef::new(0, b"text");
+        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, self.now(ms).wall_ms);
+        keys.set_text(key, text, Deadline::Clear);
+    }
+
+    fn shows(&self, ms: u64) -> [String; 2] {
+        [&b"n"[..], b"text"].map(|name| self.node.value(name, ms + self.ahead_ms))
+    }
+
+    fn receive(&mut self, link: LinkId, frame: &SealedFrame, ms: u64) -> Result<(), Fault> {
+        let mut reader = FrameReader::new(1 << 30);
+        reader.push(&frame.encode(0));
+        let frame = reader.next_frame().expect("a good frame").expect("a whole one");
+        let now = self.now(ms);
+        self.node.engine.receive(&self.node.keyspace, link, frame.kind, &frame.payload, now)
+    }
+
+    /// Returns the next frame for a connection, as the node's release would send it.
+    fn next_frame(&mut self, link: LinkId) -> Option<SealedFrame> {
+        std::iter::from_fn(|| self.node.engine.next_frame(link))
+            .find(|frame| !self.is_old || !is_notice(frame))
+    }
+}
+
+/// Whether a frame announces if its sender serves clients.
+fn is_notice(frame: &SealedFrame) -> bool {
+    let message = Message::read(frame.payload()).filter(|_| frame.kind() == KIND_CONTROL);
+    matches!(message, Some(Message::Gossip(packet)) if packet.starts_with(&[0xff; 5]))
+}
+
+/// Nodes that dial each other again after a connection was closed.
+struct Mesh {
+    nodes: Vec<Clocked>,
+    /// Connections by the indexes of the dialling and the accepting node.
+    links: BTreeMap<(usize, usize), LinkId>,
+    last_link: LinkId,
+    /// Number of connections that were closed because of stamps from the future.
+    refused: usize,
+}
+
+impl Mesh {
+    fn new(nodes: Vec<Clocked>) -> Mesh {
+        Mesh { nodes, links: BTreeMap::new(), last_link: 0, refused: 0 }
+    }
+
+    fn run(&mut self, times_ms: Range<u64>) {
+        for ms in times_ms.step_by(50) {
+            for at in 0..self.nodes.len() {
+                self.nodes[at].tick(ms);
+                for (link, _) in self.nodes[at].node.engine.take_closings() {
+                    self.close(link, ms);
+                }
+            }
+            let pairs = (0..self.nodes.len())
+                .flat_map(|from| (0..self.nodes.len()).map(move |to| (from, to)));
+            let pairs: Vec<_> = pairs.filter(|(from, to)| from != to).collect();
+            pairs.iter().for_each(|pair| self.connect(*pair, ms));
+            while pairs.iter().map(|pair| self.hand_over(*pair, ms)).sum::<usize>() > 0 {}
+        }
+    }
+
+    fn connect(&mut self, pair: (usize, usize), ms: u64) {
+        if self.links.contains_key(&pair) {
+            return;
+        }
+        self.last_link += 1;
+        let (link, [from, to]) = (self.last_link, [pair.0, pair.1]);
+        let nodes = &mut self.nodes;
+        let (greeting, answer) =
+            (nodes[from].node.engine.greeting(), nodes[to].node.engine.greeting());
+        let (from_now, to_now) = (nodes[from].now(ms), nodes[to].now(ms));
+        let resume = nodes[to].node.engine.accept(link, greeting, to_now).expect("it is let in");
+        let address = answer.address.clone();
+        let opened = nodes[from].node.engine.opened(link, &address, answer, resume, from_now);
+        opened.expect("it is wanted");
+        self.links.insert(pair, link);
+    }
+
+    /// Delivers all waiting frames of a connection and returns how many the receiver accepted.
+    fn hand_over(&mut self, pair: (usize, usize), ms: u64) -> usize {
+        let Some(link) = self.links.get(&pair).copied() else { return 0 };
+        let mut taken = 0;
+        while let Some(frame) = self.nodes[pair.0].next_frame(link) {
+            match self.nodes[pair.1].receive(link, &frame, ms) {
+                Ok(()) => taken += 1,
+                Err(fault) => {
+                    assert_eq!(fault, Fault::StampAhead);
+                    self.refused += 1;
+                    self.close(link, ms);
+                    break;
+                }
+            }
+        }
+        taken
+    }
+
+    fn close(&mut self, link: LinkId, ms: u64) {
+        self.links.retain(|_, known| *known != link);
+        for node in &mut self.nodes {
+            let now = node.now(ms);
+            node.node.engine.closed(link, now);
+        }
+    }
+
+    fn all_show(&self, expected: [&str; 2], ms: u64) {
+        for (at, node) in self.nodes.iter().enumerate() {
+            assert_eq!(node.shows(ms), expected, "node {at}");
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_jumps_ahead_changes_no_stamps() {
+    let mut mesh = Mesh::new(vec![Clocked::new(1, 0), Clocked::new(2, 0)]);
+    // Older releases accept these stamps as well.
+    mesh.nodes[0].is_old = true;
+    mesh.run(0..1_000);
+    mesh.nodes[1].ahead_ms = HOUR_MS;
+    mesh.nodes[1].count(1_000);
+    mesh.nodes[1].set(b"ahead", 1_000);
+    let last_ms = mesh.nodes[1].node.keyspace.last_stamp().ms();
+    assert!(last_ms < at(2_000).wall_ms, "{last_ms}");
+    mesh.run(1_000..3_000);
+    mesh.nodes[0].set(b"later", 3_000);
+    mesh.nodes[1].ahead_ms = 0;
+    mesh.run(3_000..4_000);
+    mesh.all_show(["1", "later"], 4_000);
+    assert_eq!(mesh.refused, 0);
+}
+
+#[test]
+fn writes_of_a_clock_that_was_ahead_are_accepted_once_it_is_right() {
+    let mut mesh = Mesh::new(vec![Clocked::new(1, 0), Clocked::new(2, HOUR_MS)]);
+    // The node has not heard any other clock yet, so nothing limits its stamps.
+    mesh.nodes[1].count(0);
+    mesh.nodes[1].set(b"ahead", 0);
+    mesh.run(0..5_000);
+    assert!(mesh.refused > 0);
+    assert_eq!(mesh.nodes[0].shows(5_000), ["", ""]);
+    mesh.nodes[1].ahead_ms = 0;
+    mesh.run(5_000..7_000);
+    mesh.all_show(["1", "ahead"], 7_000);
+    // A node that has merged the stamp gives later ones.
+    mesh.nodes[0].set(b"later", 7_000);
+    mesh.nodes[1].count(7_000);
+    mesh.run(7_000..8_000);
+    mesh.all_show(["2", "later"], 8_000);
+}
+
+/// The older release would refuse the stamps of nodes that had accepted stamps from the future.
+#[test]
+fn stamps_of_the_future_do_not_spread_where_an_older_release_is_connected() {
+    let nodes =
+        [0, 0, HOUR_MS].into_iter().zip(1..).map(|(ahead_ms, id)| Clocked::new(id, ahead_ms));
+    let mut mesh = Mesh::new(nodes.collect());
+    mesh.nodes[1].is_old = true;
+    mesh.nodes[2].count(0);
+    mesh.run(0..2_000);
+    mesh.nodes[2].ahead_ms = 0;
+    mesh.run(2_000..6_000);
+    mesh.nodes[0].set(b"text", 6_000);
+    assert_eq!(mesh.nodes[0].shows(6_000), ["", "text"]);
+    assert!(mesh.nodes[0].node.keyspace.last_stamp().ms() < at(7_000).wall_ms);
+    // The node with the older release is upgraded.
+    mesh.nodes[1].is_old = false;
+    mesh.run(6_000..9_000);
+    mesh.all_show(["1", "text"], 9_000);
+}
+
+#[test]
+fn nodes_whose_clocks_were_all_ahead_go_on_together() {
+    let mut mesh = Mesh::new(vec![Clocked::new(1, HOUR_MS), Clocked::new(2, HOUR_MS)]);
+    mesh.nodes[0].is_old = true;
+    mesh.run(0..1_000);
+    mesh.nodes[0].set(b"ahead", 1_000);
+    mesh.run(1_000..2_000);
+    mesh.nodes.iter_mut().for_each(|node| node.ahead_ms = 0);
+    mesh.nodes[1].set(b"later", 2_000);
+    mesh.nodes[0].count(2_000);
+    mesh.run(2_000..3_000);
+    mesh.all_show(["1", "later"], 3_000);
+    assert_eq!(mesh.refused, 0);
+}

@@ -1,0 +1,401 @@
+//! The merge rules, stated over sets of events instead of merged states. What a user sees follows
+//! from the events that a node has seen, and from what each of these events had seen.
+
+use headcount_base::Tag;
+use headcount_crdt::Kind;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The events that a node has seen, by their index in the history.
+pub type Seen = BTreeSet<usize>;
+
+/// One command, on the node that executed it.
+#[derive(Clone, Debug)]
+pub struct Event {
+    tag: Tag,
+    /// Everything that the node had seen before the command.
+    seen: Seen,
+    what: What,
+    /// The key incarnations that the command wrote to.
+    incarnations: Vec<Tag>,
+    /// The key incarnations whose deadline the command wrote, with the new deadline.
+    ends: Vec<(Tag, Option<u64>)>,
+    /// The key incarnations from which the command removed the deadlines that it had seen, by a
+    /// write to a key of which nothing was visible.
+    silenced: Vec<Tag>,
+    /// Whether the key had no value of this type before the command.
+    birth: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum What {
+    Add(i128),
+    /// SET: writes a base and forgets everything that was seen.
+    Base(String),
+    /// Writes a base without forgetting anything: `INCRBY k 0` on a missing key.
+    Zero,
+    Insert(u8, Option<u64>),
+    /// SEXPIRE: gives a member another deadline, but does not add it.
+    ExpireMember(u8, Option<u64>),
+    /// The insertions and deadlines of the removed member that the command had seen.
+    Remove(Seen),
+    Expire,
+    Delete,
+}
+
+/// What a user sees of a key.
+#[derive(Clone, Debug, PartialEq)]
+pub enum View {
+    Nothing,
+    Text(String, Option<u64>),
+    /// The members, each with its deadline, and the deadline of the key.
+    Members(BTreeMap<u8, Option<u64>>, Option<u64>),
+}
+
+/// The incarnations that a command wrote to, those whose deadline it wrote, and those whose
+/// deadline it removed.
+type Touched = (Vec<Tag>, Vec<(Tag, Option<u64>)>, Vec<Tag>);
+
+/// Every event on every node.
+#[derive(Default)]
+pub struct History {
+    events: Vec<Event>,
+}
+
+impl History {
+    pub fn view(&self, seen: &Seen, now_ms: u64) -> View {
+        let mut living = Vec::new();
+        for incarnation in self.present(seen, now_ms) {
+            if self.is_string(seen, incarnation) {
+                living.push((self.created(seen, incarnation, Kind::String), Kind::String));
+            }
+            if !self.members(seen, incarnation, now_ms).is_empty() {
+                living.push((self.created(seen, incarnation, Kind::Set), Kind::Set));
+            }
+        }
+        let ends_ms = self.ends_ms(seen, now_ms);
+        match living.into_iter().max() {
+            None => View::Nothing,
+            Some((_, Kind::String)) => View::Text(self.text(seen, now_ms), ends_ms),
+            Some((_, _)) => View::Members(self.union(seen, now_ms), ends_ms),
+        }
+    }
+
+    /// Records an INCRBY.
+    pub fn add(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, by: i128) {
+        let what = match by == 0 && self.view(seen, now_ms) == View::Nothing {
+            true => What::Zero,
+            false => What::Add(by),
+        };
+        let (incarnation, ends) = self.writable(seen, now_ms);
+        let birth = what == What::Zero || !self.is_string(seen, incarnation);
+        let silenced = self.begun(seen, now_ms);
+        self.happen(tag, seen, what, (vec![incarnation], ends, silenced), birth);
+    }
+
+    /// Records a SET. With [`Ends::Keep`] the deadline stays (KEEPTTL).
+    pub fn set(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, text: &str, ends: Ends) {
+        let (incarnation, mut written) = self.writable(seen, now_ms);
+        if let Ends::Write(at_ms) = ends {
+            written = self
+                .present(seen, now_ms)
+                .into_iter()
+                .map(|incarnation| (incarnation, at_ms))
+                .collect();
+            if !written.iter().any(|(known, _)| *known == incarnation) {
+                written.push((incarnation, at_ms));
+            }
+        }
+        let silenced = self.begun(seen, now_ms);
+        self.happen(
+            tag,
+            seen,
+            What::Base(text.into()),
+            (vec![incarnation], written, silenced),
+            true,
+        );
+    }
+
+    /// Records a SADD or SADDEX.
+    pub fn insert(
+        &mut self,
+        tag: Tag,
+        now_ms: u64,
+        seen: &mut Seen,
+        name: u8,
+        deadline: InsertEnds,
+    ) {
+        let present = self.union(seen, now_ms).get(&name).copied();
+        let at_ms = match (deadline, present) {
+            (InsertEnds::Keep, present) => present.flatten(),
+            (InsertEnds::Set(at_ms), _) => at_ms,
+            (InsertEnds::IfNew(_), Some(present)) => present,
+            (InsertEnds::IfNew(at_ms), None) => Some(at_ms),
+        };
+        // The member is written in every incarnation that shows it, so that its latest deadline
+        // counts in all of them.
+        let mut incarnations = self.present(seen, now_ms);
+        incarnations
+            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
+        let (incarnation, ends) = self.writable(seen, now_ms);
+        let birth = self.members(seen, incarnation, now_ms).is_empty();
+        if !incarnations.contains(&incarnation) {
+            incarnations.push(incarnation);
+        }
+        let silenced = self.begun(seen, now_ms);
+        self.happen(tag, seen, What::Insert(name, at_ms), (incarnations, ends, silenced), birth);
+    }
+
+    /// Records a SEXPIRE or SPERSIST, which have no effect on what is no member.
+    pub fn expire_member(
+        &mut self,
+        tag: Tag,
+        now_ms: u64,
+        seen: &mut Seen,
+        name: u8,
+        at_ms: Option<u64>,
+    ) {
+        let mut incarnations = self.present(seen, now_ms);
+        incarnations
+            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
+        let touched = (incarnations, Vec::new(), Vec::new());
+        self.happen(tag, seen, What::ExpireMember(name, at_ms), touched, false);
+    }
+
+    /// Records a SREM.
+    pub fn remove(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, name: u8) {
+        let mut incarnations = self.present(seen, now_ms);
+        incarnations
+            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
+        let is_it = |id: &usize| match self.events[*id].what {
+            What::Insert(of, _) | What::ExpireMember(of, _) => of == name,
+            _ => false,
+        };
+        let removed = seen.iter().copied().filter(is_it).collect();
+        self.happen(
+            tag,
+            seen,
+            What::Remove(removed),
+            (incarnations, Vec::new(), Vec::new()),
+            false,
+        );
+    }
+
+    /// Records an EXPIRE or PERSIST.
+    pub fn expire(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, at_ms: Option<u64>) {
+        let ends = self
+            .present(seen, now_ms)
+            .into_iter()
+            .map(|incarnation| (incarnation, at_ms))
+            .collect();
+        self.happen(tag, seen, What::Expire, (Vec::new(), ends, Vec::new()), false);
+    }
+
+    /// Records a DEL.
+    pub fn delete(&mut self, tag: Tag, seen: &mut Seen) {
+        self.happen(tag, seen, What::Delete, (Vec::new(), Vec::new(), Vec::new()), false);
+    }
+
+    fn happen(
+        &mut self,
+        tag: Tag,
+        seen: &mut Seen,
+        what: What,
+        (incarnations, ends, silenced): Touched,
+        birth: bool,
+    ) {
+        let seen_before = seen.clone();
+        self.events.push(Event {
+            tag,
+            seen: seen_before,
+            what,
+            incarnations,
+            ends,
+            silenced,
+            birth,
+        });
+        seen.insert(self.events.len() - 1);
+    }
+
+    fn heard<'h>(&'h self, seen: &'h Seen) -> impl Iterator<Item = (usize, &'h Event)> {
+        seen.iter().map(|id| (*id, &self.events[*id]))
+    }
+
+    /// Returns the incarnation that a write goes to, and the deadline that the write copies if it
+    /// opens this incarnation.
+    fn writable(&self, seen: &Seen, now_ms: u64) -> (Tag, Vec<(Tag, Option<u64>)>) {
+        let Some(newest) = self.incarnations(seen).last().copied() else {
+            return (Tag::NEVER, Vec::new());
+        };
+        if !self.is_past(seen, newest, now_ms) {
+            return (newest, Vec::new());
+        }
+        let opened = self.deadline(seen, newest).map_or(Tag::NEVER, |(tag, _)| tag);
+        let beside = self.ends_ms(seen, now_ms).filter(|_| self.begun(seen, now_ms).is_empty());
+        (opened, beside.map(|at_ms| (opened, Some(at_ms))).into_iter().collect())
+    }
+
+    /// Returns the incarnations that a write starts again without a deadline: all of them if
+    /// nothing of the key is visible.
+    fn begun(&self, seen: &Seen, now_ms: u64) -> Vec<Tag> {
+        match self.view(seen, now_ms) {
+            View::Nothing => self.present(seen, now_ms),
+            _ => Vec::new(),
+        }
+    }
+
+    fn incarnations(&self, seen: &Seen) -> BTreeSet<Tag> {
+        let written = |(_, event): (usize, &Event)| {
+            let ends: Vec<Tag> = event.ends.iter().map(|(incarnation, _)| *incarnation).collect();
+            event.incarnations.iter().copied().chain(ends).collect::<Vec<_>>()
+        };
+        self.heard(seen).flat_map(written).collect()
+    }
+
+    fn present(&self, seen: &Seen, now_ms: u64) -> Vec<Tag> {
+        let mut incarnations: Vec<Tag> = self.incarnations(seen).into_iter().collect();
+        incarnations.retain(|incarnation| !self.is_past(seen, *incarnation, now_ms));
+        incarnations
+    }
+
+    fn is_past(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> bool {
+        self.deadline(seen, incarnation)
+            .is_some_and(|(_, at_ms)| at_ms.is_some_and(|at| at <= now_ms))
+    }
+
+    /// Returns the latest deadline of an incarnation and the tag of the command that wrote it. The
+    /// deadline is `None` if a deletion that had seen it removed it.
+    fn deadline(&self, seen: &Seen, incarnation: Tag) -> Option<(Tag, Option<u64>)> {
+        let on_life = |event: &Event| event.ends.iter().find(|(id, _)| *id == incarnation).copied();
+        let words = self.heard(seen);
+        let (id, tag, at_ms) = words
+            .filter_map(|(id, event)| Some((id, event.tag, on_life(event)?.1)))
+            .max_by_key(|(_, tag, _)| *tag)?;
+        let silenced = self
+            .heard(seen)
+            .any(|(_, event)| event.silenced.contains(&incarnation) && event.seen.contains(&id));
+        Some((tag, if silenced { None } else { at_ms }))
+    }
+
+    fn ends_ms(&self, seen: &Seen, now_ms: u64) -> Option<u64> {
+        let present = self.present(seen, now_ms);
+        let words = present
+            .into_iter()
+            .map(|incarnation| self.deadline(seen, incarnation).unwrap_or_default());
+        words.max_by_key(|(tag, _)| *tag)?.1
+    }
+
+    /// Whether a DEL, SET or SREM that the node has seen had itself seen the event.
+    fn is_forgotten(&self, seen: &Seen, id: usize) -> bool {
+        self.heard(seen).any(|(_, event)| match &event.what {
+            What::Delete | What::Base(_) => event.seen.contains(&id),
+            What::Remove(removed) => {
+                let shared = self.events[id]
+                    .incarnations
+                    .iter()
+                    .any(|incarnation| event.incarnations.contains(incarnation));
+                shared && removed.contains(&id)
+            }
+            _ => false,
+        })
+    }
+
+    fn base<'h>(&'h self, seen: &'h Seen, incarnation: Tag) -> Option<(Tag, &'h str)> {
+        let text = |what: &'_ What| matches!(what, What::Base(_) | What::Zero);
+        let bases = self.heard(seen).filter(|(_, event)| event.incarnations.contains(&incarnation));
+        let (id, event) =
+            bases.filter(|(_, event)| text(&event.what)).max_by_key(|(_, event)| event.tag)?;
+        let text = match &event.what {
+            What::Base(text) => text.as_str(),
+            _ => "0",
+        };
+        (!self.is_forgotten(seen, id)).then_some((event.tag, text))
+    }
+
+    /// Returns the increments in an incarnation that are not forgotten.
+    fn counted(&self, seen: &Seen, incarnation: Tag) -> Vec<i128> {
+        let counted = |(id, event): (usize, &Event)| match event.what {
+            What::Add(by) if by != 0 && event.incarnations.contains(&incarnation) => {
+                (!self.is_forgotten(seen, id)).then_some(by)
+            }
+            _ => None,
+        };
+        self.heard(seen).filter_map(counted).collect()
+    }
+
+    fn is_string(&self, seen: &Seen, incarnation: Tag) -> bool {
+        self.base(seen, incarnation).is_some() || !self.counted(seen, incarnation).is_empty()
+    }
+
+    fn text(&self, seen: &Seen, now_ms: u64) -> String {
+        let incarnations = self.present(seen, now_ms);
+        let sum: i128 =
+            incarnations.iter().flat_map(|incarnation| self.counted(seen, *incarnation)).sum();
+        let counted =
+            incarnations.iter().any(|incarnation| !self.counted(seen, *incarnation).is_empty());
+        let base =
+            incarnations.iter().filter_map(|incarnation| self.base(seen, *incarnation)).max();
+        match base {
+            Some((_, text)) => match text.parse::<i64>() {
+                Ok(base) if counted => (i128::from(base) + sum).to_string(),
+                _ => text.into(),
+            },
+            None => sum.to_string(),
+        }
+    }
+
+    /// Returns the members of an incarnation that have not expired at `now_ms`.
+    fn members(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
+        let mut latest = BTreeMap::<u8, (Tag, Option<u64>)>::new();
+        let mut added = BTreeSet::new();
+        for (id, event) in self.heard(seen) {
+            let (What::Insert(name, at_ms) | What::ExpireMember(name, at_ms)) = event.what else {
+                continue;
+            };
+            if event.incarnations.contains(&incarnation) && !self.is_forgotten(seen, id) {
+                let word = latest.entry(name).or_default();
+                *word = (*word).max((event.tag, at_ms));
+                if matches!(event.what, What::Insert(..)) {
+                    added.insert(name);
+                }
+            }
+        }
+        latest.retain(|name, _| added.contains(name));
+        let words = latest.into_iter().map(|(name, (_, at_ms))| (name, at_ms));
+        words.filter(|(_, at_ms)| at_ms.is_none_or(|at| at > now_ms)).collect()
+    }
+
+    fn union(&self, seen: &Seen, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
+        let present = self.present(seen, now_ms);
+        present
+            .into_iter()
+            .flat_map(|incarnation| self.members(seen, incarnation, now_ms))
+            .collect()
+    }
+
+    /// Returns when an incarnation last took on a type.
+    fn created(&self, seen: &Seen, incarnation: Tag, kind: Kind) -> headcount_base::Stamp {
+        let births = self.heard(seen).filter(|(_, event)| {
+            let string = matches!(event.what, What::Add(_) | What::Base(_) | What::Zero);
+            let set = matches!(event.what, What::Insert(..));
+            event.birth
+                && event.incarnations.contains(&incarnation)
+                && (if kind == Kind::String { string } else { set })
+        });
+        births.map(|(_, event)| event.tag.stamp).max().unwrap_or_default()
+    }
+}
+
+/// What SET does with the deadline of the key.
+#[derive(Clone, Copy)]
+pub enum Ends {
+    Keep,
+    Write(Option<u64>),
+}
+
+/// What SADD and SADDEX do with the deadline of the member.
+#[derive(Clone, Copy)]
+pub enum InsertEnds {
+    Keep,
+    Set(Option<u64>),
+    IfNew(u64),
+}

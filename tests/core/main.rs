@@ -1,0 +1,57 @@
+//! Tests of the core within one process: CRDTs, the store, replication, the log and the protocol.
+
+#[allow(dead_code)]
+#[path = "../support/linearizability/mod.rs"]
+mod checker;
+#[path = "../engines/mod.rs"]
+mod engines;
+#[allow(dead_code)]
+#[path = "../support/faulty_storage.rs"]
+mod faulty_storage;
+#[path = "../support/random.rs"]
+mod random;
+#[path = "../support/seeds.rs"]
+mod seeds;
+
+mod cells;
+mod clocks;
+mod comeback;
+mod journal;
+mod laws;
+mod limits;
+mod linearizability;
+mod log;
+mod long_lists;
+mod member_expiry;
+mod merging;
+mod packed_collections;
+mod payloads;
+mod peer_engine;
+mod peer_frames;
+mod peer_handshake;
+mod readiness;
+mod records;
+mod rejoining;
+mod resp_replies;
+mod resp_requests;
+mod retries;
+mod router;
+mod script_locks;
+mod store_collect;
+mod store_deadlines;
+mod store_drains;
+mod store_forms;
+mod store_large;
+mod store_lists;
+mod store_load;
+mod store_queues;
+mod store_replication;
+mod store_space;
+mod store_steps;
+mod store_texts;
+mod stream_indexes;
+mod stream_readers;
+mod stress;
+mod traces;
+mod traps;
+mod two_engines;

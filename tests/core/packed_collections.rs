@@ -1,0 +1,357 @@
+//! Packed collections behave as full ones.
+
+use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_crdt::{
+    Collection, Compact, DeadlineRegister, Delta, Field, LocalContribution, MemberDeadline,
+    MemberRemoval, Members, Packed, Score, StreamPart, Tombstones, Value, Visible, Write,
+};
+use proptest::prelude::*;
+use std::collections::{BTreeMap, BTreeSet};
+
+const START_MS: u64 = 1_700_000_000_000;
+const ME: Replica = Replica { node: 1, epoch: 1 };
+const PEER: Replica = Replica { node: 2, epoch: 1 };
+
+#[derive(Clone, Copy, Debug)]
+enum Op {
+    Change(u8, MemberDeadline, i8),
+    Remove(u8),
+    Purge,
+    Drain,
+    /// The peer changes a member, and its delta arrives.
+    Receive(u8, i8),
+    /// All nodes have confirmed the tombstones.
+    Collect,
+}
+
+fn ops() -> impl Strategy<Value = Vec<(u64, Op)>> {
+    let name = 0u8..6;
+    let at_ms = prop::option::weighted(0.3, (0u64..300).prop_map(|ms| START_MS + ms));
+    let deadline = prop_oneof![
+        3 => Just(MemberDeadline::Keep),
+        1 => at_ms.prop_map(MemberDeadline::Set),
+        1 => (0u64..300).prop_map(|ms| MemberDeadline::IfNew(START_MS + ms)),
+    ];
+    let op = prop_oneof![
+        8 => (name.clone(), deadline, -3i8..4).prop_map(|(name, at, by)| Op::Change(name, at, by)),
+        1 => name.clone().prop_map(Op::Remove),
+        1 => Just(Op::Purge),
+        2 => Just(Op::Drain),
+        2 => (name, -3i8..4).prop_map(|(name, by)| Op::Receive(name, by)),
+        1 => Just(Op::Collect),
+    ];
+    prop::collection::vec((0u64..20, op), 1..60)
+}
+
+/// A value, and the changes that commands make to it.
+trait Edited: Value {
+    fn edit(&mut self, tag: Tag, by: i8);
+
+    /// What an edit packs that leaves nothing of the previous value.
+    fn replacement(_by: i8) -> Option<&'static [u8]> {
+        None
+    }
+
+    /// Makes the edit by [`Compact::count`]; returns false if that is not possible.
+    fn count(_: &mut Compact<Self>, _: &Write, _name: &[u8], _by: i8) -> bool {
+        false
+    }
+}
+
+impl Edited for () {
+    fn edit(&mut self, _: Tag, _: i8) {}
+
+    fn replacement(_: i8) -> Option<&'static [u8]> {
+        Some(b"")
+    }
+}
+
+impl Edited for StreamPart {
+    fn edit(&mut self, tag: Tag, by: i8) {
+        let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+        self.write(&write, &by.to_le_bytes());
+    }
+}
+
+/// Changes a member as commands do.
+fn edit_member<V: Edited>(
+    members: &mut Compact<V>,
+    write: &Write,
+    name: &[u8],
+    deadline: MemberDeadline,
+    by: i8,
+) -> bool {
+    let edit = |value: &mut V| value.edit(write.tag, by);
+    if deadline == MemberDeadline::Keep && V::count(members, write, name, by) {
+        return false;
+    }
+    match V::replacement(by) {
+        Some(bytes) => members.put(write, name, deadline, bytes, edit),
+        None => members.change(write, name, deadline, edit),
+    }
+}
+
+impl Edited for Field {
+    fn edit(&mut self, tag: Tag, by: i8) {
+        match by {
+            0 => self.write(tag, b"a text"),
+            1 => self.write(tag, b"7"),
+            _ => self.add(tag, by.into()),
+        }
+    }
+
+    fn replacement(by: i8) -> Option<&'static [u8]> {
+        [&b"a text"[..], b"7"].get(usize::try_from(by).ok()?).copied()
+    }
+
+    fn count(hash: &mut Compact<Field>, write: &Write, name: &[u8], by: i8) -> bool {
+        if Field::replacement(by).is_some() {
+            return false;
+        }
+        let Some(sum) = hash.count(write, name, by.into()) else { return false };
+        let full = hash.clone().into_full();
+        let shown = full.value(name).and_then(Visible::of);
+        assert!(matches!(shown, Some(Visible::Integer(shown)) if shown == sum));
+        true
+    }
+}
+
+impl Edited for Score {
+    fn edit(&mut self, tag: Tag, by: i8) {
+        match by {
+            0 => self.write(tag, 0.1),
+            1 => self.write(tag, -0.0),
+            2 => self.write(tag, 1e300),
+            _ => self.count_to(tag, self.get().unwrap_or(0.0) + f64::from(by)),
+        }
+    }
+}
+
+/// The node, once with the compact form and once with the full one, and a peer that follows each.
+struct Nodes<V: Value> {
+    compact: Compact<V>,
+    full: Box<Collection<V>>,
+    followers: [Collection<V>; 2],
+    peer: Collection<V>,
+    drained: Stamp,
+    tombstones: Tombstones,
+}
+
+impl<V: Edited> Nodes<V> {
+    fn apply(&mut self, now_ms: u64, seq: u64, op: Op) {
+        let tombstones = self.tombstones;
+        let by = |replica| {
+            let stamp = Stamp::new(now_ms, seq).expect("a stamp");
+            Write { now_ms, tag: Tag::new(stamp, replica), tombstones }
+        };
+        let _ = self.compact.purge_expired(now_ms, tombstones);
+        self.full.purge_expired(now_ms, tombstones);
+        match op {
+            Op::Change(name, deadline, change) => {
+                let write = by(ME);
+                let edit = |value: &mut V| value.edit(write.tag, change);
+                let is_new = self.full.change(&write, &[name], deadline, edit);
+                let compact = &mut self.compact;
+                assert_eq!(edit_member(compact, &write, &[name], deadline, change), is_new);
+            }
+            Op::Remove(name) => {
+                let was_in = self.full.remove(&[name], tombstones);
+                assert_eq!(self.compact.remove(&[name], tombstones), was_in);
+            }
+            Op::Purge => {}
+            Op::Drain if tombstones != Tombstones::Drop => self.drain(by(ME).stamp()),
+            Op::Receive(name, change) if tombstones != Tombstones::Drop => {
+                let write = by(PEER);
+                self.peer.change(&write, &[name], MemberDeadline::Keep, |value| {
+                    value.edit(write.tag, change);
+                });
+                let part = self.peer.take_delta(PEER);
+                for other in self.followers.iter_mut().chain([&mut *self.full]) {
+                    assert!(other.merge(&part, tombstones));
+                }
+                let mut merged = std::mem::take(&mut self.compact).into_full();
+                assert!(merged.merge(&part, tombstones));
+                self.compact = merged.into();
+                self.compact.shrink();
+            }
+            Op::Collect => {
+                self.full.collect(tombstones.gc_epoch(), true);
+                let mut full = std::mem::take(&mut self.compact).into_full();
+                full.collect(tombstones.gc_epoch(), true);
+                self.compact = full.into();
+                self.compact.shrink();
+            }
+            Op::Drain | Op::Receive(..) => {}
+        }
+        self.compare();
+    }
+
+    /// The deltas may differ, because a full collection reports itself whole after many changes.
+    /// But a peer that merges them knows the same.
+    fn drain(&mut self, now: Stamp) {
+        let full = self.full.take_delta(ME);
+        let mut compact = self.compact.take_delta(ME);
+        let compact = compact.take::<V>().expect("a delta");
+        let since = self.drained;
+        assert_eq!(baselines(&compact, since), baselines(&full, since));
+        self.drained = now;
+        for (follower, part) in self.followers.iter_mut().zip([&full, &*compact]) {
+            assert!(follower.merge(part, self.tombstones));
+        }
+        let [one, other] = &self.followers;
+        assert_eq!(one.without_context(), other.without_context());
+    }
+
+    fn compare(&self) {
+        let (full, compact) = (&*self.full, &self.compact);
+        assert_eq!(*compact.clone().into_full(), *full);
+        assert_eq!(compact.len(), full.len());
+        assert_eq!(compact.digest(), full.digest());
+        assert_eq!(compact.max_stamp(), full.max_stamp());
+        assert_eq!(compact.has_tombstones(), full.has_tombstones());
+        let Compact::Packed(packed) = compact else { return };
+        let names = full.names();
+        let all: BTreeSet<&[u8]> = names.iter().map(|name| &**name).collect();
+        assert_eq!(packed.iter().collect::<BTreeSet<_>>(), all);
+        for name in &names {
+            assert_eq!(packed.deadline_ms(name), full.deadline_ms(name));
+            assert_eq!(packed.get(name), full.get(name));
+        }
+        let due_ms = names.iter().filter_map(|name| full.deadline_ms(name)?).min();
+        assert_eq!(packed.next_due_ms(), due_ms);
+    }
+}
+
+/// The baselines that matter: those of contributions that existed at the last drain.
+fn baselines<V: Value>(part: &Collection<V>, since: Stamp) -> BTreeMap<Vec<u8>, LocalContribution> {
+    let was_there = |own: &LocalContribution| {
+        let score = own.score.as_ref().is_some_and(|score| score.opened <= since);
+        score || own.score.is_none() && own.opened <= since && own.opened != Stamp::NEVER
+    };
+    let all = part.baselines().filter(|(_, own)| was_there(own));
+    all.map(|(name, own)| (name.to_vec(), own.clone())).collect()
+}
+
+fn run<V: Edited>(ops: &[(u64, Op)], tombstones: Tombstones) {
+    let mut nodes: Nodes<V> = Nodes {
+        compact: Compact::default(),
+        full: Box::default(),
+        followers: Default::default(),
+        peer: Collection::default(),
+        drained: Stamp::NEVER,
+        tombstones,
+    };
+    let mut now_ms = START_MS;
+    for (seq, (later_ms, op)) in (1u64..).zip(ops) {
+        now_ms += later_ms;
+        nodes.apply(now_ms, seq, *op);
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_packed_collection_does_what_a_full_one_does(ops in ops()) {
+        for tombstones in [Tombstones::Drop, Tombstones::KEEP] {
+            run::<()>(&ops, tombstones);
+            run::<Field>(&ops, tombstones);
+            run::<Score>(&ops, tombstones);
+            run::<StreamPart>(&ops, tombstones);
+        }
+    }
+}
+
+/// Returns the delta that a log gets.
+fn logged<V: Value>(compact: &mut Compact<V>) -> Collection<V> {
+    if !compact.begin_delta(ME) {
+        return *compact.take_delta(ME).take::<V>().expect("a delta");
+    }
+    let mut out = Encoder::new(Stamp::at_ms(START_MS));
+    out.delta(&Delta::Members(DeadlineRegister::default(), &*compact));
+    compact.finish_delta();
+    let bytes = out.finish();
+    let key = Decoder::new(&bytes).expect("a batch").key().expect("a delta");
+    key.incarnations()[0].members::<V>().expect("members").clone()
+}
+
+/// Removes and adds members. The log records the removal of a member or of the key wherever the
+/// collection asks for that. `is_full` says whether it has its full form before each change.
+fn restate<V: Edited>(ops: &[(u64, Op)], is_full: bool) {
+    // The first members are in the log's first snapshot. Those of a packed collection were written
+    // before there was a log.
+    let mut compact = Compact::<V>::default();
+    let tag = Tag::new(Stamp::at_ms(START_MS), ME);
+    let tombstones = if is_full { Tombstones::KEEP } else { Tombstones::Drop };
+    let write = Write { now_ms: START_MS, tag, tombstones };
+    for name in 0..4 {
+        compact.change(&write, &[name], MemberDeadline::Keep, |value| value.edit(tag, 0));
+    }
+    let mut replayed = *compact.clone().into_full();
+    for (seq, (_, op)) in (1u64..).zip(ops) {
+        let tag = Tag::new(Stamp::new(START_MS, seq).expect("a stamp"), ME);
+        let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+        if is_full {
+            compact.full_mut();
+        }
+        match op {
+            Op::Change(name, deadline, change) => {
+                edit_member(&mut compact, &write, &[*name], *deadline, *change);
+            }
+            Op::Remove(name) | Op::Receive(name, _) => {
+                match compact.remove_logged(&[*name], Tombstones::KEEP) {
+                    MemberRemoval::Absent | MemberRemoval::Done => {}
+                    MemberRemoval::Logged => replayed.drop_member(&[*name]),
+                    MemberRemoval::Restated => replayed = Collection::default(),
+                }
+                assert!(!compact.contains(&[*name]));
+            }
+            Op::Purge | Op::Collect | Op::Drain => {
+                assert!(replayed.merge(&logged(&mut compact), Tombstones::KEEP));
+                compact.shrink();
+                let shown = compact.clone().into_full();
+                let [expected, all] = [&*shown, &replayed].map(|members| {
+                    let names = members.names().into_iter();
+                    names.map(|name| (name.clone(), members.get(&name))).collect::<BTreeMap<_, _>>()
+                });
+                assert_eq!(all.len(), expected.len());
+                assert!(all == expected);
+            }
+        }
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_collection_that_is_written_anew_has_what_was_left(ops in ops()) {
+        for is_full in [false, true] {
+            restate::<()>(&ops, is_full);
+            restate::<Field>(&ops, is_full);
+            restate::<Score>(&ops, is_full);
+            restate::<StreamPart>(&ops, is_full);
+        }
+    }
+}
+
+#[test]
+fn what_was_there_before_the_log_is_written_anew_each_time() {
+    let ops = [Op::Remove(0), Op::Drain, Op::Remove(1), Op::Drain].map(|op| (0, op));
+    restate::<()>(&ops, false);
+    restate::<Field>(&ops, false);
+}
+
+#[test]
+fn a_session_takes_little_memory() {
+    let mut session = Compact::<Field>::default();
+    let stamp = Stamp::at_ms(START_MS);
+    let write = Write { now_ms: START_MS, tag: Tag::new(stamp, ME), tombstones: Tombstones::KEEP };
+    for field in 0..10u8 {
+        let (name, text) = (format!("field{field}"), format!("value{field}"));
+        session.change(&write, name.as_bytes(), MemberDeadline::Keep, |value| {
+            value.write(write.tag, text.as_bytes());
+        });
+    }
+    session.shrink();
+    assert!(matches!(&session, Compact::Packed(packed) if packed.len() == 10));
+    assert!(session.heap_bytes() <= 16 + 10 * 16, "{} bytes", session.heap_bytes());
+    assert_eq!(size_of::<Compact<Field>>(), size_of::<Packed<Field>>());
+}
