@@ -1,4 +1,4 @@
-//! The dashboard: its files, and the problems that it shows first. `clients/browser` looks at it in
+//! The dashboard: its files, and the problems that it shows first. `tests/clients/browser` looks at it in
 //! a browser.
 
 use super::http::{request, server};

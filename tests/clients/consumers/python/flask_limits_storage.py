@@ -10,7 +10,7 @@ from limits import parse
 from limits.storage import storage_from_string
 from limits.strategies import MovingWindowRateLimiter
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "docs" / "recipes"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[4] / "docs" / "recipes"))
 from limits_storage import HeadcountStorage  # noqa: E402
 
 URI = f"redis://127.0.0.1:{sys.argv[1]}/8"
