@@ -1,9 +1,9 @@
-//! Any bytes as an RDB file, and any entries behind a right header: `cargo fuzz run --dev rdb_file`.
+//! Any bytes as an RDB file, and any entries behind a right header: `tests/fuzz/run rdb_file`.
 
 #![no_main]
 
 #[allow(dead_code)]
-#[path = "../../tests/properties/rdb_file.rs"]
+#[path = "../properties/rdb_file.rs"]
 mod properties;
 
 use libfuzzer_sys::fuzz_target;

@@ -1,8 +1,8 @@
-//! Any bytes, in any pieces, through the request parser: `cargo fuzz run --dev request`.
+//! Any bytes, in any pieces, through the request parser: `tests/fuzz/run request`.
 
 #![no_main]
 
-#[path = "../../tests/properties/request.rs"]
+#[path = "../properties/request.rs"]
 mod properties;
 
 use libfuzzer_sys::fuzz_target;

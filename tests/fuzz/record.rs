@@ -1,9 +1,9 @@
-//! Any records of the log, and any states of a snapshot: `cargo fuzz run --dev record`.
+//! Any records of the log, and any states of a snapshot: `tests/fuzz/run record`.
 
 #![no_main]
 
 #[allow(dead_code)]
-#[path = "../../tests/properties/records.rs"]
+#[path = "../properties/records.rs"]
 mod properties;
 
 use libfuzzer_sys::fuzz_target;

@@ -1,16 +1,16 @@
 //! Any bytes as a snapshot, and any blocks behind right checksums:
-//! `cargo fuzz run --dev snapshot_file`.
+//! `tests/fuzz/run snapshot_file`.
 
 #![no_main]
 
 #[allow(dead_code)]
-#[path = "../../tests/support/faulty_storage.rs"]
+#[path = "../support/faulty_storage.rs"]
 mod faulty_storage;
 #[allow(dead_code)]
-#[path = "../../tests/properties/log_files.rs"]
+#[path = "../properties/log_files.rs"]
 mod properties;
 #[allow(dead_code)]
-#[path = "../../tests/support/random.rs"]
+#[path = "../support/random.rs"]
 mod random;
 
 use libfuzzer_sys::fuzz_target;

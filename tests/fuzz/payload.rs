@@ -1,10 +1,10 @@
 //! Feeds arbitrary bytes to the server as a DUMP payload, alone and behind a valid header with a
-//! valid checksum. Run it with `cargo fuzz run --dev payload`.
+//! valid checksum. Run it with `tests/fuzz/run payload`.
 
 #![no_main]
 
 #[allow(dead_code)]
-#[path = "../../tests/properties/payload.rs"]
+#[path = "../properties/payload.rs"]
 mod properties;
 
 use libfuzzer_sys::fuzz_target;
