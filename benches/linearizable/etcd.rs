@@ -79,7 +79,7 @@ impl Etcd {
 fn build_clients() -> io::Result<()> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let built = Command::new(env!("CARGO"))
-        .args(["build", "--release", "--quiet", "--manifest-path"])
+        .args(["build", "--release", "--quiet", "--examples", "--manifest-path"])
         .arg(root.join("benches/etcd/Cargo.toml"))
         .arg("--target-dir")
         .arg(root.join("target/etcd"))
@@ -89,7 +89,8 @@ fn build_clients() -> io::Result<()> {
 
 impl Side for Etcd {
     fn run(&self, load: &Load) -> io::Result<Sum> {
-        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/target/etcd/release/etcd-increments");
+        let program =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/target/etcd/release/examples/etcd-increments");
         let [keys, clients, connections] =
             [load.keys, load.clients, load.connections()].map(|it| it.to_string());
         let output = Command::new(program)
