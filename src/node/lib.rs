@@ -1,78 +1,62 @@
-//! The node: the state that all connections of a server share.
+//! The node: the state that all connections of a server share. [`Node`] holds one of each part.
+//!
+//! | folder | contents |
+//! |---|---|
+//! | `clients` | connected clients, their users and inboxes, and the limits that apply to them |
+//! | `pubsub`, `tracking` | messages to clients: channels, keyspace events, invalidations |
+//! | `scripts` | cached scripts and functions, and the one that is running |
+//! | `cluster`, `disk` | what clients share with the threads of peers, consensus and the disk |
+//! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
+//! | `health` | the problems of the node and its cluster |
+//! | `lifecycle` | the current configuration, its changes, and the shutdown |
 
-mod access;
-mod activity;
-mod background;
-pub mod client_flag;
-mod client_memory;
 pub mod clients;
 pub mod clock;
 pub mod cluster;
-mod config_cell;
-mod confirmed;
-mod consensus;
-mod cross_slot;
-mod directory;
 mod disk;
 pub mod health;
-mod hot_keys;
-mod inbox;
-mod internal_client;
-pub mod latency;
-mod log_limit;
-mod meetings;
-mod memory;
-pub mod monitors;
-mod notify;
-pub mod pause;
-mod posts;
+mod lifecycle;
 pub mod pubsub;
-mod rates;
-mod reconfigure;
 pub mod scripts;
-mod shutdown;
-pub mod slowlog;
-mod snapshots;
 pub mod stats;
 pub mod system;
-mod tokens;
 pub mod tracking;
-mod wake;
 
-pub use access::{Access, Account};
-pub use background::{Background, BackgroundFigures};
+pub use clients::access::{Access, Account};
+pub use clients::flag as client_flag;
+pub use clients::internal::{InternalClient, InternalConnector, Origin};
+pub use clients::log_limit::{LogLimit, LogLimits};
+pub use clients::monitors::Monitors;
+pub use clients::pause::{Pause, PauseMode};
+pub use clients::tokens::Tokens;
 pub use clients::{ClientHandle, Clients, NewClient, Unblock};
 pub use cluster::Cluster;
-pub use config_cell::{CachedConfig, ConfigCell};
-pub use confirmed::Confirmation;
-pub use consensus::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
-pub use cross_slot::CrossSlotCommands;
-pub use directory::{Directory, Listing, Listings, Presence};
+pub use cluster::confirmed::Confirmation;
+pub use cluster::consensus::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
+pub use cluster::cross_slot::CrossSlotCommands;
+pub use cluster::directory::{Directory, Listing, Listings, Presence};
+pub use cluster::meetings::Met;
+pub use disk::snapshots::{Snapshot, Snapshots};
 pub use disk::{Disk, DiskFigures};
-pub use hot_keys::{Cost, HotKeys, HotKeysOptions, HotKeysReport};
-pub use internal_client::{InternalClient, InternalConnector, Origin};
-pub use latency::LatencyMonitor;
-pub use log_limit::{LogLimit, LogLimits};
-pub use meetings::Met;
-pub use memory::MemoryFigures;
-pub use monitors::Monitors;
-pub use pause::{Pause, PauseMode};
-pub use pubsub::{PubSub, Space};
-pub use rates::Rates;
-pub use reconfigure::{CannotListen, Reconfigure};
+pub use lifecycle::config_cell::{CachedConfig, ConfigCell};
+pub use lifecycle::reconfigure::{CannotListen, Reconfigure};
+pub use lifecycle::shutdown::{Shutdown, ShutdownRequest};
+pub use pubsub::{PubSub, Space, Subscriptions};
 pub use scripts::{Kind as ScriptKind, NotKilled, Scripts};
-pub use shutdown::{Shutdown, ShutdownRequest};
-pub use slowlog::SlowLog;
-pub use snapshots::{Snapshot, Snapshots};
+pub use stats::hot_keys::{Cost, HotKeys, HotKeysOptions, HotKeysReport};
+pub use stats::latency::LatencyMonitor;
+pub use stats::memory::MemoryFigures;
+pub use stats::rates::Rates;
+pub use stats::slowlog::SlowLog;
+pub use stats::timers::{Background, BackgroundFigures};
 pub use stats::{Recorder, Stats};
-pub use tokens::Tokens;
 pub use tracking::{Overlap, Remember, Tracking, TrackingOptions};
 
 use headcount_config::Config;
 use headcount_net::Tls;
 use headcount_replication::Progress;
 use headcount_store::{Keyspace, Room};
-use notify::Notifier;
+use pubsub::notify::Notifier;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;

@@ -8,7 +8,7 @@ use crate::{Args, ResolvedRequest, Session, table::categories};
 use headcount_acl::{
     Access, Catalog, ChannelUse, Context, Denial, Denied, KeyUse, Reason, Request,
 };
-use headcount_node::slowlog::shortened_text;
+use headcount_node::stats::slowlog::shortened_text;
 use headcount_node::{Account, ClientHandle, Node};
 use smallvec::SmallVec;
 use std::sync::LazyLock;

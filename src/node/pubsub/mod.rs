@@ -7,6 +7,7 @@
 
 mod channels;
 mod message;
+pub(crate) mod notify;
 mod patterns;
 mod subscriptions;
 

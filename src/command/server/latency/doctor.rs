@@ -4,7 +4,7 @@ use super::super::{ADMINISTRATION, BASE};
 use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_node::clock;
-use headcount_node::latency::History;
+use headcount_node::stats::latency::History;
 
 pub const DOCTOR: Command = Command {
     name: "doctor",
@@ -73,7 +73,7 @@ fn findings(history: &History, now_s: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use headcount_node::latency::Sample;
+    use headcount_node::stats::latency::Sample;
 
     // The expected numbers are those of redis-server 7.0.15 for these samples.
     #[test]

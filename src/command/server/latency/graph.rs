@@ -4,7 +4,7 @@ use super::super::{ADMINISTRATION, BASE};
 use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_node::clock;
-use headcount_node::latency::{History, Sample};
+use headcount_node::stats::latency::{History, Sample};
 
 pub const GRAPH: Command = Command {
     name: "graph",

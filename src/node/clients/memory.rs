@@ -1,7 +1,7 @@
 //! The total memory of all clients, and the eviction of clients when it exceeds
 //! `maxmemory-clients`.
 
-use super::clients::{ClientHandle, Clients, flag};
+use super::{ClientHandle, Clients, flag};
 use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::sync::atomic::Ordering::Relaxed;

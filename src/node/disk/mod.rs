@@ -4,10 +4,12 @@
 //! the one before. A reply that must not be lost waits until the drain with its changes is durable;
 //! [`Progress`](headcount_replication::Progress) has the numbers.
 
-use super::cluster::Cluster;
-use super::snapshots::Snapshots;
+pub mod snapshots;
+
+use crate::Cluster;
 use headcount_store::Keyspace;
 use parking_lot::{Condvar, Mutex};
+use snapshots::Snapshots;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;

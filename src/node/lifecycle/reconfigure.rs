@@ -2,7 +2,7 @@
 //! sockets, the log messages and the disk thread. All other settings take effect by themselves,
 //! because they are read each time they are needed.
 
-use super::Node;
+use crate::Node;
 use headcount_config::{Config, LogOutput};
 
 /// The server cannot listen on the new addresses, and keeps the old ones. The reason has been

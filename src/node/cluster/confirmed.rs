@@ -3,7 +3,7 @@
 //! Writes are identified by the numbered drain that contains them; see
 //! [`Progress`](headcount_replication::Progress).
 
-use super::{Disk, Node};
+use crate::{Disk, Node};
 use std::future::pending;
 use std::sync::Arc;
 use tokio::sync::futures::Notified;

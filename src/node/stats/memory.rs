@@ -1,6 +1,6 @@
 //! Memory use of the server, for INFO and MEMORY STATS.
 
-use super::Node;
+use crate::Node;
 use headcount_store::allocator;
 
 /// Memory use at one moment, in bytes.

@@ -1,6 +1,6 @@
 //! Requests for snapshots, and the result of the last one.
 
-use super::clock::unix_ms;
+use crate::clock::unix_ms;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;

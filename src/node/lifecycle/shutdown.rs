@@ -1,6 +1,6 @@
 //! Shutdown of the server: requested once, awaited by every loop.
 
-use super::Node;
+use crate::Node;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 

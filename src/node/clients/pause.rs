@@ -1,6 +1,6 @@
 //! CLIENT PAUSE: which commands wait, and until when.
 
-use super::clock;
+use crate::clock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;

@@ -1,7 +1,7 @@
 //! The interface between the consensus thread and the threads of clients and peers: operations go
 //! in, outcomes come out.
 
-use super::clock::{since_boot, unix_ms};
+use crate::clock::{since_boot, unix_ms};
 use headcount_base::Name;
 use headcount_base::clock::{CheckedClock, MedianClock};
 use headcount_paxos::operation::Request;

@@ -41,9 +41,9 @@ impl SlowLog {
         unix_seconds: u64,
         duration_us: u64,
         arguments: impl ExactSizeIterator<Item = &'a [u8]>,
-        client: &super::ClientHandle,
+        client: &crate::ClientHandle,
     ) {
-        if client.has(super::client_flag::MONITORING) {
+        if client.has(crate::client_flag::MONITORING) {
             return;
         }
         let arguments = shortened(arguments);

@@ -5,10 +5,17 @@
 //! set the blocks to 0, because a thread that is counting could overwrite the 0. Instead, it
 //! records the current sums as a baseline, which readers subtract.
 
-use super::rates::{Rates, Sample, Sampler};
+pub(crate) mod hot_keys;
+pub mod latency;
+pub(crate) mod memory;
+pub(crate) mod rates;
+pub mod slowlog;
+pub(crate) mod timers;
+
 use crossbeam::utils::CachePadded;
 use headcount_base::{LATENCY_BUCKETS, Latencies};
 use parking_lot::Mutex;
+use rates::{Rates, Sample, Sampler};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;

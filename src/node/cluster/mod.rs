@@ -1,15 +1,22 @@
 //! Replication state that peer connections, clients and the disk thread share.
 
-use super::clock::unix_ms;
-use super::cross_slot::CrossSlotCommands;
-use super::directory::Directory;
-use super::meetings::Meetings;
-use super::posts::Posts;
+pub(crate) mod confirmed;
+pub(crate) mod consensus;
+pub(crate) mod cross_slot;
+pub(crate) mod directory;
+pub(crate) mod meetings;
+mod posts;
+
+use crate::clock::unix_ms;
+use cross_slot::CrossSlotCommands;
+use directory::Directory;
 use headcount_replication::{
     Collected, Engine, HandingOver, KnownTypes, Now, Progress, Readiness, SlotTable, Status, Vitals,
 };
 use headcount_store::{Keyspace, SlotSet};
+use meetings::Meetings;
 use parking_lot::Mutex;
+use posts::Posts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

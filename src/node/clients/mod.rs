@@ -1,25 +1,34 @@
 //! The registry of connected clients.
 
-pub use super::activity::Activity;
-pub use super::client_flag as flag;
+pub(crate) mod access;
+mod activity;
+pub mod flag;
+mod inbox;
+pub(crate) mod internal;
+pub(crate) mod log_limit;
+mod memory;
+pub(crate) mod monitors;
+pub(crate) mod pause;
+pub(crate) mod tokens;
+mod wake;
 
-use super::Account;
-use super::client_memory::ClientMemory;
-use super::clock::unix_ms;
-use super::inbox::{Inbox, Pushed};
-use super::pubsub::Subscriptions;
-use super::tracking::TrackingOptions;
-use super::wake::Wake;
+pub use activity::Activity;
+
+use crate::clock::unix_ms;
+use crate::{Account, Subscriptions, TrackingOptions};
 use bytes::Bytes;
 use dashmap::DashMap;
 use headcount_acl::{DEFAULT_USER, User};
 use headcount_config::BufferLimit;
 use headcount_resp::Protocol;
 use headcount_store::Watch;
+use inbox::{Inbox, Pushed};
+use memory::ClientMemory;
 use parking_lot::Mutex;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU32, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
+use wake::Wake;
 
 /// Output limit of a client in MONITOR mode.
 const MONITOR_LIMIT: BufferLimit = BufferLimit { hard_bytes: 32 << 20, soft_bytes: 0, soft_s: 0 };

@@ -1,7 +1,7 @@
 //! Delivers events of keys to clients: as keyspace notifications, and as invalidations for
 //! client-side caching.
 
-use super::{ConfigCell, PubSub, Tracking};
+use crate::{ConfigCell, PubSub, Tracking};
 use headcount_config::EventClasses;
 use headcount_store::Observer;
 use std::sync::Arc;
