@@ -1,19 +1,15 @@
 //! What every other layer may use: ids, stamps, key slots, binary encoding, numbers as Redis reads
 //! and writes them, and globs.
 
-pub mod bounded;
 pub mod chunks;
 pub mod clock;
 pub mod codec;
-pub mod comparison;
 pub mod decimal;
 pub mod double;
 mod entry_id;
 pub mod expiry_queue;
-pub mod geohash;
 pub mod glob;
 pub mod hash;
-pub mod hll;
 mod key_slot;
 mod latencies;
 pub mod limit;
@@ -22,17 +18,14 @@ mod name;
 pub mod name_table;
 pub mod number;
 mod one_line;
-pub mod ones;
 mod places;
 #[cfg(debug_assertions)]
 pub mod planted;
-pub mod rank_tree;
 pub mod replica;
 pub mod replica_index;
 mod slim;
 pub mod stamp;
 mod strtod;
-pub mod throttle;
 
 pub use entry_id::EntryId;
 pub use key_slot::{FIRST_GROUP, KEY_SLOTS, hash_tag, key_slot};

@@ -1,9 +1,9 @@
 //! Combines the replicated state of a string or counter into the value that users see.
 
 use super::{Bits, Counter, Registers};
+use crate::hll;
 use headcount_base::Tag;
 use headcount_base::decimal::Decimal;
-use headcount_base::hll;
 use headcount_base::long_double::LongDouble;
 use headcount_base::number::parse_i64;
 use smallvec::SmallVec;

@@ -219,8 +219,8 @@ fn persist(state: &mut State, now_ms: u64) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::comparison::{Comparison, Relation};
     use crate::operation::AddWithin;
-    use headcount_base::comparison::{Comparison, Relation};
 
     const NOW_MS: u64 = 1000;
 

@@ -9,8 +9,10 @@
 mod acceptor;
 mod apply;
 mod ballot;
+pub mod bounded;
 pub mod change;
 pub mod collection;
+pub mod comparison;
 pub mod configuration;
 mod engine;
 pub mod envelope;
@@ -26,6 +28,7 @@ pub mod register;
 pub mod router;
 pub mod settings;
 mod shared;
+pub mod throttle;
 mod times;
 pub mod tokens;
 mod voters;

@@ -7,10 +7,10 @@
 use super::apply::{delete, write};
 use super::operation::{Deadline, Error, Reply};
 use super::register::{State, VALUE_BYTES_MAX, Value};
+use crate::throttle::{Bucket, ThrottleRequest};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
 use headcount_base::number::parse_i64;
-use headcount_base::throttle::{Bucket, ThrottleRequest};
 
 /// No text that people write begins with this.
 const MARK: &[u8] = b"\xffLIMIT\x01";

@@ -2,9 +2,9 @@
 
 use super::register::Value;
 use super::tokens::Token;
-use headcount_base::comparison::Comparison;
+use crate::comparison::Comparison;
+use crate::throttle::ThrottleRequest;
 use headcount_base::limit::{LimitRequest, Portion};
-use headcount_base::throttle::ThrottleRequest;
 
 /// Condition of SET.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -1,9 +1,9 @@
-//! INCREX on a register. The arithmetic is shared with ordinary keys, in `base::bounded`.
+//! INCREX on a register. The arithmetic is shared with ordinary keys, in `bounded`.
 
 use super::apply::{move_deadline, text, write};
 use super::operation::{AddWithin, Deadline, Error, Reply};
 use super::register::{State, Value};
-use headcount_base::bounded::{Amount, Bounds, Step, add_within};
+use crate::bounded::{Amount, Bounds, Step, add_within};
 use headcount_base::long_double::LongDouble;
 
 /// A number type that INCREX supports.

@@ -4,7 +4,8 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, run};
-use headcount_base::{Replica, Stamp, Tag, hll};
+use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::hll;
 use headcount_crdt::{Key, Tombstones, Visible, Write};
 use headcount_store::{Deadline, KeyRef, Keys, Mode};
 use std::ops::ControlFlow;

@@ -1,7 +1,8 @@
 //! Changes of long texts, of which a log gets only the parts that have changed.
 
-use headcount_base::{Replica, Stamp, hll};
+use headcount_base::{Replica, Stamp};
 use headcount_crdt::Key;
+use headcount_crdt::hll;
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, Loaded, Mode};
 use proptest::prelude::*;

@@ -1,7 +1,7 @@
 //! BITCOUNT and BITPOS.
 
+use super::ones;
 use crate::{Call, CommandError};
-use headcount_base::ones;
 use std::cell::Cell;
 use std::ops::{ControlFlow, Range};
 

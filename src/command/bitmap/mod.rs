@@ -4,6 +4,7 @@ mod bit;
 mod count;
 mod field;
 mod field_type;
+mod ones;
 mod operation;
 
 use super::table::{Command, Flags, Group, KeySpec, Place, Route};

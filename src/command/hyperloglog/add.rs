@@ -2,7 +2,7 @@
 
 use crate::shared::hll_registers::{merge, raise, ranks};
 use crate::{Call, CommandError};
-use headcount_base::hll::{self, Form, Ranks};
+use headcount_crdt::hll::{self, Form, Ranks};
 use headcount_store::EventClasses;
 
 pub(super) fn pfadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -3,7 +3,7 @@
 use super::add::join;
 use crate::shared::hll_registers::ranks;
 use crate::{Call, CommandError};
-use headcount_base::hll::{self, REGISTERS};
+use headcount_crdt::hll::{self, REGISTERS};
 
 pub(super) fn pfcount(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let count = match call.args.len() {

@@ -1,7 +1,7 @@
 //! PFDEBUG and PFSELFTEST.
 
 use crate::{Call, CommandError};
-use headcount_base::hll::{self, Form};
+use headcount_crdt::hll::{self, Form};
 
 const NO_KEY: CommandError = CommandError::fixed("ERR The specified key does not exist");
 const NOT_SPARSE: CommandError = CommandError::fixed("ERR HLL encoding is not sparse");

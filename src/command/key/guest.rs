@@ -8,8 +8,8 @@ use crate::shared::known_types::check_type;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
-use headcount_base::hll::{self, Form};
 use headcount_base::number::{parse_i64, parse_u64};
+use headcount_crdt::hll::{self, Form};
 use headcount_resp::{ReplyWriter, Words};
 use headcount_store::{End, EventClasses, Guest, GuestChange, KeyRef, Kind, Written};
 

@@ -10,8 +10,8 @@ use crate::shared::linearizable_command::{
 };
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_base::throttle::{Bucket, ThrottleRequest};
 use headcount_paxos::operation::Operation;
+use headcount_paxos::throttle::{Bucket, ThrottleRequest};
 use headcount_store::{Deadline, EventClasses};
 
 /// Implements `CL.THROTTLE key max-burst count period [quantity]`.

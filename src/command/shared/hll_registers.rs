@@ -1,7 +1,7 @@
 //! Reading and raising the registers of a HyperLogLog, for PFADD and its like, and for GUEST.
 
 use crate::{Call, CommandError};
-use headcount_base::hll::{self, Form, HllError, Ranks};
+use headcount_crdt::hll::{self, Form, HllError, Ranks};
 use headcount_store::KeyRef;
 
 const CORRUPTED: CommandError = CommandError::fixed("INVALIDOBJ Corrupted HLL object detected");

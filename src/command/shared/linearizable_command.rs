@@ -4,10 +4,10 @@
 use crate::shared::time_unit::TimeUnit;
 use crate::{Args, CommandError};
 use headcount_base::Name;
-use headcount_base::comparison::digest;
 use headcount_base::number::parse_i64;
 use headcount_node::Account;
 use headcount_paxos::Outcome;
+use headcount_paxos::comparison::digest;
 use headcount_paxos::operation::{Deadline, Error, Operation, Reply};
 use headcount_paxos::tokens::Token;
 use headcount_resp::ReplyWriter;

@@ -7,7 +7,7 @@ use crate::shared::linearizable_command::{
 };
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
-use headcount_base::comparison::{Comparison, Relation, digest};
+use headcount_paxos::comparison::{Comparison, Relation, digest};
 use headcount_paxos::operation::Operation;
 use headcount_store::Kind;
 

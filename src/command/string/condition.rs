@@ -2,7 +2,7 @@
 
 use crate::CommandError;
 use crate::shared::linearizable_command::value;
-use headcount_base::comparison::{Comparison, Relation};
+use headcount_paxos::comparison::{Comparison, Relation};
 use headcount_paxos::operation::SetIf;
 use headcount_paxos::register::Value;
 use headcount_store::{KeyRef, Keys};

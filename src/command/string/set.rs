@@ -6,7 +6,7 @@ use super::value::reply_text;
 use crate::shared::time_unit::TimeOption;
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
-use headcount_base::comparison::Relation;
+use headcount_paxos::comparison::Relation;
 use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 
 /// The options behind the value.
@@ -129,7 +129,7 @@ pub(super) fn set_expiring(
 mod tests {
     use super::*;
     use crate::args::with_words;
-    use headcount_base::comparison::Comparison;
+    use headcount_paxos::comparison::Comparison;
 
     #[test]
     fn set_reads_only_what_it_shows() {

@@ -1,10 +1,10 @@
 //! Registers of a HyperLogLog, as an overlay.
 
 use super::{Cells, Later};
+use crate::hll;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
-use headcount_base::hll;
 
 /// Maximum number of raised registers that are stored individually. With more of them, an array of
 /// all registers takes less memory.

@@ -1,7 +1,7 @@
 //! The order of a sorted set's members by score.
 
+use crate::rank_tree::{RankTree, Ranks};
 use headcount_base::Name;
-use headcount_base::rank_tree::{RankTree, Ranks};
 use std::cmp::Ordering;
 use std::ops::Range;
 

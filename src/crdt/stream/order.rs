@@ -6,8 +6,8 @@ use super::ledger::Ledgers;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{Entries, Entry, EntryId, PartKind, PartName, StreamPart, TokenIndex};
+use crate::rank_tree::{RankTree, Ranks};
 use crate::{Index, ReplicaMap};
-use headcount_base::rank_tree::{RankTree, Ranks};
 use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
 

@@ -6,8 +6,8 @@ use super::{
     Activity, Entry, EntryId, PartKind, PartName, Pending, Progress, Stream, StreamPart,
     TokenSettings,
 };
+use crate::rank_tree::Ranks;
 use crate::{GcEpoch, Series};
-use headcount_base::rank_tree::Ranks;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

@@ -1,8 +1,8 @@
 //! The idempotency tokens of each producer, from the oldest on.
 
 use super::EntryId;
+use crate::rank_tree::RankTree;
 use headcount_base::Name;
-use headcount_base::rank_tree::RankTree;
 
 /// A token: its producer, the id of its entry, and its text.
 type Token = (Name, EntryId, Name);

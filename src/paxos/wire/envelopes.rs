@@ -2,13 +2,13 @@
 
 use super::{Coded, fields, variants};
 use crate::Outcome;
+use crate::comparison::{Comparison, Relation};
 use crate::envelope::{Envelope, Hello};
 use crate::operation::{AddWithin, Deadline, ExpireIf, Operation, Request, SetIf};
 use crate::register::Value;
+use crate::throttle::ThrottleRequest;
 use headcount_base::codec::{Malformed, Reader};
-use headcount_base::comparison::{Comparison, Relation};
 use headcount_base::limit::{LimitRequest, Portion};
-use headcount_base::throttle::ThrottleRequest;
 
 fields!(Hello { node, start, address, rules, bootstrap_config, configuration });
 fields!(Request { operation, token });

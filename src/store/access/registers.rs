@@ -3,7 +3,7 @@
 use crate::forms::{AccessError, Change, State};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_base::hll::{self, Form, HllError};
+use headcount_crdt::hll::{self, Form, HllError};
 use headcount_crdt::{Key, Write};
 
 /// Up to this number, raised registers are written one by one, so that a log records only these.

@@ -1,9 +1,9 @@
 //! What a key contains, in a short form in which two servers can be compared.
 
 use crate::remote::{Link, RemoteError, unexpected};
-use headcount_base::hll;
 use headcount_base::number::parse_i64;
 use headcount_client::Reply;
+use headcount_crdt::hll;
 use headcount_rdb::{Element, StreamElement, read_payload};
 use headcount_resp::{Protocol, ReplyWriter};
 use xxhash_rust::xxh3::xxh3_64;

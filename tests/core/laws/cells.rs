@@ -3,8 +3,8 @@
 //! docs/design/replication.md.
 
 use crate::laws::cluster::START_MS;
-use headcount_base::hll;
 use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::hll;
 use headcount_crdt::wire::Encoder;
 use headcount_crdt::{Deadline, GcEpoch, Key, Tombstones, Write};
 

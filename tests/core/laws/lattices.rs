@@ -6,8 +6,8 @@ use crate::laws::hashes::{HashOp, apply_to_field};
 use crate::laws::lists;
 use crate::laws::sorted_sets::{SortedOp, apply_to_sorted};
 use headcount_base::decimal::Decimal;
-use headcount_base::hll;
 use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::hll;
 use headcount_crdt::{
     Counter, Deadline, DeadlineRegister, End, FloatSlot, Hash, Key, Kind, Limit, MemberDeadline,
     Register, Score, Set, Slot, SortedSet, Tombstones, Visible, Write,

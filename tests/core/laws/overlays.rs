@@ -3,8 +3,8 @@
 
 use crate::laws::cluster::START_MS;
 use headcount_base::clock::Clock;
-use headcount_base::hll;
 use headcount_base::{Replica, Stamp, Tag};
+use headcount_crdt::hll;
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Deadline, GcEpoch, Key, Tombstones, Write};
 use proptest::prelude::*;

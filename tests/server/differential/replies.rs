@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use headcount_base::hll;
 use headcount_client::{Client, Reply};
+use headcount_crdt::hll;
 
 use super::Command;
 use crate::support::print;

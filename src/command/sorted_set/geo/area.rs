@@ -1,6 +1,6 @@
 //! The area of a search, and the cells of a grid that cover it.
 
-use headcount_base::geohash::{
+use super::geohash::{
     Area, Cell, Degrees, FINEST, Point, degrees_of_m, latitude_distance_m, longitude_degrees_of_m,
 };
 

@@ -1,8 +1,9 @@
 //! Geo commands. A place is a member of a sorted set whose score is the number of its cell in a
-//! grid ([`headcount_base::geohash`]).
+//! grid ([`geohash`]).
 
 mod add;
 mod area;
+mod geohash;
 mod query;
 mod read;
 mod search;

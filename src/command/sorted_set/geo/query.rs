@@ -1,9 +1,9 @@
 //! Parses the arguments of GEOSEARCH and related commands.
 
 use super::area::{SearchArea, Shape};
+use super::geohash::Point;
 use super::units::{parse_length, parse_point, parse_unit};
 use crate::{Args, CommandError};
-use headcount_base::geohash::Point;
 use headcount_base::number::parse_i64;
 use headcount_store::SortedView;
 

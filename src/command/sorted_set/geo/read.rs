@@ -1,8 +1,8 @@
 //! GEOPOS, GEODIST and GEOHASH.
 
+use super::geohash::Point;
 use super::units::parse_unit;
 use crate::{Call, CommandError};
-use headcount_base::geohash::Point;
 use headcount_resp::ReplyWriter;
 
 /// Replies with one value for each of the members, or null for a member that does not exist.

@@ -1,12 +1,12 @@
 //! GEOSEARCH, GEORADIUS and their variants.
 
 use super::area::SearchArea;
+use super::geohash::Point;
 use super::query::{Destination, Form, Order, Query};
 use super::read::{reply_distance, reply_place};
 use crate::sorted_set::events;
 use crate::sorted_set::reply::reply_count;
 use crate::{Call, CommandError};
-use headcount_base::geohash::Point;
 use headcount_store::SortedView;
 
 /// A member within the area.

@@ -1,8 +1,8 @@
 //! Parses places and distances.
 
+use super::geohash::Point;
 use crate::{Args, CommandError};
 use headcount_base::double::parse_f64;
-use headcount_base::geohash::Point;
 
 const UNKNOWN_UNIT: CommandError =
     CommandError::fixed("ERR unsupported unit provided. please use M, KM, FT, MI");

@@ -1,8 +1,8 @@
 //! The number types of INCREX: 64-bit integers and floating-point numbers.
 
 use crate::CommandError;
-use headcount_base::bounded::Amount;
 use headcount_base::long_double::LongDouble;
+use headcount_paxos::bounded::Amount;
 use headcount_resp::ReplyWriter;
 use headcount_store::{AccessError, KeyRef, Keys};
 

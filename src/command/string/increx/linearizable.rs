@@ -6,8 +6,8 @@ use crate::CommandError;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, deadline,
 };
-use headcount_base::bounded::Bounds;
 use headcount_base::long_double::LongDouble;
+use headcount_paxos::bounded::Bounds;
 use headcount_paxos::operation::{AddWithin, Operation};
 
 pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {

@@ -7,8 +7,8 @@ mod options;
 use crate::shared::key_deadline::end_at;
 use crate::{Call, CommandError};
 use amount::Counted;
-use headcount_base::bounded::{Step, add_within};
 use headcount_base::long_double::LongDouble;
+use headcount_paxos::bounded::{Step, add_within};
 use headcount_store::{Deadline, EventClasses};
 use options::{Kind, Options};
 

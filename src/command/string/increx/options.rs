@@ -4,7 +4,7 @@
 use super::amount::{Counted, parse_named};
 use crate::string::expiry_options::ExpiryOptions;
 use crate::{Args, CommandError};
-use headcount_base::bounded::Bounds;
+use headcount_paxos::bounded::Bounds;
 
 const ENX_WITHOUT_EXPIRATION: CommandError =
     CommandError::fixed("ERR ENX flag requires an expiration");

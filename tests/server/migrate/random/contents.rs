@@ -4,8 +4,8 @@ use super::commands::DATABASES;
 use crate::differential::Command;
 use crate::migrate::ask;
 use crate::support::{print, show};
-use headcount_base::hll;
 use headcount_client::{Client, Reply};
+use headcount_crdt::hll;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Every key of a server with its value and deadline, by database and name.

@@ -1,7 +1,7 @@
 //! HyperLogLogs. Each register is first raised by one command, and always to the same rank.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount_base::hll;
+use headcount_crdt::hll;
 use headcount_store::{KeyRef, Keys};
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Addition within bounds, for the integers and the floats of INCREX.
 
-use super::long_double::LongDouble;
-use super::number::parse_i64;
+use headcount_base::long_double::LongDouble;
+use headcount_base::number::parse_i64;
 
 /// A number type in which INCREX can count.
 pub trait Amount: Copy + PartialOrd {
