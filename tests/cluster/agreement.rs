@@ -6,10 +6,7 @@ use std::time::{Duration, Instant};
 use redis::Connection;
 
 use crate::clients::ask;
-use crate::support::PATIENCE;
-
-/// The environment variable by which slow machines extend timeouts.
-const SLOWNESS: &str = "HEADCOUNT_TESTS_SLOWNESS";
+use crate::support::patience;
 
 /// Waits until all digests are equal. Panics with the text that `portrait` returns if they never
 /// are.
@@ -22,7 +19,7 @@ pub fn agree(clients: &mut [Connection], portrait: impl Fn() -> String) {
         if digests.windows(2).all(|pair| pair[0] == pair[1]) {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "not the same: {digests:?}\n{}", portrait());
+        assert!(begun.elapsed() < patience(), "not the same: {digests:?}\n{}", portrait());
         std::thread::sleep(pause_after(asked));
     }
 }
@@ -31,10 +28,4 @@ pub fn agree(clients: &mut [Connection], portrait: impl Fn() -> String) {
 /// computes its digest merges nothing meanwhile, so it has to be left alone most of the time.
 pub fn pause_after(asked: Instant) -> Duration {
     (4 * asked.elapsed()).max(Duration::from_millis(5))
-}
-
-/// Returns the factor by which timeouts are extended on slow machines.
-pub fn slowness() -> u32 {
-    let text = std::env::var(SLOWNESS).unwrap_or_else(|_| "1".to_owned());
-    text.parse().unwrap_or_else(|_| panic!("{SLOWNESS} must be a whole number"))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redis::{Connection, FromRedisValue, RedisResult};
 
-use crate::support::{PATIENCE, Server, eventually};
+use crate::support::{Server, eventually, patience};
 
 /// Connects to a node.
 pub fn connect(server: &Server) -> Connection {
@@ -14,9 +14,9 @@ pub fn connect(server: &Server) -> Connection {
 /// Connects to the server at a URL, and waits until it answers.
 pub fn connect_to(url: &str) -> Connection {
     let client = redis::Client::open(url).expect("an address");
-    let mut connection = client.get_connection_with_timeout(PATIENCE).expect("a connection");
+    let mut connection = client.get_connection_with_timeout(patience()).expect("a connection");
     // WAIT may block for some time.
-    connection.set_read_timeout(Some(PATIENCE + Duration::from_secs(10))).expect("a timeout");
+    connection.set_read_timeout(Some(patience() + Duration::from_secs(10))).expect("a timeout");
     eventually("it has loaded", || {
         let answer: RedisResult<redis::Value> = try_ask(&mut connection, "PING");
         answer.err().and_then(|error| Some(error.code()? != "LOADING")).unwrap_or(true)

@@ -1,7 +1,7 @@
 //! Real nodes whose wall clocks are wrong for a while. The tests need libfaketime, and are skipped
 //! with a message where it is missing.
 
-use crate::support::{self, PATIENCE, Server, eventually, free_port, show};
+use crate::support::{self, Server, eventually, free_port, patience, show};
 use headcount_client::Client;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -36,7 +36,7 @@ impl Machine {
     fn call(&self, words: &[&str]) -> String {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.port));
         let client = Client::connect(address).and_then(|mut client| {
-            client.set_timeout(Some(PATIENCE))?;
+            client.set_timeout(Some(patience()))?;
             client.call(words)
         });
         show(&client)

@@ -130,7 +130,7 @@ fn nodes_that_meet_confirm_each_other_s_writes() {
     assert!(peer(&first).starts_with("node=0000000b,"), "{}", peer(&first));
     for number in 1..=20 {
         assert_eq!(call(&mut client, "INCR a"), format!("(integer) {number}"));
-        assert_eq!(call(&mut client, "WAIT 1 10000"), "(integer) 1", "the other node has it");
+        assert_eq!(call(&mut client, "WAIT 1 0"), "(integer) 1", "the other node has it");
         assert_eq!(call(&mut second.connect(), "GET a"), format!("\"{number}\""));
     }
     assert_eq!(call(&mut client, "WAIT 0 0"), "(integer) 1");
@@ -154,7 +154,7 @@ fn who_is_gone_confirms_nothing() {
     let (first, second) = two_nodes();
     let mut client = first.connect();
     call(&mut client, "INCR a");
-    assert_eq!(call(&mut client, "WAIT 1 10000"), "(integer) 1");
+    assert_eq!(call(&mut client, "WAIT 1 0"), "(integer) 1");
     drop(second);
     eventually("it is noticed", || !peer(&first).contains(",link=up,"));
     call(&mut client, "INCR a");
@@ -193,12 +193,12 @@ fn counter_info_tells_who_counted_what() {
     let (first, second) = two_nodes();
     let mut client = first.connect();
     call(&mut client, "SET a 100");
-    assert_eq!(call(&mut client, "WAIT 1 10000"), "(integer) 1");
+    assert_eq!(call(&mut client, "WAIT 1 0"), "(integer) 1");
     let mut other = second.connect();
     assert_eq!(call(&mut other, "DECRBY a 30"), "(integer) 70");
-    assert_eq!(call(&mut other, "WAIT 1 10000"), "(integer) 1");
+    assert_eq!(call(&mut other, "WAIT 1 0"), "(integer) 1");
     assert_eq!(call(&mut client, "INCRBY a 5"), "(integer) 75");
-    assert_eq!(call(&mut client, "WAIT 1 10000"), "(integer) 1");
+    assert_eq!(call(&mut client, "WAIT 1 0"), "(integer) 1");
     let report = client.call(&["COUNTER.INFO", "a"]).expect("a reply");
     assert_eq!(show(&Ok(field(&report, "value"))), "\"75\"");
     assert_eq!(show(&Ok(field(&report, "base"))), "\"100\"");

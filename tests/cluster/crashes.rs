@@ -15,7 +15,7 @@ fn a_killed_node_gets_everything_back() {
         for _ in 0..5 {
             ask::<i64>(client, &format!("INCRBY views {one}"));
         }
-        assert_eq!(ask::<i64>(client, "WAIT 2 10000"), 2);
+        assert_eq!(ask::<i64>(client, "WAIT 2 0"), 2);
     }
     cluster.kill(1);
     tell(&mut cluster.connect(0), &["INCRBY views 2"]);
@@ -43,7 +43,7 @@ fn all_nodes_may_be_killed_in_turn_again_and_again() {
             for counting in cluster.running() {
                 let client = &mut cluster.connect(counting);
                 tell(client, &["INCR views", "DEL visits", "INCR visits"]);
-                assert_eq!(ask::<i64>(client, "WAIT 2 10000"), 2);
+                assert_eq!(ask::<i64>(client, "WAIT 2 0"), 2);
                 expected += 1;
             }
             cluster.kill(node);
@@ -97,7 +97,7 @@ fn a_node_killed_while_it_is_cut_off_loses_what_it_had_told_nobody() {
     let mut cluster = Cluster::with(3, &["--cluster-node-timeout", "1000"]);
     let mut client = cluster.connect(2);
     tell(&mut client, &["INCRBY views 7"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     cluster.between(&[2], &[0, 1], Way::Silent);
     tell(&mut client, &["INCRBY views 1000", "SADD online ghost"]);
     assert_eq!(ask::<i64>(&mut client, "WAIT 1 300"), 0, "nobody can have it");

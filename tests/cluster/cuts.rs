@@ -41,7 +41,7 @@ fn count_apart(cluster: &Cluster) {
 fn prepare(cluster: &Cluster) {
     let mut client = cluster.connect(0);
     tell(&mut client, &["INCRBY visits 40", "SET stock 100", "SET base 1", "SADD online old away"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
 }
 
 fn check(cluster: &Cluster) {

@@ -212,7 +212,7 @@ fn a_group_that_was_forgotten_comes_back_with_its_keys() {
     cluster.between(&[0], &[1, 2], Way::Reset);
     tell(&mut cluster.connect(0), &[&lost[0], &lost[1]]);
     for node in [1, 2] {
-        tell(&mut cluster.connect(node), &["INCR moved", "INCR counted", "WAIT 1 30000"]);
+        tell(&mut cluster.connect(node), &["INCR moved", "INCR counted", "WAIT 1 0"]);
     }
     cluster.heal();
     for node in [1, 2] {

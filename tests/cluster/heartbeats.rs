@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use redis::Connection;
 
-use crate::agreement::slowness;
 use crate::clients::{ask, members, tell};
 use crate::nodes::Cluster;
 use crate::proxy::Way;
+use crate::support::slowness;
 
 /// Returns a lifetime in seconds that is long enough to cut the network and check the nodes before
 /// it ends.
@@ -75,7 +75,7 @@ fn a_member_lives_as_long_as_somebody_beats_for_it() {
     let beat_ann = format!("SADDEX online {} ann", ttl_s());
     let first = beat(&mut client, &beat_ann);
     tell(&mut client, &[&format!("SADDEX online {} bob", ttl_s()), "SADD online carl"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     cluster.between(&[0], &[1, 2], Way::Silent);
     // Only one side of the partition receives the heartbeats for ann.
     while unix_ms() <= first.latest_ms + 200 {
@@ -98,7 +98,7 @@ fn a_member_lives_as_long_as_somebody_beats_for_it() {
         assert_eq!(ask::<i64>(other, "SCARD online"), 2, "node {node}");
     }
     let last = beat(&mut client, &beat_ann);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     ends_exactly(&cluster, "SISMEMBER online ann", last);
     for node in 0..3 {
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "SCARD online"), 1, "node {node}");
@@ -112,7 +112,7 @@ fn a_session_lives_as_long_as_somebody_beats_for_it() {
     let set = format!("SET session 1 EX {}", ttl_s());
     let expire = format!("EXPIRE session {}", ttl_s());
     let first = beat(&mut client, &set);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     cluster.between(&[2], &[0, 1], Way::Reset);
     tell(&mut client, &["INCR session"]);
     while unix_ms() <= first.latest_ms + 200 {
@@ -128,7 +128,7 @@ fn a_session_lives_as_long_as_somebody_beats_for_it() {
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET session"), 2, "node {node}");
     }
     let last = beat(&mut client, &expire);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     ends_exactly(&cluster, "EXISTS session", last);
 }
 
@@ -140,7 +140,7 @@ fn a_deadline_needs_no_messages() {
     let mut client = cluster.connect(1);
     let session = beat(&mut client, &format!("SET session 1 EX {}", ttl_s()));
     let member = beat(&mut client, &format!("SADDEX online {} ann", ttl_s()));
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     for (these, those) in [(0, 1), (0, 2), (1, 2)] {
         cluster.between(&[these], &[those], Way::Reset);
     }

@@ -7,7 +7,7 @@ use crate::clients::tell;
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::{PATIENCE, eventually, free_port};
+use crate::support::{eventually, free_port, patience};
 
 /// A page with a key of the second group, and one of the first.
 const BOTH: &str = "GET /events?key=far{a}&key=own{b}";
@@ -32,7 +32,7 @@ struct Response(BufReader<TcpStream>);
 impl Response {
     fn to(port: u16, line: &str, headers: &str) -> Response {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_read_timeout(Some(patience())).expect("a timeout");
         let line = line.replace('{', "%7B").replace('}', "%7D");
         write!(stream, "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\r\n")
             .expect("a server that reads");

@@ -17,7 +17,7 @@ fn takes(client: &mut Connection, request: &str) -> bool {
 fn take_in_turn(clients: &mut [Connection], request: &str) -> usize {
     let mut passed = 0;
     while takes(&mut clients[passed % 3], request) {
-        let all: u64 = ask(&mut clients[passed % 3], "WAIT 2 30000");
+        let all: u64 = ask(&mut clients[passed % 3], "WAIT 2 0");
         assert_eq!(all, 2);
         passed += 1;
     }
@@ -33,11 +33,11 @@ fn what_all_nodes_know_of_is_never_exceeded() {
     // A repeated name counts once, whichever node it goes to.
     for client in &mut clients {
         assert!(takes(client, "LIMIT slots 1 1000 ID tv"));
-        assert_eq!(ask::<u64>(client, "WAIT 2 30000"), 2);
+        assert_eq!(ask::<u64>(client, "WAIT 2 0"), 2);
     }
     assert!(!takes(&mut clients[1], "LIMIT slots 1 1000 ID radio"));
     ask::<[u64; 4]>(&mut clients[2], "LIMIT slots 1 1000 BY 0 ID tv");
-    assert_eq!(ask::<u64>(&mut clients[2], "WAIT 2 30000"), 2);
+    assert_eq!(ask::<u64>(&mut clients[2], "WAIT 2 0"), 2);
     assert!(takes(&mut clients[1], "LIMIT slots 1 1000 ID radio"));
 }
 
@@ -72,7 +72,7 @@ fn each_side_of_a_partition_has_the_whole_limit() {
     let cluster = Cluster::start(2);
     let mut clients = [cluster.connect(0), cluster.connect(1)];
     assert!(takes(&mut clients[0], "LIMIT slots 3 1000 ID before"));
-    assert_eq!(ask::<u64>(&mut clients[0], "WAIT 1 30000"), 1);
+    assert_eq!(ask::<u64>(&mut clients[0], "WAIT 1 0"), 1);
     cluster.between(&[0], &[1], Way::Reset);
     for (side, client) in clients.iter_mut().enumerate() {
         for slot in 0..2 {

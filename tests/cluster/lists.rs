@@ -39,7 +39,7 @@ fn a_push_on_a_peer_serves_blocked_clients() {
 fn lists_written_on_both_sides_of_a_partition_converge() {
     let cluster = Cluster::start(2);
     let mut clients = [cluster.connect(0), cluster.connect(1)];
-    tell(&mut clients[0], &["RPUSH jobs first", "WAIT 1 10000"]);
+    tell(&mut clients[0], &["RPUSH jobs first", "WAIT 1 0"]);
     cluster.between(&[0], &[1], Way::Reset);
     for number in 0..20 {
         for (node, client) in clients.iter_mut().enumerate() {
@@ -77,7 +77,7 @@ fn a_once_retry_on_another_node_gets_the_first_reply() {
     let (mut first, mut second) = (cluster.connect(0), cluster.connect(1));
     assert_eq!(ask::<i64>(&mut first, "ONCE token INCRBY k 5"), 5);
     tell(&mut first, &["INCR k"]);
-    assert_eq!(ask::<i64>(&mut first, "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut first, "WAIT 1 0"), 1);
     assert_eq!(ask::<i64>(&mut second, "ONCE token INCRBY k 5"), 5);
     assert_eq!(ask::<i64>(&mut second, "GET k"), 6);
     assert_eq!(ask::<i64>(&mut second, "ONCE other INCRBY k 5"), 11);
@@ -106,9 +106,9 @@ fn a_retry_of_a_user_with_few_keys_counts_once_on_another_node() {
         let by_owner = format!("ONCE token{first} INCR views{first}");
         let by_guest = format!("ONCE token{first} INCR v:{first}");
         assert_eq!(ask::<i64>(&mut owners[first], &by_owner), 1);
-        assert_eq!(ask::<i64>(&mut owners[first], "WAIT 1 10000"), 1);
+        assert_eq!(ask::<i64>(&mut owners[first], "WAIT 1 0"), 1);
         assert_eq!(ask::<i64>(&mut guests[other], &by_guest), 1);
-        assert_eq!(ask::<i64>(&mut guests[other], "WAIT 1 10000"), 1);
+        assert_eq!(ask::<i64>(&mut guests[other], "WAIT 1 0"), 1);
         for node in [0, 1] {
             assert_eq!(ask::<i64>(&mut owners[node], &by_owner), 1, "node {node}");
             assert_eq!(ask::<i64>(&mut guests[node], &by_guest), 1, "node {node}");

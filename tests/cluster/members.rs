@@ -71,7 +71,7 @@ fn a_node_that_leaves_hands_over_its_last_writes() {
         assert_eq!(members(client, "online"), ["ann"], "node {node}");
     }
     // The other node no longer waits for the one that has left.
-    assert_eq!(ask::<i64>(&mut cluster.connect(0), "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut cluster.connect(0), "WAIT 1 0"), 1);
     eventually("it is no peer any more", || cluster.peers(0).len() == 1);
     cluster.run(2);
     cluster.wait_for_links();
@@ -98,10 +98,10 @@ fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_forgotten() {
     let mut cluster = Cluster::with(3, &SOON);
     let mut client = cluster.connect(0);
     tell(&mut client, &["INCRBY views 5", "SADD online ann bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     cluster.kill(2);
     tell(&mut client, &["DEL views", "SREM online bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
     eventually("it waits", || tombstones(&cluster, 0) > 0 && tombstones(&cluster, 1) > 0);
     // This is longer than it would take if no node were missing.
     std::thread::sleep(std::time::Duration::from_secs(3));
@@ -123,7 +123,7 @@ fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_forgotten() {
 #[test]
 fn a_deleted_key_with_a_deadline_is_collected_by_idle_nodes_with_snapshots() {
     let cluster = Cluster::with(2, &[SOON[0], SOON[1], "--appendonly", "no", "--save", "1 1"]);
-    tell(&mut cluster.connect(0), &["SET session 1 EX 5000", "WAIT 1 10000", "DEL session"]);
+    tell(&mut cluster.connect(0), &["SET session 1 EX 5000", "WAIT 1 0", "DEL session"]);
     for node in 0..2 {
         eventually("it is collected", || tombstones(&cluster, node) == 0);
     }
@@ -136,10 +136,10 @@ fn a_forgotten_node_that_had_counted_on_comes_back_with_its_counts() {
     let cluster = Cluster::with(3, &SOON);
     let mut client = cluster.connect(0);
     tell(&mut client, &["INCRBY views 5", "INCRBY visits 5", "SADD online ann bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     let mut away = cluster.connect(2);
     tell(&mut away, &["INCRBY views 10", "INCRBY visits 10"]);
-    assert_eq!(ask::<i64>(&mut away, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut away, "WAIT 2 0"), 2);
     cluster.between(&[2], &[0, 1], Way::Reset);
     eventually("it is missed", || !cluster.peer(0, 2).contains(",link=up,"));
     tell(&mut away, &["INCRBY views 100", "INCRBY visits 100", "SADD online eve"]);
@@ -172,7 +172,7 @@ fn a_node_that_restarted_and_was_forgotten_comes_back_with_its_deletions() {
     cluster.wait_for_links();
     let mut client = cluster.connect(1);
     tell(&mut client, &["SET plan free", "INCR visits", "SADD online ann bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
     cluster.between(&[0], &[1], Way::Reset);
     tell(&mut cluster.connect(0), &["DEL plan visits", "SREM online bob", "INCR views"]);
     cluster.kill(0);

@@ -134,7 +134,7 @@ fn a_command_counts_once_if_its_first_node_is_lost() {
 #[test]
 fn a_command_counts_once_if_its_first_node_is_removed_and_rejoins() {
     let cluster = Cluster::start(3);
-    tell(&mut cluster.connect(0), &["INCRBY sold 7", "DECRBY sold 7", "WAIT 2 30000"]);
+    tell(&mut cluster.connect(0), &["INCRBY sold 7", "DECRBY sold 7", "WAIT 2 0"]);
     let id: String = ask(&mut cluster.connect(0), "CLUSTER MYID");
     cluster.between(&[0], &[1, 2], Way::Reset);
     run_all(&cluster, 0);

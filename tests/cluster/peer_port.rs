@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::{PATIENCE, Server, eventually, free_port};
+use crate::support::{Server, eventually, free_port, patience};
 use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
 use headcount_replication::{Frame, FrameReader, Greeting, SealedFrame};
 use rustix::process::Signal;
@@ -28,7 +28,7 @@ impl Node {
 
     fn connect(&self) -> Stranger {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.cluster_port)).expect("a peer");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_read_timeout(Some(patience())).expect("a timeout");
         Stranger { stream, reader: FrameReader::new(HANDSHAKE_LIMIT_BYTES), sent: 0 }
     }
 

@@ -80,7 +80,7 @@ fn a_new_deadline_does_not_bring_back_what_another_node_removes() {
     for (key, pair, _) in &cases {
         pair.before.iter().for_each(|command| tell(&mut one, &[&of(key, command)]));
     }
-    assert_eq!(ask::<i64>(&mut one, "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut one, "WAIT 1 0"), 1);
     cluster.between(&[0], &[1], Way::Reset);
     for (key, pair, removal) in &cases {
         tell(&mut one, &[&of(key, pair.change)]);

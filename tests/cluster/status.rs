@@ -35,7 +35,7 @@ fn a_counter_tells_what_has_not_been_confirmed() {
     eventually("all is confirmed", || part(&mut client, "views", "unconfirmed") == nobody);
     cluster.between(&[2], &[0, 1], Way::Silent);
     tell(&mut client, &["INCRBY views 5", "DECRBY views 2"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
     let one_lacks_3 = by_node([(IDS[1], 0), (IDS[2], 3)]);
     assert_eq!(part(&mut client, "views", "unconfirmed"), one_lacks_3);
     let contributions = by_node([(IDS[0], 4), (IDS[1], 10), (IDS[2], 100)]);
@@ -65,7 +65,7 @@ fn a_field_tells_what_has_not_been_confirmed() {
     for write in ["HINCRBY h other 7", "HINCRBY h views 5", "HINCRBY h views -2", "HINCRBY new n 9"]
     {
         tell(&mut client, &[write]);
-        assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+        assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
     }
     for (field, lacks) in [("h views", 3), ("h other", 7), ("new n", 9)] {
         let one_lacks = by_node([(IDS[1], 0), (IDS[2], lacks)]);
@@ -90,13 +90,13 @@ fn info_tells_what_a_cut_does() {
     let cluster = Cluster::with(3, &flags);
     let mut client = cluster.connect(0);
     tell(&mut client, &["SET a 1"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
     for way in [Way::Reset, Way::Silent] {
         cluster.between(&[2], &[0, 1], way);
         // Each write is in a batch of its own.
         for key in ["a", "b", "c"] {
             tell(&mut client, &[&format!("INCR {key}")]);
-            assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1);
+            assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
         }
         let peer = cluster.peer(0, 2);
         assert!(number(&peer, "unconfirmed_batches") >= 3, "{peer}");

@@ -34,7 +34,7 @@ fn read(client: &mut Connection, command: &str) -> Vec<(String, String)> {
 fn entries_of_both_sides_of_a_partition_are_all_there_in_one_order() {
     let cluster = Cluster::start(2);
     let mut clients = [cluster.connect(0), cluster.connect(1)];
-    tell(&mut clients[0], &["XADD log * text first", "WAIT 1 10000"]);
+    tell(&mut clients[0], &["XADD log * text first", "WAIT 1 0"]);
     cluster.between(&[0], &[1], Way::Reset);
     for number in 0..50 {
         for (node, client) in clients.iter_mut().enumerate() {
@@ -68,7 +68,7 @@ fn entries_of_both_sides_of_a_partition_are_all_there_in_one_order() {
 fn a_group_delivers_what_arrives_late_and_acknowledgements_merge() {
     let cluster = Cluster::start(2);
     let mut clients = [cluster.connect(0), cluster.connect(1)];
-    tell(&mut clients[0], &["XGROUP CREATE jobs workers 0 MKSTREAM", "WAIT 1 10000"]);
+    tell(&mut clients[0], &["XGROUP CREATE jobs workers 0 MKSTREAM", "WAIT 1 0"]);
     cluster.between(&[0], &[1], Way::Reset);
     let mut delivered = Vec::new();
     for (node, client) in clients.iter_mut().enumerate() {
@@ -92,7 +92,7 @@ fn a_group_delivers_what_arrives_late_and_acknowledgements_merge() {
             break;
         }
         delivered.extend(got);
-        assert_eq!(ask::<u64>(client, "WAIT 1 10000"), 1);
+        assert_eq!(ask::<u64>(client, "WAIT 1 0"), 1);
     }
     let different: BTreeSet<_> = delivered.iter().collect();
     assert_eq!((delivered.len(), different.len()), (40, 40));
@@ -153,7 +153,7 @@ fn a_token_that_is_used_again_after_it_has_expired_adds_another_entry() {
     let add = |client: &mut Connection| ask::<String>(client, "XADD log IDMP shop 17 * text order");
     tell(&mut clients[0], &["XADD log * text first", "XCFGSET log IDMP-DURATION 1"]);
     let first = add(&mut clients[0]);
-    tell(&mut clients[0], &["WAIT 1 30000"]);
+    tell(&mut clients[0], &["WAIT 1 0"]);
     cluster.between(&[0], &[1], Way::Reset);
     eventually("the token has expired", || add(&mut clients[1]) != first);
     cluster.heal().converge();
@@ -166,7 +166,7 @@ fn the_numbers_of_xinfo_are_right_after_both_sides_have_added_trimmed_and_read()
     let mut clients = [cluster.connect(0), cluster.connect(1)];
     tell(&mut clients[0], &["XGROUP CREATE log g $ MKSTREAM"]);
     tell(&mut clients[0], &["XADD log * text shared"; 10]);
-    tell(&mut clients[0], &["WAIT 1 30000"]);
+    tell(&mut clients[0], &["WAIT 1 0"]);
     cluster.between(&[0], &[1], Way::Reset);
     for client in &mut clients {
         tell(client, &["XADD log MAXLEN 4 * text own"; 5]);
@@ -189,10 +189,10 @@ fn the_lag_is_right_after_another_node_has_read_past_a_deleted_entry() {
     let read = "XREADGROUP GROUP g c COUNT 1 STREAMS log >";
     tell(&mut clients[0], &["XGROUP CREATE log g 0 MKSTREAM", "XADD log 1 n 1", "XADD log 2 n 2"]);
     tell(&mut clients[0], &[read, read, "XDEL log 2", "XADD log 3 n 3", "XADD log 4 n 4"]);
-    assert_eq!(ask::<i64>(&mut clients[0], "WAIT 1 30000"), 1);
+    assert_eq!(ask::<i64>(&mut clients[0], "WAIT 1 0"), 1);
     for lag in [Value::Nil, Value::Int(0)] {
         tell(&mut clients[1], &[read]);
-        assert_eq!(ask::<i64>(&mut clients[1], "WAIT 1 30000"), 1);
+        assert_eq!(ask::<i64>(&mut clients[1], "WAIT 1 0"), 1);
         for client in &mut clients {
             let groups: Vec<HashMap<String, Value>> = ask(client, "XINFO GROUPS log");
             assert_eq!(groups[0]["lag"], lag);

@@ -12,7 +12,7 @@ fn wait_counts_who_has_confirmed_and_no_others() {
     let mut client = cluster.connect(0);
     for number in 1..=50 {
         tell(&mut client, &["INCR views"]);
-        assert_eq!(ask::<i64>(&mut client, "WAIT 2 10000"), 2);
+        assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
         for node in [1, 2] {
             assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET views"), number);
         }
@@ -20,7 +20,7 @@ fn wait_counts_who_has_confirmed_and_no_others() {
     for way in [Way::Silent, Way::Reset] {
         cluster.between(&[2], &[0, 1], way);
         tell(&mut client, &["INCR views"]);
-        assert_eq!(ask::<i64>(&mut client, "WAIT 1 10000"), 1, "{way:?}");
+        assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1, "{way:?}");
         let begun = Instant::now();
         assert_eq!(ask::<i64>(&mut client, "WAIT 2 300"), 1, "{way:?}");
         assert!(begun.elapsed() >= Duration::from_millis(300), "{way:?}");

@@ -25,7 +25,7 @@ TOPOLOGIES = {
 }
 # Time for which the slots stay in one group while they move back and forth.
 STAY_S = 0.3
-PATIENCE_S = 60
+PATIENCE_S = 60 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
 
 
 class Server:

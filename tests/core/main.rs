@@ -12,6 +12,8 @@ mod faulty_storage;
 mod random;
 #[path = "../support/seeds.rs"]
 mod seeds;
+#[path = "../support/slowness.rs"]
+mod slowness;
 
 mod cells;
 mod clocks;

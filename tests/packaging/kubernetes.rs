@@ -5,7 +5,7 @@
 use crate::helm::{Objects, command_line, container_of, items, name_of, selects, string};
 use crate::network::Network;
 use crate::support::certificates::Authority;
-use crate::support::{Running, program};
+use crate::support::{Running, patience, program};
 use crate::{is_installed, output_of};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -22,8 +22,6 @@ pub const TLS_SECRET: &str = "certificates";
 /// The fields of a StatefulSet that Kubernetes refuses to change.
 pub const IMMUTABLE_FIELDS: [&str; 4] =
     ["selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"];
-/// Maximum time for a pod to become ready.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 struct Pod {
     process: Running,
@@ -203,7 +201,7 @@ impl Kubernetes {
             let url = format!("{scheme}://{address}:{port}{}", string(&probe["path"]));
             let began = Instant::now();
             while let Err(error) = output_of(self.client().args(["curl", "-fsSk", &url])) {
-                assert!(began.elapsed() < PATIENCE, "{url}: {error}{}", self.log(name));
+                assert!(began.elapsed() < 4 * patience(), "{url}: {error}{}", self.log(name));
                 std::thread::sleep(Duration::from_millis(200));
             }
         }

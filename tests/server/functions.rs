@@ -1,9 +1,8 @@
 //! Functions with other clients present: libraries are hidden from commands on keys, and slow
 //! functions are reported and can be killed.
 
-use crate::support::{Server, eventually, show};
+use crate::support::{Server, eventually, patience, show};
 use headcount_client::{Client, Reply};
-use std::time::Duration;
 
 const BUSY: &str =
     "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
@@ -21,7 +20,7 @@ fn load(client: &mut Client, code: &str) -> String {
 /// Sends a command on a connection of its own, and returns the thread that waits for the reply.
 fn run_on(server: &Server, words: &'static [&'static str]) -> std::thread::JoinHandle<Reply> {
     let mut client = server.connect();
-    client.set_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    client.set_timeout(Some(2 * patience())).expect("a timeout");
     std::thread::spawn(move || client.call(words).expect("a reply"))
 }
 

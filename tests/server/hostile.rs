@@ -8,7 +8,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::{Kind, PATIENCE, Server, against_both, eventually, print};
+use crate::support::{Kind, Server, against_both, eventually, patience, print};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
@@ -16,8 +16,8 @@ const MIB: usize = 1 << 20;
 
 fn open(server: &Server) -> TcpStream {
     let stream = TcpStream::connect(server.address()).expect("a connection");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    stream.set_write_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(patience())).expect("a timeout");
+    stream.set_write_timeout(Some(patience())).expect("a timeout");
     stream
 }
 

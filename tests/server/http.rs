@@ -8,13 +8,12 @@ mod names;
 mod readiness;
 
 use crate::support::certificates::Authority;
-use crate::support::{Server, eventually, free_port, program, show};
+use crate::support::{Server, eventually, free_port, patience, program, show};
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -40,7 +39,7 @@ const DASHBOARD: [&str; 9] = [
 /// Sends a request, and returns the status, the head and the body of the response.
 pub fn request(port: u16, line: &str, headers: &[&str], body: &str) -> (u16, String, String) {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
-    stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a timeout");
+    stream.set_read_timeout(Some(patience())).expect("a timeout");
     let host = if headers.iter().any(|header| header.starts_with("Host:")) {
         ""
     } else {
@@ -268,7 +267,7 @@ fn events_tell_each_change() {
     let key = "who's here? <b>";
     assert!(client.call(&["SADD", key, "a", "b"]).is_ok());
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
-    stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a timeout");
+    stream.set_read_timeout(Some(patience())).expect("a timeout");
     let path = "/events?key=who%27s+here%3F+%3Cb%3E&key=views";
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("a server that reads");
     let mut lines = BufReader::new(stream).lines();

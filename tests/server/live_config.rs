@@ -24,7 +24,7 @@ fn set(client: &mut Client, name: &str, value: &str) {
 
 fn connect(port: u16) -> Option<Client> {
     let mut client = Client::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).ok()?;
-    client.set_timeout(Some(crate::support::PATIENCE)).expect("a timeout");
+    client.set_timeout(Some(crate::support::patience())).expect("a timeout");
     Some(client)
 }
 

@@ -2,9 +2,8 @@
 //! Scenarios that do not depend on timing also run against redis-server. `tests/transcripts/pubsub`
 //! has the replies.
 
-use crate::support::{Kind, Server, against_both, eventually, print, show};
+use crate::support::{Kind, Server, against_both, eventually, patience, print, show};
 use headcount_client::{Client, Reply};
-use std::time::Duration;
 
 fn call(client: &mut Client, words: &str) -> String {
     show(&client.call(&words.split(' ').collect::<Vec<_>>()))
@@ -180,7 +179,7 @@ fn what_is_heard_is_on_disk_with_appendfsync_always() {
     let server = Server::headcount(&["--appendonly", "yes", "--appendfsync", "always"]);
     assert_eq!(server.kind, Kind::Headcount);
     let (mut client, mut publisher) = (subscriber(&server, "c"), server.connect());
-    client.set_timeout(Some(Duration::from_secs(20))).expect("a timeout");
+    client.set_timeout(Some(patience())).expect("a timeout");
     for number in 0..20 {
         for command in ["MULTI", "INCR k", "PUBLISH c done"] {
             call(&mut publisher, command);

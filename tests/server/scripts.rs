@@ -1,7 +1,7 @@
 //! Scripts with other clients present: they are atomic for all clients, and cannot block the server
 //! for ever.
 
-use crate::support::{Server, against_both, eventually, show};
+use crate::support::{Server, against_both, eventually, patience, show};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
@@ -91,7 +91,7 @@ fn who_waits_for_a_key_of_a_script_does_not_delay_others() {
 /// Starts a script that runs until it is killed, on a connection of its own.
 fn run_on(server: &Server, script: impl Into<String>) -> std::thread::JoinHandle<Reply> {
     let (mut client, script) = (server.connect(), script.into());
-    client.set_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    client.set_timeout(Some(2 * patience())).expect("a timeout");
     std::thread::spawn(move || eval(&mut client, &script, &["0"]))
 }
 
@@ -399,7 +399,7 @@ fn random_patterns_match_what_they_match_in_redis() {
 fn hostile_scripts_fail_alone() {
     let server = Server::headcount(&[]);
     let mut client = server.connect();
-    client.set_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    client.set_timeout(Some(2 * patience())).expect("a timeout");
     for script in [
         "local t = {} t[1] = t return t",
         "local function f() return f() + 1 end return f()",
@@ -429,7 +429,7 @@ fn hostile_scripts_fail_alone() {
         // The client refuses replies that are nested too deeply, and has to reconnect.
         if client.call(&["EVAL", script, "0"]).is_err() {
             client = server.connect();
-            client.set_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+            client.set_timeout(Some(2 * patience())).expect("a timeout");
         }
         assert_eq!(
             eval(&mut client, "return ('x'):rep(3)", &["0"]),

@@ -1,6 +1,6 @@
 //! The server as a service: as a daemon, or started by a service manager.
 
-use crate::support::{PATIENCE, Running, eventually, free_port, program};
+use crate::support::{Running, eventually, free_port, patience, program};
 use headcount_client::{Client, Reply};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::fs;
@@ -75,7 +75,7 @@ fn systemd_hears_when_it_is_ready_and_when_it_stops() {
         let folder = TempDir::new().expect("a folder");
         let path = folder.path().join("notify");
         let socket = UnixDatagram::bind(&path).expect("a socket");
-        socket.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        socket.set_read_timeout(Some(patience())).expect("a timeout");
         let hears = |wanted: &str| {
             let mut buffer = [0; 512];
             loop {

@@ -7,10 +7,12 @@ pub mod certificates;
 pub mod linearizability;
 mod ports;
 pub mod print;
+mod slowness;
 pub mod topology;
 pub mod words;
 
 pub use ports::free_port;
+pub use slowness::slowness;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -23,7 +25,9 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
 /// Maximum time for a server to start or stop, or for a condition to become true.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub fn patience() -> Duration {
+    Duration::from_secs(30) * slowness()
+}
 
 /// Maximum number of attempts to start a server whose port another process has taken meanwhile.
 const STARTS: usize = 5;
@@ -159,7 +163,7 @@ impl Server {
     /// its port.
     fn is_up(&mut self) -> bool {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < patience() {
             if self.child.try_wait().expect("a child to ask about").is_some() {
                 return false;
             }
@@ -195,7 +199,7 @@ impl Server {
     /// Connects, even if the server is still loading.
     pub fn connect_early(&self) -> Client {
         let mut client = Client::connect(self.address()).expect("a connection");
-        client.set_timeout(Some(PATIENCE)).expect("a timeout");
+        client.set_timeout(Some(patience())).expect("a timeout");
         client
     }
 
@@ -251,7 +255,7 @@ impl Server {
 
     fn wait_for_end(&mut self) -> ExitStatus {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < patience() {
             if let Some(status) = self.child.try_wait().expect("a child to ask about") {
                 return status;
             }
@@ -312,7 +316,7 @@ fn is_redis_installed() -> bool {
 pub fn eventually(what: &str, mut is_true: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_true() {
-        assert!(start.elapsed() < PATIENCE, "in {PATIENCE:?} it never came true that {what}");
+        assert!(start.elapsed() < patience(), "in {:?} it never came true that {what}", patience());
         std::thread::sleep(Duration::from_millis(5));
     }
 }

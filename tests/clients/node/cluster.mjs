@@ -13,7 +13,8 @@ import Redis from "ioredis";
 import { createCluster } from "redis";
 
 const program = resolve(process.argv[2]);
-const [PAGES, ROUNDS, KILLED_IN, BACK_IN, PATIENCE_MS] = [90, 6, 2, 4, 20_000];
+const [PAGES, ROUNDS, KILLED_IN, BACK_IN] = [90, 6, 2, 4];
+const PATIENCE_MS = 20_000 * Number(process.env.HEADCOUNT_TESTS_SLOWNESS ?? 1);
 const folder = mkdtempSync(join(tmpdir(), "headcount-"));
 
 async function eventually(what, isTrue) {

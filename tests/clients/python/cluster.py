@@ -5,6 +5,7 @@ Every count is exact, and what the library adds up over all primaries counts eac
 """
 
 import contextlib
+import os
 import pathlib
 import random
 import socket
@@ -18,7 +19,7 @@ from redis.cluster import RedisCluster
 
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 PAGES, ROUNDS, KILLED_IN, BACK_IN = 90, 6, 2, 4
-PATIENCE_S = 20
+PATIENCE_S = 20 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
 
 
 def expect(actual, expected):

@@ -1,6 +1,7 @@
 """Counts visits and sessions with redis-py, in both protocols; any surprise is an exception."""
 
 import asyncio
+import os
 import sys
 import threading
 import time
@@ -136,7 +137,7 @@ def caching():
     expect([client.get("cached") for _ in range(3)], ["old"] * 3)
     expect(other.info("commandstats")["cmdstat_get"]["calls"], asked + 1)
     other.set("cached", "new")
-    end = time.monotonic() + 10
+    end = time.monotonic() + 10 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
     while client.get("cached") != "new":
         expect(time.monotonic() < end, True)
     client.close()

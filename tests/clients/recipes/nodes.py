@@ -1,6 +1,7 @@
 """Nodes that know one another, with a network between them that can be cut."""
 
 import contextlib
+import os
 import pathlib
 import random
 import socket
@@ -11,7 +12,7 @@ import time
 
 import redis
 
-PATIENCE_S = 30
+PATIENCE_S = 30 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
 
 
 class Proxy(threading.Thread):

@@ -15,11 +15,9 @@ use super::schedule::{Abilities, End};
 use super::session::{Answer, Session, Writer};
 use super::timeline::Timeline;
 use crate::namespaces::lan::{Lan, address};
-use crate::support::program;
+use crate::support::{patience, program};
 
 const CLUSTER_PORT: u16 = 7000;
-/// Maximum time until a started node answers clients, and until a node ends after SIGTERM.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A node that may be running, and what outlives its process.
 struct Machine {
@@ -102,7 +100,7 @@ impl Machines {
     fn meet(&self) {
         for node in 0..self.count() {
             self.serves(node).expect("a node that starts");
-            let mut session = self.session(node, PATIENCE);
+            let mut session = self.session(node, patience());
             let links = self.count() - 1;
             self.wait_for("the nodes hear each other", || {
                 info(&mut session, "replication").matches(",link=up,").count() == links
@@ -222,8 +220,8 @@ impl Machines {
     pub fn wait_for(&self, what: &str, mut is_true: impl FnMut() -> bool) -> Result<(), String> {
         let begun = Instant::now();
         while !is_true() {
-            if begun.elapsed() > PATIENCE * crate::agreement::slowness() {
-                return Err(format!("in {PATIENCE:?} it never came true that {what}"));
+            if begun.elapsed() > patience() {
+                return Err(format!("in {:?} it never came true that {what}", patience()));
             }
             std::thread::sleep(Duration::from_millis(10));
         }

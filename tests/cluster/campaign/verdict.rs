@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use super::clients::{Client, Healed};
 use super::machines::{Machines, info};
 use super::session::{Answer, Session};
-use crate::agreement::{pause_after, slowness};
+use crate::agreement::pause_after;
 use crate::support::linearizability::History;
+use crate::support::slowness;
 
 /// Maximum time after the last fault until all nodes have the same data.
 const HEALED: Duration = Duration::from_secs(10);

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::clients::{ask, try_ask};
 use crate::nodes::Cluster;
-use crate::support::{PATIENCE, eventually};
+use crate::support::{eventually, patience};
 
 pub struct Voters {
     pub cluster: Cluster,
@@ -76,7 +76,7 @@ impl Voters {
         loop {
             match try_ask(&mut self.connect(node), command) {
                 Ok(number) => return number,
-                Err(error) if begun.elapsed() > PATIENCE => panic!("{command}: {error}"),
+                Err(error) if begun.elapsed() > patience() => panic!("{command}: {error}"),
                 Err(_) => {}
             }
         }

@@ -9,7 +9,7 @@ use headcount_client::{Client, Reply};
 use super::replies::{cursor_position, pages, typed};
 use super::steps::{CLIENTS, Step};
 use super::{Command, contents};
-use crate::support::{PATIENCE, print};
+use crate::support::{patience, print};
 use crate::topology::faults::{Effect, Fault};
 use crate::topology::keys::name;
 use crate::topology::{Cluster, NEAR, Topology, ask, has_code};
@@ -244,7 +244,7 @@ impl Run<'_> {
     /// Waits until the other nodes of the group have what the present client has written.
     fn wait_for_peers(&mut self) {
         if self.cluster.topology == Topology::ThreeNodes {
-            let timeout_ms = (PATIENCE / 2).as_millis().to_string();
+            let timeout_ms = (patience() / 2).as_millis().to_string();
             let reply = self.connections.clients[self.client].call(&["WAIT", "2", &timeout_ms]);
             if !matches!(reply, Ok(Reply::Integer(2))) {
                 self.events.push(Event::Failure(format!("WAIT 2 has returned {reply:?}")));

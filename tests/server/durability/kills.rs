@@ -1,6 +1,7 @@
 //! The server is killed with SIGKILL while clients write and snapshots are taken.
 
 use crate::durability::server::Place;
+use crate::support::patience;
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::net::SocketAddr;
@@ -33,7 +34,7 @@ struct Counts {
 /// Sends pipelines of increments until the connection breaks.
 fn count_until_it_ends(address: SocketAddr, seed: usize, counts: &Mutex<Counts>) {
     let Ok(mut client) = Client::connect(address) else { return };
-    let _ = client.set_timeout(Some(Duration::from_secs(10)));
+    let _ = client.set_timeout(Some(patience()));
     for turn in seed.. {
         let keys: Vec<usize> = (0..1 + turn % 4).map(|at| (turn * 7 + at) % KEYS).collect();
         keys.iter().for_each(|key| counts.lock().expect("counts").asked[*key] += 1);

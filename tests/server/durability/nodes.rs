@@ -1,7 +1,7 @@
 //! Three nodes that are killed in turn while clients count.
 
 use crate::durability::server::Place;
-use crate::support::{eventually, free_port};
+use crate::support::{eventually, free_port, patience};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -53,7 +53,7 @@ fn counts_are_exact_after_rolling_kills() {
                         std::thread::sleep(Duration::from_millis(10));
                         continue;
                     };
-                    let _ = client.set_timeout(Some(Duration::from_secs(10)));
+                    let _ = client.set_timeout(Some(patience()));
                     while !is_over.load(Ordering::Relaxed) {
                         asked.fetch_add(1, Ordering::Relaxed);
                         if !count(&mut client) {

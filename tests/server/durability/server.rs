@@ -1,6 +1,6 @@
 //! A server whose directory outlives its process.
 
-use crate::support::{PATIENCE, eventually, free_port, print, program};
+use crate::support::{eventually, free_port, patience, print, program};
 use headcount_client::{Client, Reply};
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -70,7 +70,7 @@ impl Place {
 
     pub fn connect(&self) -> Client {
         let mut client = Client::connect(self.address()).expect("a connection");
-        client.set_timeout(Some(PATIENCE)).expect("a timeout");
+        client.set_timeout(Some(patience())).expect("a timeout");
         client
     }
 
@@ -98,7 +98,7 @@ impl Place {
     pub fn end(&mut self) -> ExitStatus {
         let mut child = self.child.take().expect("a process");
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < patience() {
             if let Some(status) = child.try_wait().expect("a child to ask about") {
                 return status;
             }

@@ -2,7 +2,7 @@
 
 use super::{get, request, server, status};
 use crate::support::certificates::Authority;
-use crate::support::{Server, eventually, free_port, show};
+use crate::support::{Server, eventually, free_port, patience, show, slowness};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ fn hold(port: u16, beginning: &str) -> Vec<TcpStream> {
         let server = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         socket.connect(&server.into()).expect("a connection");
         let mut stream = TcpStream::from(socket);
-        stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a timeout");
+        stream.set_read_timeout(Some(patience())).expect("a timeout");
         // The server may have closed the connection for another one.
         let _ = stream.write_all(beginning.as_bytes());
         stream
@@ -82,6 +82,12 @@ fn viewers_leave_room_for_others() {
     assert!(lines.any(|line| line.contains(r#""count":42"#)));
 }
 
+fn quiet_curl() -> Command {
+    let mut curl = Command::new("curl");
+    curl.args(["--silent", "--max-time", &(20 * slowness()).to_string()]);
+    curl
+}
+
 #[test]
 fn handshakes_that_are_never_finished_do_not_starve_health_checks() {
     let (authority, port) = (Authority::new(), free_port());
@@ -92,7 +98,7 @@ fn handshakes_that_are_never_finished_do_not_starve_health_checks() {
     let _held = hold(port, "\x16\x03\x01");
     let url = format!("https://localhost:{port}/health");
     let certificate = authority.path("ca.crt");
-    let curl = Command::new("curl").args(["-sm20", "--cacert", &certificate, &url]).output();
+    let curl = quiet_curl().args(["--cacert", &certificate, &url]).output();
     match curl {
         Ok(output) => assert_eq!(String::from_utf8_lossy(&output.stdout), "{\"status\":\"ok\"}\n"),
         Err(_) => println!("skipped: no curl in PATH"),
@@ -180,8 +186,8 @@ fn http2_has_many_streams_in_one_connection() {
     all.extend(flags.iter().map(String::as_str));
     let server = Server::headcount(&all);
     let certificate = authority.path("ca.crt");
-    let mut curl = Command::new("curl");
-    curl.args(["-sNZm20", "--http2", "--cacert", &certificate, "-w", "%{num_connects} "]);
+    let mut curl = quiet_curl();
+    curl.args(["-NZ", "--http2", "--cacert", &certificate, "-w", "%{num_connects} "]);
     for number in 0..20 {
         curl.arg(format!("https://localhost:{port}/events?key=tab{number}"));
     }

@@ -8,7 +8,7 @@ use headcount_client::Client;
 
 use crate::readme::read;
 use crate::readme::session::{self, PORT, Session};
-use crate::support::{PATIENCE, Server, free_port, print, words};
+use crate::support::{Server, free_port, patience, print, words};
 
 /// Starts the nodes and returns them by the ports that the document names. They really listen on
 /// free ports.
@@ -60,7 +60,7 @@ fn ask(client: &mut Client, command: &str, expected: &str) -> String {
     loop {
         let printed = print::redis_cli(&client.call(&words::split(command)).expect("a reply"));
         let is_read = ["GET ", "SMEMBERS "].iter().any(|read| command.starts_with(read));
-        if printed == expected || !is_read || begun.elapsed() > PATIENCE {
+        if printed == expected || !is_read || begun.elapsed() > patience() {
             return printed;
         }
         thread::sleep(std::time::Duration::from_millis(20));

@@ -8,7 +8,7 @@ use headcount_client::{Client, Reply};
 
 use super::file::{Rules, Step};
 use super::matching;
-use crate::support::{PATIENCE, Server, print, show};
+use crate::support::{Server, patience, print, show};
 
 /// The hash tag that puts all keys of a transcript into one slot. Replies are shown without it.
 pub const TAG: &str = "{transcript}";
@@ -29,7 +29,7 @@ impl Connections {
         let start = Instant::now();
         loop {
             let actual = self.perform(server, step, words, rules).replace(TAG, "");
-            let late = start.elapsed() > PATIENCE;
+            let late = start.elapsed() > patience();
             if !rules.until || late || matching::fits(&step.expected, &actual, rules) {
                 return actual;
             }
