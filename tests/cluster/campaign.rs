@@ -50,7 +50,7 @@ fn promises_hold_under_random_faults() {
         if rounds > 0 && begun.elapsed() >= Duration::from_secs(seconds) {
             break;
         }
-        let Some(failures) = play(seed) else { return };
+        let failures = play(seed);
         rounds += 1;
         if !failures.is_empty() {
             failed.push(seed);
@@ -69,15 +69,12 @@ fn campaign_seeds() -> std::ops::Range<u64> {
     chosen.start + first..chosen.end + first
 }
 
-/// Runs one round and returns the promises that were broken, or `None` where the nodes cannot be
-/// started in this way.
-fn play(seed: u64) -> Option<Vec<String>> {
+/// Runs one round and returns the promises that were broken.
+fn play(seed: u64) -> Vec<String> {
     let profile = Profile::of(seed);
     println!("HEADCOUNT_FIRST_SEED={seed}: {profile}");
     let begun = Instant::now();
-    let mut machines = Machines::start(&profile)
-        .inspect_err(|why| println!("skipped: no network namespaces: {why}"))
-        .ok()?;
+    let mut machines = Machines::start(&profile).expect("network namespaces");
     let schedule = Schedule::draw(&profile, machines.abilities());
     let load = Load::start(&machines, &profile);
     let mut failures = clients::transactions::failures(&machines, &profile);
@@ -93,5 +90,5 @@ fn play(seed: u64) -> Option<Vec<String>> {
         println!("{}", schedule.with_times(&machines.timeline));
         failures.iter().for_each(|failure| println!("  FAILED {failure}"));
     }
-    Some(failures)
+    failures
 }

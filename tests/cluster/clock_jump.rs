@@ -1,8 +1,8 @@
-//! Real nodes whose wall clocks are wrong for a while. The tests need libfaketime, and are skipped
-//! with a message where it is missing.
+//! Real nodes whose wall clocks are wrong for a while.
 
 use crate::support::{self, Server, eventually, free_port, patience, show};
 use headcount_client::Client;
+use headcount_needs::needs;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -57,11 +57,9 @@ fn faketime() -> Option<PathBuf> {
 }
 
 #[test]
+#[needs("libfaketime")]
 fn a_clock_that_was_an_hour_ahead_for_two_seconds_leaves_no_trace() {
-    let Some(library) = faketime() else {
-        println!("Skipped: there is no libfaketime");
-        return;
-    };
+    let library = faketime().expect("libfaketime");
     let folder = tempfile::TempDir::new().expect("a folder");
     let clock = folder.path().join("clock");
     let set_clock = |offset: &str| fs::write(&clock, offset).expect("a file");
@@ -105,11 +103,9 @@ fn a_clock_that_was_an_hour_ahead_for_two_seconds_leaves_no_trace() {
 
 /// After the jump keys live as long as they should, counts continue, and tokens are remembered.
 #[test]
+#[needs("libfaketime")]
 fn linearizable_keys_survive_a_clock_that_was_far_ahead() {
-    let Some(library) = faketime() else {
-        println!("Skipped: there is no libfaketime");
-        return;
-    };
+    let library = faketime().expect("libfaketime");
     let folders = [(); 3].map(|()| tempfile::TempDir::new().expect("a folder"));
     let ports = [(); 3].map(|()| free_port());
     let voters = ports.map(|port| format!("127.0.0.1:{port}")).join(" ");

@@ -4,6 +4,7 @@ use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{Running, Server, eventually, program, show};
 use headcount_client::Client;
+use headcount_needs::needs;
 use std::process::{Command, Stdio};
 
 /// What a guest does on node 1 while node 0 has not heard of it, nor node 1 of node 0.
@@ -154,8 +155,9 @@ fn bits_belong_to_a_guest_until_a_client_writes_some() {
 
 /// The node has lost the last changes then, together with the position, so they are applied again.
 #[test]
+#[needs("redis-server")]
 fn what_a_forgotten_node_had_of_a_guest_counts_once() {
-    let Some(redis) = Server::redis(&["--repl-diskless-sync-delay", "0"]) else { return };
+    let redis = Server::redis(&["--repl-diskless-sync-delay", "0"]);
     let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);
     let mut old = redis.connect();
     let mut clients = [0, 1, 2].map(|node| cluster.server(node).connect());

@@ -1,8 +1,9 @@
 //! Three nodes on network links of their own, which are taken down and up, and delay and lose
-//! packets. Where the machine does not allow such a network, the tests are skipped with a message.
+//! packets.
 
 pub mod lan;
 
+use headcount_needs::needs;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
@@ -72,10 +73,9 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Starts connected nodes, or returns `None` where this is not possible.
-    fn start() -> Option<Cluster> {
-        let lan = Lan::new(NODES);
-        let lan = lan.inspect_err(|why| println!("skipped: no network namespaces: {why}")).ok()?;
+    /// Starts connected nodes.
+    fn start() -> Cluster {
+        let lan = Lan::new(NODES).expect("network namespaces");
         let cluster =
             Cluster { nodes: (0..NODES).map(|node| Node::start(&lan, node)).collect(), lan };
         for mut client in cluster.clients() {
@@ -84,7 +84,7 @@ impl Cluster {
                     == NODES - 1
             });
         }
-        Some(cluster)
+        cluster
     }
 
     fn clients(&self) -> Vec<Connection> {
@@ -119,8 +119,9 @@ impl Cluster {
 const CUTS_MS: [u64; 4] = [300, 1_000, 2_500, 8_000];
 
 #[test]
+#[needs("root")]
 fn counts_add_up_after_links_were_down() {
-    let Some(cluster) = Cluster::start() else { return };
+    let cluster = Cluster::start();
     let mut expected = 0;
     for (number, cut_ms) in CUTS_MS.into_iter().enumerate() {
         let node = number % NODES;
@@ -136,8 +137,9 @@ fn counts_add_up_after_links_were_down() {
 }
 
 #[test]
+#[needs("root")]
 fn counts_add_up_after_two_did_not_hear_each_other() {
-    let Some(cluster) = Cluster::start() else { return };
+    let cluster = Cluster::start();
     let mut expected = 0;
     for cut_ms in CUTS_MS {
         cluster.lan.set_isolated(&[0, 1], true);
@@ -151,11 +153,10 @@ fn counts_add_up_after_two_did_not_hear_each_other() {
 }
 
 #[test]
+#[needs("netem", "root")]
 fn counts_add_up_where_packets_are_late_and_lost() {
-    let Some(cluster) = Cluster::start() else { return };
-    if let Err(why) = cluster.lan.impair("delay 30ms 20ms loss 5%") {
-        return println!("skipped: this kernel delays and loses nothing: {why}");
-    }
+    let cluster = Cluster::start();
+    cluster.lan.impair("delay 30ms 20ms loss 5%").expect("a kernel with netem");
     let mut expected = 0;
     for cut_ms in [0, 1_000] {
         cluster.lan.set_link(0, cut_ms == 0);

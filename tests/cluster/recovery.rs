@@ -5,6 +5,7 @@ mod site;
 
 use crate::clients::{ask, try_ask};
 use crate::support::eventually;
+use headcount_needs::needs;
 use serde_json::Value;
 use site::Site;
 
@@ -14,8 +15,8 @@ const OF_B: [u16; 2] = [7004, 7005];
 
 /// Starts the seven nodes, counts 7 on each key, and writes the backup. Most of the count is made
 /// before the slots move, so the keys of `b` have counts of nodes that are not in `b`.
-fn backed_up() -> Option<Site> {
-    let mut site = Site::new()?;
+fn backed_up() -> Site {
+    let mut site = Site::new();
     site.start_nodes();
     count(&site, 7001, 5);
     site.run("headcount rebalance --port 7001");
@@ -23,7 +24,7 @@ fn backed_up() -> Option<Site> {
     expect(&site, 7001, |_| 7);
     site.follow("# Recovery", "");
     expect_well(&site, 7001, KEYS);
-    Some(site)
+    site
 }
 
 /// Waits until `headcount status` reports exactly these problems, these groups that are not ok, and
@@ -102,8 +103,9 @@ fn collect_garbage(site: &Site, ports: &[u16]) {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_lost_node_is_replaced_in_its_group() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     count(&site, 7001, 1_000);
     let lost = site.lose(&[7005]);
     expect_status(&site, 7001, &["peer-away", "single-copy"], &["b degraded"], KEYS);
@@ -117,8 +119,9 @@ fn a_lost_node_is_replaced_in_its_group() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_lost_group_is_restored_and_the_others_keep_what_they_have() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let (of_b, deleted) = (held_by(&site, 7004), held_by(&site, 7001)[0]);
     count(&site, 7001, 1_000);
     let _: i64 = ask(&mut site.connect(7001), &format!("DEL k{deleted}"));
@@ -162,8 +165,9 @@ fn expect_resets_to_last(site: &mut Site, ports: &[u16]) {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_lost_group_that_was_overwritten_does_not_count_the_backup_again() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let lost = site.lose(&OF_B);
     site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
     site.start_node(7008, "b");
@@ -177,8 +181,9 @@ fn a_lost_group_that_was_overwritten_does_not_count_the_backup_again() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let of_b = held_by(&site, 7004);
     let lost = site.lose(&OF_B);
     site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
@@ -197,8 +202,9 @@ fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let lost = site.lose(&OF_B);
     site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
     site.start_node(7008, "b");
@@ -224,8 +230,9 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_loss_that_a_restart_has_hidden_is_stated() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let lost = site.lose(&OF_B);
     site.run(&format!("for id in {lost}; do redis-cli -p 7001 CLUSTER FORGET $id; done"));
     site.start_node(7008, "b");
@@ -242,8 +249,9 @@ fn a_loss_that_a_restart_has_hidden_is_stated() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_group_that_has_its_data_keeps_its_deletions() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let deleted = held_by(&site, 7004)[0];
     let _: i64 = ask(&mut site.connect(7001), &format!("DEL k{deleted}"));
     collect_garbage(&site, &OF_B);
@@ -265,8 +273,9 @@ fn a_group_that_has_its_data_keeps_its_deletions() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_lost_cluster_is_restored_while_clients_use_the_new_one() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     site.lose(&[7001, 7002, 7003, 7004, 7005, 7006, 7007]);
     let (is_well, status) = site.status(7001);
     assert!(!is_well && status["status"] == "unknown", "{status}");
@@ -284,8 +293,9 @@ fn a_lost_cluster_is_restored_while_clients_use_the_new_one() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn a_wrong_flushall_is_undone() {
-    let Some(mut site) = backed_up() else { return };
+    let mut site = backed_up();
     let _: () = ask(&mut site.connect(7002), "FLUSHALL");
     expect(&site, 7001, |_| 0);
     expect_well(&site, 7001, 0);

@@ -1,7 +1,8 @@
 //! Which alerts fire for a fault in a cluster of seven nodes and three groups. The tests generate
 //! the series that Prometheus would scrape, and `promtool` evaluates the rules on them.
 
-use crate::{ROOT, is_installed, output_of};
+use crate::{ROOT, output_of};
+use headcount_needs::needs;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -122,9 +123,6 @@ fn case(name: &str, state: &State, alerts: &[&str]) -> Value {
 }
 
 fn check(cases: &[Value]) {
-    if !is_installed("promtool") {
-        return;
-    }
     let rules = format!("{ROOT}/packaging/monitoring/alerts.yml");
     let file = NamedTempFile::new().expect("a file");
     let tests = json!({ "rule_files": [rules], "evaluation_interval": "1m", "tests": cases });
@@ -137,6 +135,7 @@ fn check(cases: &[Value]) {
 }
 
 #[test]
+#[needs("promtool")]
 fn one_fault_fires_one_alert() {
     let healthy = State::default;
     let dead = |dead| State { dead, ..healthy() };
@@ -163,6 +162,7 @@ fn one_fault_fires_one_alert() {
 }
 
 #[test]
+#[needs("promtool")]
 fn a_group_with_a_single_copy_fires_one_alert() {
     let removed = |removed| State { removed, ..State::default() };
     check(&[
@@ -174,6 +174,7 @@ fn a_group_with_a_single_copy_fires_one_alert() {
 }
 
 #[test]
+#[needs("promtool")]
 fn a_move_fires_an_alert_only_if_it_stalls() {
     const MOVING: (&str, &str) = ("headcount_cluster_slots_moving", "100");
     const PULLED: &str = "headcount_cluster_keys_pulled_total";
@@ -191,6 +192,7 @@ fn a_move_fires_an_alert_only_if_it_stalls() {
 }
 
 #[test]
+#[needs("promtool")]
 fn limits_fire_an_alert_only_if_they_refuse_much() {
     const ALLOWED: (&str, &str) = ("headcount_limits_allowed_total", "0+100");
     const REFUSED: &str = "headcount_limits_refused_total";

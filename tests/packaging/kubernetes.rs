@@ -4,9 +4,9 @@
 
 use crate::helm::{Objects, command_line, container_of, items, name_of, selects, string};
 use crate::network::Network;
+use crate::output_of;
 use crate::support::certificates::Authority;
 use crate::support::{Running, patience, program};
-use crate::{is_installed, output_of};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -40,14 +40,9 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// Returns `None`, and says why, if this machine cannot run the test.
-    pub fn new() -> Option<Kubernetes> {
-        ["helm", "curl", "redis-cli"].into_iter().all(is_installed).then_some(())?;
+    pub fn new() -> Kubernetes {
         let (folder, authority) = (TempDir::new().expect("a folder"), Authority::new());
-        let Some(network) = Network::new(folder.path()) else {
-            println!("skipped: `unshare` cannot create a network namespace");
-            return None;
-        };
+        let network = Network::new(folder.path()).expect("user namespaces");
         let path = |name: &str| folder.path().join(name);
         symlink(program(), path("headcount")).expect("a link");
         fs::create_dir(path(TLS_SECRET)).expect("a folder");
@@ -57,7 +52,7 @@ impl Kubernetes {
             fs::copy(authority.path(from), path(TLS_SECRET).join(to)).expect("a copy");
         }
         let (pods, objects) = (BTreeMap::new(), Objects::default());
-        Some(Kubernetes { pods, network, folder, objects, started: 0 })
+        Kubernetes { pods, network, folder, objects, started: 0 }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

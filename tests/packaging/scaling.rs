@@ -4,6 +4,7 @@ use crate::helm::{Objects, chart, released_chart, render};
 use crate::kubernetes::{Kubernetes, TLS_SECRET};
 use crate::output_of;
 use crate::support::eventually;
+use headcount_needs::needs;
 use headcount_resp::info_text::{field, fields, numbered};
 use std::fs::{self, File};
 use std::ops::Range;
@@ -75,8 +76,9 @@ fn rendered(values: &str) -> Objects {
 }
 
 #[test]
+#[needs("helm", "curl", "redis-cli", "user-namespaces")]
 fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
-    let Some(kubernetes) = Kubernetes::new() else { return };
+    let kubernetes = Kubernetes::new();
     let mut release = Release { kubernetes, flags: Vec::new() };
     let values = "replicas: 2\nstorageClassName: fast\nconfig: { maxclients: 500, io-threads: 1, \
         linearizable-prefix: 'exact:', linearizable-voters: hc-0.hc-nodes:7379 hc-1.hc-nodes:7379 }\n";
@@ -107,8 +109,9 @@ fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
 }
 
 #[test]
+#[needs("helm", "curl", "redis-cli", "user-namespaces")]
 fn groups_with_tls_are_scaled_down_and_up_on_their_old_volumes() {
-    let Some(kubernetes) = Kubernetes::new() else { return };
+    let kubernetes = Kubernetes::new();
     let file = |name| kubernetes.path(TLS_SECRET).join(name).display().to_string();
     let (ca, cert, key) = (file("ca.crt"), file("tls.crt"), file("tls.key"));
     let flags = ["-p", "6390", "--tls", "--cacert", &ca, "--cert", &cert, "--key", &key];

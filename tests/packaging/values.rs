@@ -3,9 +3,10 @@
 use crate::helm::{Objects, chart, command_line, container_of, items, name_of};
 use crate::helm::{released_chart, render, selects};
 use crate::kubernetes::IMMUTABLE_FIELDS;
-use crate::{is_installed, output_of};
+use crate::output_of;
 use headcount_base::glob;
 use headcount_config::{Config, table};
+use headcount_needs::needs;
 use headcount_tools::cli::{self, Invocation};
 use serde_json::json;
 use std::fs;
@@ -40,10 +41,8 @@ fn value(config: &Config, name: &str) -> String {
 }
 
 #[test]
+#[needs("helm")]
 fn directives_reach_the_server_as_they_are_written() {
-    if !is_installed("helm") {
-        return;
-    }
     let cases = [
         ("appendonly", "yes", "yes"),
         ("protected-mode", "off", "no"),
@@ -74,10 +73,8 @@ fn directives_reach_the_server_as_they_are_written() {
 }
 
 #[test]
+#[needs("helm")]
 fn passwords_reach_the_server_as_they_are_written() {
-    if !is_installed("helm") {
-        return;
-    }
     for (values, flags, expected) in [
         ("password: '0123'\nclusterSecret: '0123'", &[][..], "0123"),
         ("", &["--set", "password=12345678,clusterSecret=12345678"], "12345678"),
@@ -90,10 +87,8 @@ fn passwords_reach_the_server_as_they_are_written() {
 }
 
 #[test]
+#[needs("helm")]
 fn values_that_worked_with_the_first_chart_give_the_same_configuration_and_volumes() {
-    if !is_installed("helm") {
-        return;
-    }
     let directives = r#"password: 123456
 config:
   unixsocketperm: 770
@@ -121,10 +116,8 @@ config:
 }
 
 #[test]
+#[needs("helm")]
 fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
-    if !is_installed("helm") {
-        return;
-    }
     for (values, named) in [
         ("password: 12345678", "password is not a string"),
         ("password: 1.10", "password"),
@@ -168,10 +161,8 @@ fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
 }
 
 #[test]
+#[needs("helm")]
 fn each_group_has_its_pods_its_budget_and_its_anti_affinity() {
-    if !is_installed("helm") {
-        return;
-    }
     let objects = rendered(&format!("{GROUPS}\nantiAffinity: required")).expect("a chart");
     let (sets, jobs) = (objects.of_kind("StatefulSet"), objects.of_kind("Job"));
     let selected = |selector| -> Vec<&str> {
@@ -197,10 +188,8 @@ fn each_group_has_its_pods_its_budget_and_its_anti_affinity() {
 }
 
 #[test]
+#[needs("helm")]
 fn a_group_without_replicas_goes_and_a_cluster_without_any_only_stops() {
-    if !is_installed("helm") {
-        return;
-    }
     let objects =
         rendered("{ replicas: 1, groups: { b: { replicas: 0 }, c: null } }").expect("a chart");
     let job = container_of(objects.find("Job", "hc-prepare").expect("a job"));
@@ -211,10 +200,8 @@ fn a_group_without_replicas_goes_and_a_cluster_without_any_only_stops() {
 }
 
 #[test]
+#[needs("helm")]
 fn there_are_no_jobs_that_the_directives_would_lock_out() {
-    if !is_installed("helm") {
-        return;
-    }
     for (config, jobs) in [
         ("{ user: [ann on, default off] }", 0),
         ("{ rename-command CLUSTER: '' }", 0),
@@ -227,10 +214,8 @@ fn there_are_no_jobs_that_the_directives_would_lock_out() {
 }
 
 #[test]
+#[needs("helm")]
 fn https_may_have_a_secret_of_its_own() {
-    if !is_installed("helm") {
-        return;
-    }
     let objects = rendered("tls: { httpSecret: web, http: optional }").expect("a chart");
     let config = config_of(&objects, "hc");
     assert_eq!(value(&config, "http-tls-key-file"), "/https/tls.key");
@@ -241,10 +226,8 @@ fn https_may_have_a_secret_of_its_own() {
 
 /// `helm upgrade --reuse-values` renders the new templates with the defaults of the old chart.
 #[test]
+#[needs("helm")]
 fn the_defaults_of_the_first_chart_are_enough() {
-    if !is_installed("helm") {
-        return;
-    }
     let folder = TempDir::new().expect("a folder");
     for entry in fs::read_dir(chart()).expect("a folder") {
         let name = entry.expect("an entry").file_name();

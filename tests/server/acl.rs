@@ -1,7 +1,7 @@
 //! ACL users, their files, and what happens to connections whose user changes. Scenarios run
 //! against Headcount and, where both behave alike, against redis-server.
 
-use crate::support::{CONFIG_FILE, Kind, Server, against_both, eventually, print};
+use crate::support::{CONFIG_FILE, HAS_REDIS, Kind, Server, against_both, eventually, print};
 use headcount_client::{Client, Reply};
 use std::fs;
 
@@ -27,8 +27,7 @@ fn connect_as(server: &Server, user: &str, password: &str) -> Client {
 #[test]
 fn users_of_the_configuration_file_are_there_and_rewritten() {
     let text = "user default on nopass ~* &* +@all -flushdb\nuser ann on >secret ~a* (+get ~b)\n";
-    let servers = [Some(Server::headcount_with_file(text)), Server::redis_with_file(text)];
-    for server in servers.into_iter().flatten() {
+    for server in Server::both_with_file(text) {
         let mut client = server.connect();
         assert!(call(&mut client, &["FLUSHDB"]).starts_with("NOPERM "));
         let mut ann = connect_as(&server, "ann", "secret");
@@ -42,7 +41,7 @@ fn users_of_the_configuration_file_are_there_and_rewritten() {
         assert_eq!(lines.count(), 2, "{written}");
         let again = match server.kind {
             Kind::Headcount => Server::headcount_with_file(&written),
-            Kind::Redis => Server::redis_with_file(&written).expect("it is installed"),
+            Kind::Redis => Server::redis_with_file(&written),
         };
         assert_eq!(call(&mut again.connect(), &["ACL", "LIST"]), users);
     }
@@ -178,8 +177,8 @@ fn against_both_with_file(
     let first = Server::headcount(flags);
     script(&first);
     write();
-    if let Some(redis) = Server::redis(flags) {
-        script(&redis);
+    if HAS_REDIS {
+        script(&Server::redis(flags));
     }
 }
 

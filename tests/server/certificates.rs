@@ -2,6 +2,7 @@
 
 use crate::support::{Server, free_port, show};
 use headcount_client::Client;
+use headcount_needs::needs;
 use headcount_net::ClientTls;
 use std::fs;
 use std::net::Ipv4Addr;
@@ -48,22 +49,18 @@ cp rsa.crt foreign.crt; cp ca.key foreign.key
 cat ca.crt self.crt old-self.crt >all.crt
 "#;
 
-/// Returns `None` if there is no openssl.
-fn make() -> Option<TempDir> {
+fn make() -> TempDir {
     let folder = TempDir::new().expect("a temporary directory");
-    if Command::new("openssl").arg("version").output().is_err() {
-        println!("skipped: no openssl in PATH");
-        return None;
-    }
     let made = Command::new("bash").args(["-c", MAKE]).current_dir(&folder).output();
     let made = made.expect("bash");
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-    Some(folder)
+    folder
 }
 
 #[test]
+#[needs("openssl")]
 fn files_of_openssl_work_for_servers_and_clients() {
-    let Some(folder) = make() else { return };
+    let folder = make();
     let path = |name: &str| folder.path().join(name);
     let (port, text) = (free_port(), |path: PathBuf| path.display().to_string());
     let server = Server::headcount(&[

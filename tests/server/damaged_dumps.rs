@@ -6,6 +6,7 @@ mod samples;
 use crate::seeds::effort;
 use crate::support::{Server, free_port, print};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use headcount_rdb::value_and_state;
 use samples::{GENERIC, SAMPLES, Sample};
 use std::collections::BTreeSet;
@@ -141,10 +142,13 @@ fn a_damaged_state_is_refused_or_merged_and_loaded_again() {
 fn a_damaged_value_of_redis_is_refused_or_usable() {
     let target = Server::headcount(&[]);
     damage_all(&Server::headcount(&[]), Format::Redis, &target, "REPLACE");
-    // Redis writes the packed encodings.
-    if let Some(redis) = Server::redis(&[]) {
-        damage_all(&redis, Format::Redis, &target, "REPLACE");
-    }
+}
+
+/// Only Redis writes the packed encodings.
+#[test]
+#[needs("redis-server")]
+fn a_damaged_packed_value_is_refused_or_usable() {
+    damage_all(&Server::redis(&[]), Format::Redis, &Server::headcount(&[]), "REPLACE");
 }
 
 #[test]

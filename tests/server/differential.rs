@@ -17,6 +17,7 @@ mod sorted_sets;
 mod steps;
 mod streams;
 
+use headcount_needs::needs;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
@@ -42,26 +43,31 @@ const COMMANDS: u64 = 10_000;
 const SHRINKING_TIME: Duration = Duration::from_secs(30);
 
 #[test]
+#[needs("redis-server")]
 fn on_one_node() {
     compare(Topology::OneNode);
 }
 
 #[test]
+#[needs("redis-server")]
 fn on_three_nodes() {
     compare(Topology::ThreeNodes);
 }
 
 #[test]
+#[needs("redis-server")]
 fn through_another_group() {
     compare(Topology::TwoGroups);
 }
 
 #[test]
+#[needs("redis-server")]
 fn while_slots_move() {
     compare(Topology::MovingSlots);
 }
 
 #[test]
+#[needs("redis-server")]
 fn while_the_far_node_fails() {
     compare(Topology::FailingNode);
 }
@@ -73,7 +79,7 @@ fn compare(topology: Topology) {
     let sessions = count.div_ceil(COMMANDS_PER_SESSION as u64);
     let next = AtomicU64::new(0);
     let run_lane = || {
-        let Some(mut lane) = Lane::start(topology) else { return };
+        let mut lane = Lane::start(topology);
         let mut tally = history::Tally::default();
         let numbers = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
         for number in numbers.take_while(|number| *number < sessions) {
@@ -121,9 +127,8 @@ struct Lane {
 }
 
 impl Lane {
-    /// Returns `None` if redis-server is not installed.
-    fn start(topology: Topology) -> Option<Lane> {
-        let redis = Server::redis(&[])?;
+    fn start(topology: Topology) -> Lane {
+        let redis = Server::redis(&[]);
         let cluster = Cluster::start(topology);
         if topology == Topology::FailingNode {
             Mover::new(&cluster).give(&steps::slot_of(steps::NEAR_TAG), NEAR);
@@ -133,7 +138,7 @@ impl Lane {
         let listeners = (!exceptions::has_kind(topology, "keyspace notifications"))
             .then(|| [&cluster.nodes[NEAR], &redis].map(Listener::new));
         let (clients, oracle) = (Clients::new(&cluster), Oracle::new(redis));
-        Some(Lane { moving, clients, oracle, listeners, cluster })
+        Lane { moving, clients, oracle, listeners, cluster }
     }
 
     /// Runs a session on both sides. The error is the history up to the first difference.

@@ -3,6 +3,7 @@
 use crate::support::{Server, print};
 use headcount_base::Replica;
 use headcount_crdt::{Deadline, MemberDeadline};
+use headcount_needs::needs;
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Scope};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -17,8 +18,9 @@ fn bytes(random: &mut SmallRng) -> Vec<u8> {
 }
 
 #[test]
+#[needs("redis-server")]
 fn the_digest_equals_that_of_a_real_server() {
-    let Some(redis) = Server::redis(&["--enable-debug-command", "yes"]) else { return };
+    let redis = Server::redis(&["--enable-debug-command", "yes"]);
     let mut client = redis.connect();
     let mut call = |command: &[&[u8]]| print::redis_cli(&client.call(command).expect("a reply"));
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock past 1970");

@@ -3,6 +3,7 @@
 
 use crate::support::{Server, print};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use headcount_rdb::state_in;
 
 fn call<A: AsRef<[u8]>>(client: &mut Client, command: &[A]) -> Reply {
@@ -81,11 +82,14 @@ fn session(server: &Server) -> Vec<String> {
 #[test]
 fn what_is_dumped_and_restored_is_what_it_was() {
     let ours = session(&Server::headcount(&[]));
-    if let Some(redis) = Server::redis(&[]) {
-        assert_eq!(ours, session(&redis));
-    }
     let kept = session(&Server::headcount(&["--appendonly", "yes"]));
     assert_eq!(ours, kept, "where deletions are remembered");
+}
+
+#[test]
+#[needs("redis-server")]
+fn dump_and_restore_reply_as_in_redis() {
+    assert_eq!(session(&Server::headcount(&[])), session(&Server::redis(&[])));
 }
 
 /// The idle time may exceed the uptime of the server.
@@ -105,8 +109,9 @@ fn a_key_may_have_been_idle_for_longer_than_the_server_runs() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn redis_restores_payloads_of_headcount() {
-    let (ours, Some(redis)) = (Server::headcount(&[]), Server::redis(&[])) else { return };
+    let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut ours, mut redis) = (ours.connect(), redis.connect());
     let long = "x".repeat(20_000);
     for command in [
@@ -140,8 +145,9 @@ fn redis_restores_payloads_of_headcount() {
 
 /// Headcount accepts payloads of Redis, so MIGRATE works as well.
 #[test]
+#[needs("redis-server")]
 fn payloads_of_redis_are_restored() {
-    let (ours, Some(redis)) = (Server::headcount(&[]), Server::redis(&[])) else { return };
+    let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut client, mut theirs) = (ours.connect(), redis.connect());
     for command in [
         "SET text hello",
@@ -192,11 +198,9 @@ fn payloads_of_redis_are_restored() {
 
 /// The groups with their consumers and pending entries, and what is known of deleted entries.
 #[test]
+#[needs("redis-7.0")]
 fn streams_pass_from_one_server_to_the_other_with_their_groups() {
-    let (ours, Some(redis)) = (Server::headcount(&[]), Server::redis(&[])) else { return };
-    if redis.version() < (7, 0) {
-        return;
-    }
+    let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut ours, mut theirs) = (ours.connect(), redis.connect());
     // More entries than fit into a node, with equal and with different fields.
     for at in 1..250 {

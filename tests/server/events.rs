@@ -3,6 +3,7 @@
 
 use crate::support::{Server, eventually, print, show, words};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use std::time::Duration;
 
 /// The commands of the test, grouped by subject. The events of a line with several commands,
@@ -61,7 +62,7 @@ fn play(server: &Server, letters: &str) -> Vec<(String, String)> {
 fn compare(flags: &[&str], letters: &str) {
     let ours = play(&Server::headcount(flags), letters);
     assert!(ours.iter().any(|(_, events)| !events.is_empty()), "nothing was heard");
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     let theirs = play(&redis, letters);
     let differ = ours.iter().zip(&theirs).filter(|(ours, theirs)| ours != theirs);
     let shown = differ
@@ -71,26 +72,30 @@ fn compare(flags: &[&str], letters: &str) {
 }
 
 #[test]
+#[needs("redis-server")]
 fn every_command_has_the_events_of_redis() {
     compare(&["--appendonly", "no"], "KEA");
 }
 
 #[test]
+#[needs("redis-server")]
 fn new_keys_and_misses_are_told_too() {
     compare(&["--appendonly", "no"], "KEAnm");
 }
 
 /// Keeping tombstones does not change the events.
 #[test]
+#[needs("redis-server")]
 fn with_a_log_the_events_are_the_same() {
     compare(&["--appendonly", "yes"], "KEAnm");
 }
 
 #[test]
+#[needs("redis-server")]
 fn only_what_was_asked_for_is_told() {
     for letters in ["", "KE", "A", "K$", "Eg", "Ex", "Es$"] {
         let ours = play(&Server::headcount(&["--appendonly", "no"]), letters);
-        let Some(redis) = Server::redis(&[]) else { return };
+        let redis = Server::redis(&[]);
         assert_eq!(ours, play(&redis, letters), "{letters}");
     }
 }

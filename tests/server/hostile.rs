@@ -8,7 +8,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::{Kind, Server, against_both, eventually, patience, print};
+use crate::support::{HAS_REDIS, Kind, Server, against_both, eventually, patience, print};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
@@ -486,7 +486,7 @@ fn shutdown_stops_the_process() {
 
 fn against_both_by_value(script: impl Fn(Server)) {
     script(Server::headcount(&[]));
-    if let Some(redis) = Server::redis(&[]) {
-        script(redis);
+    if HAS_REDIS {
+        script(Server::redis(&[]));
     }
 }

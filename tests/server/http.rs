@@ -9,6 +9,7 @@ mod readiness;
 
 use crate::support::certificates::Authority;
 use crate::support::{Server, eventually, free_port, patience, program, show};
+use headcount_needs::needs;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
@@ -67,10 +68,8 @@ fn status(port: u16, line: &str, headers: &[&str]) -> u16 {
 }
 
 #[test]
+#[needs("curl")]
 fn examples_run_as_printed() {
-    if Command::new("curl").arg("--version").output().is_err() {
-        return println!("skipped: no curl in PATH");
-    }
     let (_server, port) = server(&[]);
     let text = std::fs::read_to_string(Path::new(ROOT).join("docs/http.md")).expect("a document");
     let mut lines = text.lines().peekable();
@@ -412,6 +411,7 @@ fn the_description_has_all_paths() {
 }
 
 #[test]
+#[needs("curl")]
 fn https_has_a_certificate_of_its_own() {
     let (authority, shown) = (Authority::new(), Authority::new());
     let (port, path) = (free_port().to_string(), |name| shown.path(name));
@@ -425,13 +425,9 @@ fn https_has_a_certificate_of_its_own() {
         let url = format!("https://localhost:{port}/health");
         Command::new("curl").args(["-s", "--cacert", &authority.path("ca.crt"), &url]).output()
     };
-    match (get(&shown), get(&authority)) {
-        (Ok(right), Ok(wrong)) => {
-            assert_eq!(String::from_utf8_lossy(&right.stdout), "{\"status\":\"ok\"}\n");
-            assert!(!wrong.status.success());
-        }
-        _ => println!("skipped: no curl in PATH"),
-    }
+    let (right, wrong) = (get(&shown).expect("curl"), get(&authority).expect("curl"));
+    assert_eq!(String::from_utf8_lossy(&right.stdout), "{\"status\":\"ok\"}\n");
+    assert!(!wrong.status.success());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use crate::support::Server;
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 
 fn call(client: &mut Client, words: &[&[u8]]) -> Reply {
     client.call(words).expect("a reply")
@@ -33,8 +34,9 @@ fn count(client: &mut Client, keys: &[&str]) -> Reply {
 const SIZES: [u32; 7] = [1, 7, 100, 1_000, 1_500, 2_500, 6_000];
 
 #[test]
+#[needs("redis-server")]
 fn without_a_log_every_byte_equals_that_of_redis() {
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     let headcount = Server::headcount(&["--appendonly", "no"]);
     let (mut ours, mut theirs) = (headcount.connect(), redis.connect());
     let mut added = 0;
@@ -56,8 +58,9 @@ fn without_a_log_every_byte_equals_that_of_redis() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn values_can_be_copied_to_and_from_redis() {
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     for log in ["no", "yes"] {
         let headcount = Server::headcount(&["--appendonly", log]);
         let (mut ours, mut theirs) = (headcount.connect(), redis.connect());

@@ -2,6 +2,7 @@
 //! them by name.
 
 use crate::support::{Server, print};
+use headcount_needs::needs;
 use std::collections::BTreeSet;
 
 /// Fields that only Redis has.
@@ -51,8 +52,9 @@ fn names(server: &Server) -> Vec<String> {
 }
 
 #[test]
+#[needs("redis-server")]
 fn fields_are_those_of_redis_and_in_its_order() {
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     let (ours, theirs) = (names(&Server::headcount(&[])), names(&redis));
     let set = |names: &[String]| names.iter().cloned().collect::<BTreeSet<_>>();
     let listed = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();

@@ -347,8 +347,7 @@ fn the_working_directory_can_change() {
 #[test]
 fn config_rewrite_keeps_comments_and_writes_changes() {
     let text = "# A comment.\nmaxclients 50\n";
-    let servers = [Some(Server::headcount_with_file(text)), Server::redis_with_file(text)];
-    for server in servers.into_iter().flatten() {
+    for server in Server::both_with_file(text) {
         let path = server.path(CONFIG_FILE);
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("a mode");
         let mut client = server.connect();
@@ -376,8 +375,7 @@ fn config_rewrite_keeps_comments_and_writes_changes() {
 fn a_complete_rewrite_can_be_read_again() {
     let text =
         "enable-debug-command yes\nhash-max-listpack-entries 20\nhash-max-ziplist-entries 21\n";
-    let servers = [Some(Server::headcount_with_file(text)), Server::redis_with_file(text)];
-    for server in servers.into_iter().flatten() {
+    for server in Server::both_with_file(text) {
         let mut client = server.connect();
         assert!(call(&mut client, &["CONFIG", "GET", "hash-max-listpack-entries"]).contains("21"));
         assert_eq!(call(&mut client, &["DEBUG", "CONFIG-REWRITE-FORCE-ALL"]), "OK");

@@ -16,17 +16,18 @@ mod unapplied;
 
 use crate::support::{Running, Server, eventually, program, show};
 use headcount_client::Client;
+use headcount_needs::needs;
 use std::fs::{self, File};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering::Relaxed};
 use std::thread;
 
-fn redis() -> Option<Server> {
+fn redis() -> Server {
     Server::redis(&["--repl-diskless-sync-delay", "0"])
 }
 
 /// Sends its data from a file, whose length it says, and not until a mark.
-fn redis_with_file() -> Option<Server> {
+fn redis_with_file() -> Server {
     Server::redis(&["--repl-diskless-sync", "no"])
 }
 
@@ -97,9 +98,10 @@ impl Drop for End<'_> {
 
 /// Ten clients count in Redis. One after the other changes to Headcount, and then Redis is stopped.
 #[test]
+#[needs("redis-server")]
 fn clients_change_over_while_they_count() {
     const CLIENTS: usize = 10;
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (moved, counted) = (AtomicUsize::new(0), AtomicI64::new(0));
     let is_over = AtomicBool::new(false);
@@ -148,8 +150,9 @@ fn clients_change_over_while_they_count() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn all_types_arrive_and_later_changes_too() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let fill = [
@@ -232,9 +235,10 @@ fn all_types_arrive_and_later_changes_too() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn keys_are_selected_by_a_pattern_and_get_a_prefix() {
     const OPTIONS: &[&str] = &["--pattern", "page:*", "--prefix", "old:", "--db-map", "0:3"];
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     for command in ["SET page:1 5", "SADD page:set a", "SET user:1 1"] {
@@ -286,8 +290,9 @@ fn keys_are_selected_by_a_pattern_and_get_a_prefix() {
 
 /// Without its stream, Redis sends everything again. What Headcount's clients have counted stays.
 #[test]
+#[needs("redis-server")]
 fn a_second_full_copy_applies_only_the_difference() {
-    let Some(redis) = redis_with_file() else { return };
+    let redis = redis_with_file();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     for command in [
@@ -343,8 +348,9 @@ fn a_second_full_copy_applies_only_the_difference() {
 
 /// Nobody can say what has changed since then.
 #[test]
+#[needs("redis-server")]
 fn without_its_copy_it_goes_on_only_if_it_may_replace_everything() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     for command in ["INCRBY views 10", "SADD gone a"] {
@@ -378,8 +384,9 @@ fn without_its_copy_it_goes_on_only_if_it_may_replace_everything() {
 
 /// They cannot be written together with the position.
 #[test]
+#[needs("redis-server")]
 fn linearizable_keys_are_left_out() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&["--appendonly", "yes", "--linearizable-prefix", "exact:"]);
     ask(&mut redis.connect(), "MSET exact:seats 5 views 6");
     let _following = follow(&redis, &headcount);
@@ -393,8 +400,9 @@ fn linearizable_keys_are_left_out() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn the_memory_of_the_copy_is_limited() {
-    let Some(redis) = redis_with_file() else { return };
+    let redis = redis_with_file();
     let headcount = Server::headcount(&[]);
     ask(&mut redis.connect(), "INCR views");
     assert!(!end(follow_with(&redis, &headcount, &["--memory", "100kb"])).success());

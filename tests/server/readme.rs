@@ -6,6 +6,7 @@ mod session;
 
 use crate::support::{Server, print, words};
 use headcount_client::Client;
+use headcount_needs::needs;
 use session::Session;
 use std::fs;
 use std::path::Path;
@@ -31,10 +32,8 @@ fn sessions_run_as_printed() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn sessions_run_in_redis_cli_as_printed() {
-    if Command::new("redis-cli").arg("--version").output().is_err() {
-        return println!("skipped: no redis-cli in PATH");
-    }
     let server = Server::headcount(&["--appendonly", "yes"]);
     for_each_session(&mut server.connect(), |_, command| {
         let output = Command::new("redis-cli")

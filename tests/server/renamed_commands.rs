@@ -16,8 +16,7 @@ rename-command XADD \"\"
 const CONFIG: &str = "b840fc02d524045429941cc15f59e41cb7be6c52";
 
 fn against_both(script: impl Fn(&Server, &mut Client)) {
-    let servers = [Some(Server::headcount_with_file(FILE)), Server::redis_with_file(FILE)];
-    for server in servers.into_iter().flatten() {
+    for server in Server::both_with_file(FILE) {
         script(&server, &mut server.connect());
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::support::{Server, against_both, eventually, patience, show};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -349,8 +350,9 @@ const RANDOM: &str = "math.randomseed(tonumber(ARGV[1])) \
       {map = {k = v}}, {double = 1.5}}";
 
 #[test]
+#[needs("redis-server")]
 fn random_values_come_out_as_redis_has_them() {
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     let server = Server::headcount(&[]);
     let (mut ours, mut theirs) = (server.connect(), redis.connect());
     for seed in 1..300 {
@@ -383,8 +385,9 @@ const RANDOM_PATTERN: &str = "math.randomseed(tonumber(ARGV[1])) \
       {pcall(string.gsub, text, pattern, replacement)}, {pcall(all)}}";
 
 #[test]
+#[needs("redis-server")]
 fn random_patterns_match_what_they_match_in_redis() {
-    let Some(redis) = Server::redis(&[]) else { return };
+    let redis = Server::redis(&[]);
     let server = Server::headcount(&[]);
     let (mut ours, mut theirs) = (server.connect(), redis.connect());
     for seed in 1..2000 {

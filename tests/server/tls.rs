@@ -3,6 +3,7 @@
 use crate::support::certificates::Authority;
 use crate::support::{Server, free_port, program, show};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use headcount_net::ClientTls;
 use std::io;
 use std::net::Ipv4Addr;
@@ -150,6 +151,7 @@ fn what_is_missing_is_named_at_the_start() {
 }
 
 #[test]
+#[needs("redis-cli")]
 fn redis_cli_and_the_subcommands_connect() {
     let authority = Authority::new();
     let (_server, port) = server(&authority, &["--tls-protocols", "TLSv1.2"]);
@@ -164,10 +166,7 @@ fn redis_cli_and_the_subcommands_connect() {
     assert_eq!(run(&program(), &["ping"], &[]).expect("the program"), "PONG\n");
     let screen = run(&program(), &["status"], &[]).expect("the program");
     assert!(screen.contains(&format!("\n127.0.0.1:{port}  up ")), "{screen}");
-    match run("redis-cli", &[], &["INCRBY", "views", "5"]) {
-        Ok(reply) => assert_eq!(reply, "5\n"),
-        Err(error) => println!("skipped: no redis-cli in PATH: {error}"),
-    }
+    assert_eq!(run("redis-cli", &[], &["INCRBY", "views", "5"]).expect("redis-cli"), "5\n");
 }
 
 #[test]

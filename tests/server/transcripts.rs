@@ -10,6 +10,7 @@ mod matching;
 mod plan;
 mod topologies;
 
+use headcount_needs::needs;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,11 +38,10 @@ fn with_a_log_it_answers_the_same() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn redis_answers_as_the_transcripts_say() {
     let update = std::env::var("UPDATE_EXPECT").is_ok_and(|server| server == "redis");
-    if let Some(redis) = Server::redis(&[]) {
-        replay_all(&redis, &[], update);
-    }
+    replay_all(&Server::redis(&[]), &[], update);
 }
 
 /// Checks that each command and subcommand occurs in some transcript.

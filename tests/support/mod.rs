@@ -21,6 +21,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use headcount_client::{Client, Reply};
+use headcount_needs::{has, needs};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
@@ -28,6 +29,9 @@ use tempfile::TempDir;
 pub fn patience() -> Duration {
     Duration::from_secs(30) * slowness()
 }
+
+/// Whether the tests that check Headcount also check their expected values against redis-server.
+pub const HAS_REDIS: bool = has!("redis-server");
 
 /// Maximum number of attempts to start a server whose port another process has taken meanwhile.
 const STARTS: usize = 5;
@@ -62,8 +66,7 @@ impl Server {
     /// Starts Headcount with additional flags.
     pub fn headcount(flags: &[&str]) -> Server {
         if std::env::var("HEADCOUNT_TESTS_AGAINST").is_ok_and(|name| name == "redis") {
-            return Server::redis(flags)
-                .expect("a redis-server in PATH, as the environment asks for");
+            return Server::redis(flags);
         }
         Server::start(Kind::Headcount, &program(), flags)
     }
@@ -81,20 +84,22 @@ impl Server {
         Server::start_with_file(Kind::Headcount, &program(), text)
     }
 
-    /// Starts redis-server with this text as its configuration file. Returns `None` if it is not
-    /// installed.
-    pub fn redis_with_file(text: &str) -> Option<Server> {
-        is_redis_installed().then(|| Server::start_with_file(Kind::Redis, "redis-server", text))
+    /// Starts redis-server with this text as its configuration file.
+    pub fn redis_with_file(text: &str) -> Server {
+        Server::start_with_file(Kind::Redis, "redis-server", text)
     }
 
-    /// Starts redis-server, or returns `None` if it is not installed.
-    pub fn redis(flags: &[&str]) -> Option<Server> {
-        if !is_redis_installed() {
-            return None;
-        }
+    /// Starts Headcount, and redis-server if it is installed, with this configuration file.
+    pub fn both_with_file(text: &str) -> Vec<Server> {
+        let redis = HAS_REDIS.then(|| Server::redis_with_file(text));
+        [Server::headcount_with_file(text)].into_iter().chain(redis).collect()
+    }
+
+    /// Starts redis-server. The test has to be marked with `#[needs("redis-server")]`.
+    pub fn redis(flags: &[&str]) -> Server {
         let mut all = vec!["--save", "", "--appendonly", "no", "--loglevel", "warning"];
         all.extend_from_slice(flags);
-        Some(Server::start(Kind::Redis, "redis-server", &all))
+        Server::start(Kind::Redis, "redis-server", &all)
     }
 
     fn start(kind: Kind, program: &str, flags: &[&str]) -> Server {
@@ -303,15 +308,6 @@ pub fn program() -> String {
     }
 }
 
-fn is_redis_installed() -> bool {
-    let version = Command::new("redis-server").arg("--version").output();
-    let installed = version.is_ok_and(|output| output.status.success());
-    if !installed {
-        println!("skipped: no redis-server in PATH to compare with");
-    }
-    installed
-}
-
 /// Polls a condition until it is true.
 pub fn eventually(what: &str, mut is_true: impl FnMut() -> bool) {
     let start = Instant::now();
@@ -328,10 +324,17 @@ fn is_loading(reply: &io::Result<Reply>) -> bool {
 /// Runs a test's script against Headcount, and against redis-server if it is installed.
 pub fn against_both(flags: &[&str], script: impl Fn(&Server)) {
     script(&Server::headcount(flags));
-    if let Some(redis) = Server::redis(flags) {
+    if HAS_REDIS {
         println!("Headcount passed; now the same script against redis-server");
-        script(&redis);
+        script(&Server::redis(flags));
     }
+}
+
+/// This test shows as ignored where [`against_both`] leaves out redis-server.
+#[test]
+#[needs("redis-server")]
+fn tests_against_both_servers_include_redis() {
+    assert!(Server::redis(&[]).info("redis_version").is_some());
 }
 
 /// Formats a reply, or the end of the connection, as redis-cli would show it.

@@ -37,17 +37,12 @@ pub struct Site {
 }
 
 impl Site {
-    /// Returns `None` if redis-cli is not installed.
-    pub fn new() -> Option<Site> {
-        if Command::new("redis-cli").arg("--version").output().is_err() {
-            println!("skipped: no redis-cli in PATH");
-            return None;
-        }
+    pub fn new() -> Site {
         let folder = TempDir::new().expect("a folder");
         std::os::unix::fs::symlink(program(), folder.path().join("headcount")).expect("a link");
         let ports = (7001..=7009).chain(8001..=8009).map(|shown| (shown, free_port())).collect();
         let leader = Command::new("cat").stdin(Stdio::piped()).process_group(0).spawn();
-        Some(Site { ports, leader: leader.expect("cat"), shells: 0, folder })
+        Site { ports, leader: leader.expect("cat"), shells: 0, folder }
     }
 
     /// Starts the seven nodes of the manual, and waits until they have met.

@@ -3,6 +3,7 @@
 use super::{get, request, server, status};
 use crate::support::certificates::Authority;
 use crate::support::{Server, eventually, free_port, patience, show, slowness};
+use headcount_needs::needs;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
@@ -89,6 +90,7 @@ fn quiet_curl() -> Command {
 }
 
 #[test]
+#[needs("curl")]
 fn handshakes_that_are_never_finished_do_not_starve_health_checks() {
     let (authority, port) = (Authority::new(), free_port());
     let (shown, flags) = (port.to_string(), authority.flags());
@@ -98,11 +100,8 @@ fn handshakes_that_are_never_finished_do_not_starve_health_checks() {
     let _held = hold(port, "\x16\x03\x01");
     let url = format!("https://localhost:{port}/health");
     let certificate = authority.path("ca.crt");
-    let curl = quiet_curl().args(["--cacert", &certificate, &url]).output();
-    match curl {
-        Ok(output) => assert_eq!(String::from_utf8_lossy(&output.stdout), "{\"status\":\"ok\"}\n"),
-        Err(_) => println!("skipped: no curl in PATH"),
-    }
+    let output = quiet_curl().args(["--cacert", &certificate, &url]).output().expect("curl");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "{\"status\":\"ok\"}\n");
 }
 
 #[test]
@@ -179,6 +178,7 @@ fn scripts_do_not_hold_up_health_checks() {
 
 /// Browsers allow only six connections to a host, so live counts in many tabs need HTTP/2.
 #[test]
+#[needs("curl")]
 fn http2_has_many_streams_in_one_connection() {
     let (authority, port) = (Authority::new(), free_port());
     let (shown, flags) = (port.to_string(), authority.flags());
@@ -191,9 +191,7 @@ fn http2_has_many_streams_in_one_connection() {
     for number in 0..20 {
         curl.arg(format!("https://localhost:{port}/events?key=tab{number}"));
     }
-    let Ok(mut running) = curl.stdout(Stdio::piped()).stderr(Stdio::null()).spawn() else {
-        return println!("skipped: no curl in PATH");
-    };
+    let mut running = curl.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("curl");
     let mut output = BufReader::new(running.stdout.take().expect("its output"));
     let mut seen = BTreeSet::new();
     let mut line = String::new();

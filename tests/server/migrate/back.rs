@@ -2,6 +2,7 @@
 
 use super::{ask, compare, compare_with, redis};
 use crate::support::{Running, Server, eventually, free_port, program};
+use headcount_needs::needs;
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
@@ -44,8 +45,9 @@ const ALL_TYPES: &[&str] = &[
 ];
 
 #[test]
+#[needs("redis-server")]
 fn what_changes_in_headcount_reaches_redis() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ALL_TYPES.iter().for_each(|command| drop(ask(&mut new, command)));
@@ -88,8 +90,9 @@ fn what_changes_in_headcount_reaches_redis() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn it_goes_on_after_an_interruption() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
     ALL_TYPES.iter().for_each(|command| drop(ask(&mut new, command)));
@@ -113,9 +116,10 @@ fn it_goes_on_after_an_interruption() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn keys_are_selected_as_in_the_first_move() {
     const OPTIONS: &[&str] = &["--pattern", "page:*", "--prefix", "old:", "--db-map", "0:3"];
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     for command in ["SET page:1 1", "SET page:2 1", "SET page:extra 1", "SET user:1 own"] {
@@ -140,8 +144,9 @@ fn keys_are_selected_as_in_the_first_move() {
 
 /// Some providers do not allow RESTORE.
 #[test]
+#[needs("redis-server")]
 fn keys_are_written_without_restore() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ask(&mut old, "ACL SETUSER ann on >secret ~* &* +@all -restore -info -config");
@@ -157,8 +162,9 @@ fn keys_are_written_without_restore() {
 
 /// Otherwise the copy in Redis would be lost, too.
 #[test]
+#[needs("redis-server")]
 fn it_stops_if_headcount_has_lost_its_data() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let mut old = redis.connect();
     ask(&mut old, "MSET a 1 b 2 c 3");
@@ -171,8 +177,9 @@ fn it_stops_if_headcount_has_lost_its_data() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn it_stops_if_changes_would_run_in_a_circle() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     ask(&mut redis.connect(), "SET a 1");
     let forward = || super::follow(&redis, &headcount);
@@ -221,14 +228,12 @@ fn deadlines_of_members_are_kept_where_the_server_has_them() {
 
 /// Each master of a Redis Cluster gets its own `--back`.
 #[test]
+#[needs("redis-7.0")]
 fn a_node_of_a_cluster_gets_the_keys_of_its_slots() {
     let bus = free_port().to_string();
     let options = ["--cluster-enabled", "yes", "--cluster-port", &bus];
     let any_slots = ["--cluster-require-full-coverage", "no"];
-    if redis().is_none_or(|redis| redis.version() < (7, 0)) {
-        return;
-    }
-    let redis = Server::redis(&[&options[..], &any_slots].concat()).expect("a node");
+    let redis = Server::redis(&[&options[..], &any_slots].concat());
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ask(&mut old, "CLUSTER ADDSLOTSRANGE 0 8191");

@@ -8,6 +8,7 @@ use super::{ask, follow, messages, redis};
 use crate::differential::from_env;
 use crate::support::{Server, eventually, print};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,8 +114,9 @@ fn found(client: &mut Client) -> Expected {
 }
 
 #[test]
+#[needs("redis-server")]
 fn headcount_has_what_clients_of_both_servers_have_written() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);
     println!("HEADCOUNT_DIFFERENTIAL_SEED={seed}");
@@ -143,12 +145,13 @@ fn headcount_has_what_clients_of_both_servers_have_written() {
 
 /// Clients of both servers write anything, also values of other types to the same keys.
 #[test]
+#[needs("redis-server")]
 fn headcount_can_merge_whatever_clients_of_both_servers_do() {
     const SESSIONS: u64 = 4;
     let first_seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);
     println!("HEADCOUNT_DIFFERENTIAL_SEED={first_seed}");
     for log in ["no", "yes"] {
-        let Some(redis) = redis() else { return };
+        let redis = redis();
         let headcount = Server::headcount(&["--appendonly", log]);
         let _following = follow(&redis, &headcount);
         let (mut old, mut new) = (redis.connect(), headcount.connect());

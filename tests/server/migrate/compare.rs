@@ -2,12 +2,14 @@
 
 use super::{ask, compare, redis};
 use crate::support::{Server, program};
+use headcount_needs::needs;
 use std::process::Command;
 
 /// Redis 7.0 and older write 0.1 with 17 digits.
 #[test]
+#[needs("redis-server")]
 fn scores_are_compared_as_numbers() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     for mut client in [redis.connect(), headcount.connect()] {
         ask(&mut client, "ZADD board 0.1 ann 1e300 bob 123456789012345678 eve -inf joe");
@@ -19,8 +21,9 @@ fn scores_are_compared_as_numbers() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn keys_in_databases_that_the_other_server_lacks_are_listed() {
-    let Some(redis) = Server::redis(&["--databases", "32"]) else { return };
+    let redis = Server::redis(&["--databases", "32"]);
     let headcount = Server::headcount(&["--databases", "20"]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     for client in [&mut old, &mut new] {
@@ -31,7 +34,7 @@ fn keys_in_databases_that_the_other_server_lacks_are_listed() {
     let (same, report) = compare(&redis, &headcount);
     assert!(!same && report.ends_with("db 25: 'far' is missing\n"), "{report}");
     ask(&mut old, "DEL far");
-    let small = Server::redis(&["--databases", "4"]).expect("another one");
+    let small = Server::redis(&["--databases", "4"]);
     ask(&mut small.connect(), "SET same 1");
     ask(&mut new, "SELECT 9");
     ask(&mut new, "SET near 1");
@@ -40,8 +43,9 @@ fn keys_in_databases_that_the_other_server_lacks_are_listed() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn limits_are_mentioned_and_are_no_difference() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     for command in ["LIMIT user:ann 100 600", "LIMIT user:bob 100 600"] {
         ask(&mut headcount.connect(), command);
@@ -54,8 +58,9 @@ fn limits_are_mentioned_and_are_no_difference() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn a_user_need_not_be_allowed_to_run_info() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let mut old = redis.connect();
     for command in ["ACL SETUSER ann on >secret ~* +@all -info", "SELECT 3", "SET a 1"] {

@@ -17,6 +17,7 @@ use crate::topology::moves::Mover;
 use crate::topology::{Cluster, NEAR};
 use grammar::{Grammar, field, items, split};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
@@ -30,13 +31,14 @@ const COMMANDS: u64 = 2_000;
 const COMMANDS_FOR_ALL: u64 = 50_000;
 
 #[test]
+#[needs("redis-server")]
 fn every_way_to_move_reproduces_the_data() {
     let first_seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or(0);
     let count = from_env("HEADCOUNT_DIFFERENTIAL_COMMANDS").unwrap_or(COMMANDS);
     let (mut known, mut accepted) = (BTreeSet::new(), BTreeSet::new());
     for seed in (first_seed..).take(count.div_ceil(ROUND * ROUNDS) as usize) {
         println!("HEADCOUNT_DIFFERENTIAL_SEED={seed}");
-        let Some(mut source) = Source::start(seed) else { return };
+        let mut source = Source::start(seed);
         move_in_every_way(&mut source);
         known.extend(source.grammar.names().map(str::to_owned));
         accepted.extend(source.accepted);
@@ -108,7 +110,7 @@ struct Source {
 }
 
 impl Source {
-    fn start(seed: u64) -> Option<Source> {
+    fn start(seed: u64) -> Source {
         let (mut rng, folder) = (StdRng::seed_from_u64(seed), TempDir::new().expect("a folder"));
         let preamble = if rng.random() { "yes" } else { "no" };
         let flags = format!(
@@ -116,13 +118,13 @@ impl Source {
              --stream-node-max-entries 2 --aof-use-rdb-preamble {preamble} --dir"
         );
         let flags: Vec<&str> = flags.split(' ').chain(folder.path().to_str()).collect();
-        let redis = Server::redis(&flags)?;
+        let redis = Server::redis(&flags);
         let mut client = redis.connect();
         let has_lacking_types = seed % 4 == 3 && redis.version() >= (8, 0);
         let grammar = Grammar::of(&mut client, has_lacking_types);
         let (history, accepted) = Default::default();
         let has_two_groups = seed % 4 == 1;
-        Some(Source {
+        Source {
             redis,
             folder,
             client,
@@ -134,7 +136,7 @@ impl Source {
             is_followed_into_cluster: (seed + seed / 4).is_multiple_of(2),
             history,
             accepted,
-        })
+        }
     }
 
     fn one_of(&mut self, choices: [&'static str; 2]) -> &'static str {

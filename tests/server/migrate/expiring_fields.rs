@@ -2,22 +2,10 @@
 
 use super::{ask, follow, messages, redis, stop};
 use crate::support::{Server, eventually};
+use headcount_needs::needs;
 
 /// An age by which each change may have been made before a field has expired.
 const LONG_AGO_MS: u64 = 3_600_000;
-
-/// Starts a redis-server in which fields can expire.
-fn recent_redis() -> Option<Server> {
-    let has_them = |redis: &Server| {
-        let reply = ask(&mut redis.connect(), "HPTTL hash FIELDS 1 f");
-        !reply.contains("unknown command")
-    };
-    let redis = redis().filter(has_them);
-    if redis.is_none() {
-        println!("skipped: there is no redis-server in which hash fields expire");
-    }
-    redis
-}
 
 /// Runs steps on a new hash or sorted set. Those in lower case are changes of a guest. `PAST` is a
 /// time that has just passed.
@@ -77,8 +65,9 @@ fn a_count_does_not_continue_an_expired_field_that_the_source_has_never_had() {
 }
 
 #[test]
+#[needs("redis-7.4")]
 fn a_count_begins_again_after_the_last_field_has_expired() {
-    let Some(redis) = recent_redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ask(&mut old, "DEBUG SET-ACTIVE-EXPIRE 0");
@@ -99,8 +88,9 @@ fn a_count_begins_again_after_the_last_field_has_expired() {
 }
 
 #[test]
+#[needs("redis-7.4")]
 fn a_second_full_copy_keeps_the_expiry_time_of_a_field_with_a_new_value() {
-    let Some(redis) = recent_redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let expire = "HPEXPIREAT hash 4000000000123 FIELDS 1 f";

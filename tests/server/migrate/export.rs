@@ -2,6 +2,7 @@
 
 use super::{ask, redis};
 use crate::support::{Server, program};
+use headcount_needs::needs;
 use std::fs::File;
 use std::path::Path;
 use std::process::Command;
@@ -18,8 +19,9 @@ fn export(headcount: &Server, file: &Path, options: &[&str]) -> String {
 }
 
 #[test]
+#[needs("redis-server")]
 fn redis_loads_what_is_exported() {
-    let Some(old) = redis() else { return };
+    let old = redis();
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
     let long = format!("SET long {}", "x".repeat(100_000));
@@ -56,10 +58,11 @@ fn redis_loads_what_is_exported() {
 }
 
 #[test]
+#[needs("redis-7.0")]
 fn functions_are_exported() {
     const CODE: &str =
         "#!lua name=lib\nredis.register_function('answer', function() return 42 end)";
-    let Some(old) = redis().filter(|old| old.version() >= (7, 0)) else { return };
+    let old = redis();
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
     ask(&mut new, "SET a 1");

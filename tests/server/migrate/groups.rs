@@ -4,11 +4,13 @@ use super::{ask, compare, end, follow, messages, redis};
 use crate::support::eventually;
 use crate::topology::moves::Mover;
 use crate::topology::{Cluster, FAR, NEAR, Topology};
+use headcount_needs::needs;
 
 /// The key `a` is in slot 15495, and `b` in 3300.
 #[test]
+#[needs("redis-server")]
 fn follow_stops_while_slots_are_in_another_group_and_loses_nothing() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let cluster = Cluster::start(Topology::TwoGroups);
     let (near, far) = (&cluster.nodes[NEAR], &cluster.nodes[FAR]);
     let (mut old, mut new, mut mover) = (redis.connect(), near.connect(), Mover::new(&cluster));

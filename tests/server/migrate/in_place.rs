@@ -4,6 +4,7 @@
 use super::random::contents::{contents, differences};
 use super::{ask, follow, messages, redis};
 use crate::support::{Server, eventually, free_port};
+use headcount_needs::needs;
 
 /// `@` stands for a key of the case's own.
 const CASES: &[&str] = &[
@@ -22,8 +23,9 @@ const CASES: &[&str] = &[
 ];
 
 #[test]
+#[needs("redis-server")]
 fn a_node_with_a_cluster_port_keeps_nothing_of_a_replaced_value() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&["--cluster-port", &free_port().to_string()]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let mut following = follow(&redis, &headcount);

@@ -3,6 +3,7 @@
 use super::{ask, end, follow, follow_with, messages, redis, stop};
 use crate::support::{Running, Server, eventually, print, program};
 use headcount_client::Client;
+use headcount_needs::needs;
 use std::process::{Command, Stdio};
 
 fn in_step(headcount: &Server, times: usize) {
@@ -19,8 +20,9 @@ fn follow_by_name(redis: &Server, headcount: &Server) -> Running {
 }
 
 #[test]
+#[needs("redis-server")]
 fn counts_survive_another_address_and_another_selection() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ask(&mut old, "INCRBY views 5");
@@ -52,8 +54,9 @@ fn interrupt(new: &mut Client, position: &str, guest: &str) {
 
 /// Only the same guest can delete what earlier attempts have written.
 #[test]
+#[needs("redis-server")]
 fn a_first_copy_that_was_interrupted_begins_again_as_the_same_guest() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
     let position = format!("headcount:follow:127.0.0.1:{}", redis.port);
@@ -69,8 +72,9 @@ fn a_first_copy_that_was_interrupted_begins_again_as_the_same_guest() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn counts_survive_if_the_copy_of_another_selection_is_interrupted() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     ask(&mut old, "INCRBY views 5");
@@ -89,9 +93,10 @@ fn counts_survive_if_the_copy_of_another_selection_is_interrupted() {
 /// A Redis that has started without its data looks like one whose keys were all deleted. `follow`
 /// says how to keep them, and how to delete them.
 #[test]
+#[needs("redis-server")]
 fn a_redis_that_has_lost_its_data_deletes_nothing() {
     for (options, expected) in [(&[][..], "\"2\""), (&["--again"], "(nil)")] {
-        let Some(redis) = redis() else { return };
+        let redis = redis();
         let headcount = Server::headcount(&[]);
         let (mut old, mut new) = (redis.connect(), headcount.connect());
         for n in 0..20 {

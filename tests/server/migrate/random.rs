@@ -14,6 +14,7 @@ use crate::support::{Running, Server, eventually};
 use commands::{SOON_MS, commands, fill_up, keep_most};
 use contents::{contents, differences, written_out};
 use headcount_client::Client;
+use headcount_needs::needs;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::cell::RefCell;
@@ -101,11 +102,12 @@ fn seed_and_count() -> (u64, u64) {
 }
 
 #[test]
+#[needs("redis-server")]
 fn random_commands_have_the_same_effect() {
     let (first_seed, count) = seed_and_count();
     // With a log, Headcount keeps other forms in memory.
     for log in ["no", "yes"] {
-        let Some(redis) = redis() else { return };
+        let redis = redis();
         let headcount = Server::headcount(&["--appendonly", log]);
         let _following = follow(&redis, &headcount);
         let pair = RefCell::new(Pair::new(&redis, &headcount));
@@ -143,9 +145,10 @@ pub fn interrupt(part: usize, redis: &Server, headcount: &Server, following: Run
 /// The follower is killed and started again, also during the first copy, and Redis sends all its
 /// data twice.
 #[test]
+#[needs("redis-server")]
 fn nothing_is_lost_or_left_by_restarts_and_full_copies() {
     const PARTS: usize = 5;
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (seed, count) = seed_and_count();
     println!("HEADCOUNT_DIFFERENTIAL_SEED={seed}");

@@ -3,10 +3,12 @@
 use super::unapplied::{import, write_log};
 use super::{ask, follow, messages, redis};
 use crate::support::{Server, eventually};
+use headcount_needs::needs;
 
 #[test]
+#[needs("redis-server")]
 fn a_trim_with_a_limit_is_followed_but_refused_to_clients() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let mut following = follow(&redis, &headcount);

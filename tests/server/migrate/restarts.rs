@@ -7,6 +7,7 @@ use crate::differential::from_env;
 use crate::durability::nodes::{is_up, nodes};
 use crate::durability::server::Place;
 use crate::support::{Running, eventually, program};
+use headcount_needs::needs;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rustix::process::Signal;
@@ -27,12 +28,13 @@ fn follow(port: u16, headcount: &Place) -> Running {
 
 /// With `save`, Headcount goes back to its last snapshot; without anything on disk, it is empty.
 #[test]
+#[needs("redis-server")]
 fn what_headcount_has_lost_is_applied_again() {
     const FIRST: &[&str] = &["INCRBY views 5", "RPUSH jobs a b c", "SADD gone a", "SET text a"];
     const LATER: &[&str] =
         &["INCR views", "RPOP jobs", "LPUSH jobs z", "DEL gone", "APPEND text b", "HSET new a 1"];
     for saves in [true, false] {
-        let Some(redis) = redis() else { return };
+        let redis = redis();
         let mut headcount = Place::new(&["--appendonly", "no", "--save", ""]);
         headcount.start();
         let mut old = redis.connect();
@@ -62,8 +64,9 @@ fn what_headcount_has_lost_is_applied_again() {
 
 /// The changes are in the folder, and the run that knew their times has ended.
 #[test]
+#[needs("redis-server")]
 fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let mut headcount = Place::new(&[]);
     headcount.start();
     let has_said = |text: &str| {
@@ -127,8 +130,9 @@ fn a_redis_that_still_loads_its_data_is_waited_for() {
 
 /// Clients write to Redis and to another node than the one that merges this.
 #[test]
+#[needs("redis-server")]
 fn all_nodes_of_a_cluster_get_what_is_followed() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);
     println!("HEADCOUNT_DIFFERENTIAL_SEED={seed}");
     let mut nodes = nodes("everysec");

@@ -2,6 +2,7 @@
 
 use super::{ask, end, follow, follow_with, messages, redis};
 use crate::support::{Server, eventually, free_port, program};
+use headcount_needs::needs;
 use headcount_resp::{Protocol, ReplyWriter};
 use std::fs;
 use std::process::{Command, Output, Stdio};
@@ -72,9 +73,10 @@ fn they_stop_the_first_start_every_time() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn follow_counts_them_across_restarts_and_in_its_exit_code() {
     let flags = ["--repl-diskless-sync-delay", "0", "--rename-command", "INCR", "COUNT"];
-    let Some(redis) = Server::redis(&flags) else { return };
+    let redis = Server::redis(&flags);
     let headcount = Server::headcount(&["--databases", "4"]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let is_in_step = |times| messages(&headcount).matches("In step").count() == times;
@@ -101,8 +103,9 @@ fn follow_counts_them_across_restarts_and_in_its_exit_code() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn follow_counts_what_headcount_refuses() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let mut following = follow(&redis, &headcount);
@@ -114,8 +117,9 @@ fn follow_counts_what_headcount_refuses() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
-    let Some(redis) = redis() else { return };
+    let redis = redis();
     let headcount = Server::headcount(&[]);
     let (mut old, mut new) = (redis.connect(), headcount.connect());
     let following = follow(&redis, &headcount);
@@ -131,8 +135,9 @@ fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn follow_back_counts_what_redis_refuses() {
-    let Some(redis) = Server::redis(&["--databases", "4"]) else { return };
+    let redis = Server::redis(&["--databases", "4"]);
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
     ask(&mut new, "SELECT 7");

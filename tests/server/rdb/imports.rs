@@ -1,5 +1,6 @@
 //! `headcount import` of files from redis-server, and of forged ones.
 
+use headcount_needs::needs;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -87,8 +88,9 @@ pub fn show(client: &mut Client, command: &[&str]) -> String {
 const LATE_MS: i64 = 4_000_000_000_000;
 
 #[test]
+#[needs("redis-server")]
 fn what_is_of_every_encoding_arrives() {
-    let Some(original) = Original::with_every_encoding(&[]) else { return };
+    let original = Original::with_every_encoding(&[]);
     let read = contents(&fs::read(&original.file).expect("a file")).expect("a good file");
     let server = Server::headcount(&[]);
     // Importing a file twice has the same result as importing it once.
@@ -106,9 +108,10 @@ fn what_is_of_every_encoding_arrives() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn hashes_and_sorted_sets_arrive_where_they_can() {
-    let Some(original) = Original::with_every_encoding(&[]) else { return };
-    let Some(other) = Server::redis(&[]) else { return };
+    let original = Original::with_every_encoding(&[]);
+    let other = Server::redis(&[]);
     let read = contents(&fs::read(&original.file).expect("a file")).expect("a good file");
     imported(&original.file, &other, "");
     assert_eq!(holds(&other, &read, |_| true), read.keys.len());
@@ -315,8 +318,9 @@ fn a_full_server_ends_it() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn refused_keys_are_named_and_the_rest_arrives() {
-    let Some(server) = Server::redis(&[]) else { return };
+    let server = Server::redis(&[]);
     let rule = ["ACL", "SETUSER", "ann", "on", ">secret", "~mine:*", "+@all"];
     run(&mut server.connect(), &rule);
     let file = file_at(

@@ -1,5 +1,6 @@
 //! Append-only files of redis-server: the import has what Redis would load.
 
+use headcount_needs::needs;
 use std::fs;
 use std::path::PathBuf;
 
@@ -12,11 +13,11 @@ use crate::support::{Server, eventually, print};
 
 /// Starts a redis-server with an append-only file, whose base has some keys and is followed by
 /// further changes.
-fn with_log(flags: &[&str]) -> Option<Original> {
+fn with_log(flags: &[&str]) -> Original {
     // Under `everysec`, Redis answers up to two seconds before it writes to a file that is being
     // synchronised.
     let log = ["--appendonly", "yes", "--appendfsync", "always"];
-    let original = Original::start(&[&log, flags].concat())?;
+    let original = Original::start(&[&log, flags].concat());
     let mut client = original.server.connect();
     for command in [
         "SET count 5",
@@ -64,7 +65,7 @@ fn with_log(flags: &[&str]) -> Option<Original> {
     run(&mut client, &["FUNCTION", "LOAD", library]);
     // The key has expired by the time at which the file is imported.
     eventually("it expires", || say(&mut client, "EXISTS gone") == "(integer) 0");
-    Some(original)
+    original
 }
 
 fn say(client: &mut Client, command: &str) -> String {
@@ -109,9 +110,10 @@ fn parts(original: &Original, ending: &str) -> Vec<PathBuf> {
 }
 
 #[test]
+#[needs("redis-server")]
 fn a_folder_with_a_base_and_what_came_after_it() {
     for flags in [&["--aof-timestamp-enabled", "yes"][..], &["--aof-use-rdb-preamble", "no"]] {
-        let Some(original) = with_log(flags) else { return };
+        let original = with_log(flags);
         let server = Server::headcount(&[]);
         // Importing the log twice has the same result as importing it once.
         for _ in 0..2 {
@@ -124,8 +126,9 @@ fn a_folder_with_a_base_and_what_came_after_it() {
 }
 
 #[test]
+#[needs("redis-server")]
 fn one_file_that_begins_with_an_rdb_file() {
-    let Some(original) = with_log(&[]) else { return };
+    let original = with_log(&[]);
     // Redis removes the files of earlier rewrites in the background, so there may be several.
     let last = |ending| parts(&original, ending).pop().expect("a file");
     let (base, log) = (last(".base.rdb"), last(".incr.aof"));

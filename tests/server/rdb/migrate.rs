@@ -1,6 +1,7 @@
 //! Headcount imports the data that Redis has left in the directory, at its first start only
 //! (docs/migrate.md).
 
+use headcount_needs::needs;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -49,23 +50,23 @@ fn fill(client: &mut Client) {
     run(client, &["FUNCTION", "LOAD", library]);
 }
 
-/// Fills a redis-server in this directory, stops it, and returns the digest of its data. Returns
-/// `None` if no redis-server is installed.
-fn left_by_redis(folder: &TempDir, flags: &[&str]) -> Option<String> {
-    let redis = Server::redis(&[&["--dir", name(folder), "--save", "3600 1"], flags].concat())?;
+/// Fills a redis-server in this directory, stops it, and returns the digest of its data.
+fn left_by_redis(folder: &TempDir, flags: &[&str]) -> String {
+    let redis = Server::redis(&[&["--dir", name(folder), "--save", "3600 1"], flags].concat());
     let mut client = redis.connect();
     fill(&mut client);
     let digest = show(&mut client, &["DEBUG", "DIGEST"]);
     redis.signal(Signal::TERM);
-    Some(digest)
+    digest
 }
 
 #[test]
+#[needs("redis-server")]
 fn only_the_first_start_imports_the_data_of_redis() {
     // Once with snapshots alone, as in Redis's default configuration, and once with a log.
     for flags in [&["--appendonly", "no", "--save", "3600 1"][..], &["--appendonly", "yes"]] {
         let folder = TempDir::new().expect("a folder");
-        let Some(digest) = left_by_redis(&folder, flags) else { return };
+        let digest = left_by_redis(&folder, flags);
         let server = start(&folder, flags);
         let mut client = server.connect();
         assert_eq!(show(&mut client, &["DEBUG", "DIGEST"]), digest, "{flags:?}");
@@ -87,9 +88,10 @@ fn only_the_first_start_imports_the_data_of_redis() {
 
 /// Like Redis, a server that saves nothing reads dump.rdb again at every start.
 #[test]
+#[needs("redis-server")]
 fn a_server_without_persistence_imports_at_every_start() {
     let folder = TempDir::new().expect("a folder");
-    let Some(digest) = left_by_redis(&folder, &[]) else { return };
+    let digest = left_by_redis(&folder, &[]);
     for _ in 0..2 {
         let server = start(&folder, &["--appendonly", "no", "--save", ""]);
         let mut client = server.connect();

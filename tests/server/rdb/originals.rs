@@ -1,6 +1,7 @@
 //! Files of the installed redis-server with every encoding that it writes. What the reader returns
 //! must match the server's replies.
 
+use headcount_needs::needs;
 use std::fs;
 
 use headcount_client::{Client, Reply};
@@ -15,20 +16,19 @@ pub struct Original {
 }
 
 impl Original {
-    /// Starts redis-server and fills it with every encoding, or returns `None` if it is not
-    /// installed.
-    pub fn with_every_encoding(flags: &[&str]) -> Option<Original> {
-        let original = Original::start(flags)?;
+    /// Starts redis-server and fills it with every encoding.
+    pub fn with_every_encoding(flags: &[&str]) -> Original {
+        let original = Original::start(flags);
         let mut client = original.server.connect();
         fill(&mut client);
         original.save();
-        Some(original)
+        original
     }
 
-    pub fn start(flags: &[&str]) -> Option<Original> {
-        let server = Server::redis(flags)?;
+    pub fn start(flags: &[&str]) -> Original {
+        let server = Server::redis(flags);
         let file = server.path("dump.rdb");
-        Some(Original { server, file })
+        Original { server, file }
     }
 
     pub fn save(&self) {
@@ -260,7 +260,7 @@ pub fn holds(server: &Server, contents: &Contents, of: impl Fn(&Value) -> bool) 
 }
 
 fn is_read_right(flags: &[&str]) {
-    let Some(original) = Original::with_every_encoding(flags) else { return };
+    let original = Original::with_every_encoding(flags);
     let file = fs::read(&original.file).expect("a file");
     let read = contents(&file).expect("a good file");
     let mut client = original.server.connect();
@@ -276,11 +276,13 @@ fn is_read_right(flags: &[&str]) {
 }
 
 #[test]
+#[needs("redis-server")]
 fn every_encoding_is_read() {
     is_read_right(&[]);
 }
 
 #[test]
+#[needs("redis-server")]
 fn every_encoding_is_read_uncompressed_and_without_checksum() {
     is_read_right(&["--rdbcompression", "no", "--rdbchecksum", "no"]);
 }
