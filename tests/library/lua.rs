@@ -1,4 +1,4 @@
-//! The Lua interpreter in `lua` and the sandbox around it. The vulnerabilities were found in Redis
+//! The Lua interpreter and the sandbox around it. The vulnerabilities were found in Redis
 //! and Valkey, which have copies of Lua 5.1 too.
 
 use headcount_resp::{Protocol, Span};
