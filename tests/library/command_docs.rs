@@ -2,7 +2,8 @@
 //! redis-server 7.0.15.
 //!
 //! The fixture has one line with the name of each command and subcommand, and indented below it the
-//! key specifications, arguments and changes.
+//! key specifications, arguments, and the versions that changed or deprecated it. Sentences are not
+//! compared, because ours are our own.
 
 mod differences;
 
@@ -38,15 +39,22 @@ fn ours(entry: &Entry) -> BTreeSet<String> {
     let arguments = arguments(entry);
     let arguments = arguments.iter().map(|argument| format!("argument {}", show(argument)));
     let changes = facts::all(name, "changed");
-    let changes = changes.iter().map(|(version, change)| format!("change {version} {change}"));
+    let changes = changes.iter().map(|(version, _)| format!("change {version}"));
     let deprecation = facts::all(name, "deprecated")
         .into_iter()
-        .flat_map(|(since, by)| ["flag deprecated".to_owned(), format!("deprecated {since} {by}")]);
+        .flat_map(|(since, by)| ["flag deprecated".to_owned(), show_deprecation(since, by)]);
     let mut facts: BTreeSet<_> = keys.chain(arguments).chain(changes).chain(deprecation).collect();
     if ["debug", "pfdebug", "pfselftest", "restore-asking"].contains(&name.as_str()) {
         facts.insert("flag syscmd".to_owned());
     }
     facts
+}
+
+/// Shows the version and, sorted, the commands and options that the replacement names.
+fn show_deprecation(since: &str, replacement: &str) -> String {
+    let names = replacement.split(|char: char| !char.is_ascii_uppercase());
+    let names: BTreeSet<_> = names.filter(|name| !name.is_empty()).collect();
+    names.iter().fold(format!("deprecated {since}"), |shown, name| format!("{shown} {name}"))
 }
 
 fn show_keys(spec: &KeySpec) -> String {

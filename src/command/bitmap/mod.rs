@@ -28,7 +28,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READ,
         since: "2.6.0",
-        summary: "Counts the number of set bits (population counting) in a string.",
+        summary: "Replies with how many bits of a string, or of a part of it, are 1.",
         complexity: "O(N)",
         syntax: "key [start end [BYTE | BIT]]",
         run: count::bitcount,
@@ -41,8 +41,8 @@ pub const ROWS: &[Command] = &[
         keys: FIELDS,
         access: Some(field::access),
         since: "3.2.0",
-        summary: "Performs arbitrary bitfield integer operations on strings.",
-        complexity: "O(1) for each subcommand specified",
+        summary: "Reads, writes and increments integers of any width at bit offsets in a string.",
+        complexity: "O(1) per operation",
         syntax: "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | \
             INCRBY encoding offset increment> [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] \
             <SET encoding offset value | INCRBY encoding offset increment> ...]]",
@@ -55,8 +55,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY.or(Flags::FAST),
         keys: READ,
         since: "6.0.0",
-        summary: "Performs arbitrary read-only bitfield integer operations on strings.",
-        complexity: "O(1) for each subcommand specified",
+        summary: "Reads integers of any width at bit offsets in a string.",
+        complexity: "O(1) per operation",
         syntax: "key [GET encoding offset [GET encoding offset ...]]",
         run: field::bitfield_ro,
         ..BASE
@@ -67,7 +67,7 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: COMBINED,
         since: "2.6.0",
-        summary: "Performs bitwise operations on multiple strings, and stores the result.",
+        summary: "Combines strings bit by bit into a destination key.",
         complexity: "O(N)",
         syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
         run: operation::bitop,
@@ -79,7 +79,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READ,
         since: "2.8.7",
-        summary: "Finds the first set (1) or clear (0) bit in a string.",
+        summary: "Replies with the offset of the first bit that has the given value.",
         complexity: "O(N)",
         syntax: "key bit [start [end [BYTE | BIT]]]",
         run: count::bitpos,
@@ -91,7 +91,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY.or(Flags::FAST),
         keys: READ,
         since: "2.2.0",
-        summary: "Returns a bit value by offset.",
+        summary: "Reads one bit of a string.",
         syntax: "key offset",
         run: bit::getbit,
         ..BASE
@@ -102,8 +102,7 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: UPDATED,
         since: "2.2.0",
-        summary: "Sets or clears the bit at offset of the string value. Creates the key if it doesn't \
-            exist.",
+        summary: "Writes one bit of a string, which grows as needed, and replies with the old bit.",
         syntax: "key offset value",
         run: bit::setbit,
         ..BASE

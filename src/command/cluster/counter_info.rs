@@ -16,9 +16,9 @@ pub const COUNTER_INFO: Command = Command {
     keys: &[KeySpec::first(&["RO", "access"])],
     route: Route::ByKey,
     since: "headcount 0.1",
-    summary: "Returns the value of a counter or hash field, the contribution of each node, and what \
-              each peer has not yet confirmed. Of a limit, returns who has taken what.",
-    complexity: "O(N) where N is the number of nodes; of a field, that of the hash's fields",
+    summary: "Shows a counter or hash field with the contribution of each node and what each peer \
+              has not yet confirmed. For a limit, shows who has taken what.",
+    complexity: "O(N) for N nodes; for a field, O(N) for N fields in the hash",
     syntax: "key [field]",
     run: counter_info,
     ..BASE

@@ -10,7 +10,7 @@ pub const MYID: Command = Command {
     name: "myid",
     arity: 2,
     flags: ALWAYS,
-    summary: "Returns the ID of a node.",
+    summary: "Replies with this node's ID.",
     run: myid,
     ..BASE
 };
@@ -18,7 +18,7 @@ pub const MYID: Command = Command {
 pub const MYSHARDID: Command = Command {
     name: "myshardid",
     since: "7.2.0",
-    summary: "Returns the shard ID of a node.",
+    summary: "Replies with the ID of this node's shard.",
     run: myshardid,
     ..MYID
 };

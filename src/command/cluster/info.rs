@@ -11,7 +11,7 @@ pub const INFO: Command = Command {
     name: "info",
     arity: 2,
     flags: ALWAYS,
-    summary: "Returns information about the state of a node.",
+    summary: "Reports the health and size of the cluster as this node sees it.",
     tips: &["nondeterministic_output"],
     run: info,
     ..BASE

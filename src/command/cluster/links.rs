@@ -11,8 +11,8 @@ pub const LINKS: Command = Command {
     arity: 2,
     flags: Flags::STALE,
     since: "7.0.0",
-    summary: "Returns a list of all TCP links to and from peer nodes.",
-    complexity: "O(N) where N is the total number of Cluster nodes",
+    summary: "Lists this node's connections to its peers.",
+    complexity: "O(N) for N nodes",
     tips: &["nondeterministic_output"],
     run: links,
     ..BASE
@@ -22,8 +22,8 @@ pub const COUNT_FAILURE_REPORTS: Command = Command {
     name: "count-failure-reports",
     arity: 3,
     flags: ADMINISTRATION,
-    summary: "Returns the number of active failure reports active for a node.",
-    complexity: "O(N) where N is the number of failure reports",
+    summary: "Replies with how many reports say that a node has failed.",
+    complexity: "O(N) for N reports",
     syntax: "node-id",
     tips: &["nondeterministic_output"],
     run: count_failure_reports,
@@ -35,8 +35,8 @@ pub const REPLICAS: Command = Command {
     arity: 3,
     flags: ADMINISTRATION,
     since: "5.0.0",
-    summary: "Lists the replica nodes of a master node.",
-    complexity: "O(N) where N is the number of replicas.",
+    summary: "Lists the nodes that clients are shown as replicas of a node.",
+    complexity: "O(N) for N replicas",
     syntax: "node-id",
     tips: &["nondeterministic_output"],
     run: replicas,
@@ -46,7 +46,7 @@ pub const REPLICAS: Command = Command {
 pub const SLAVES: Command = Command {
     name: "slaves",
     since: "3.0.0",
-    summary: "Lists the replica nodes of a master node.",
+    summary: "Lists the nodes that clients are shown as replicas of a node.",
     tips: &["nondeterministic_output"],
     ..REPLICAS
 };

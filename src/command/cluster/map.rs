@@ -10,8 +10,8 @@ pub const SLOTS: Command = Command {
     name: "slots",
     arity: 2,
     flags: ALWAYS,
-    summary: "Returns the mapping of cluster slots to nodes.",
-    complexity: "O(N) where N is the total number of Cluster nodes",
+    summary: "Lists the ranges of slots, each with the nodes that serve it.",
+    complexity: "O(N) for N nodes",
     tips: &["nondeterministic_output"],
     run: slots,
     ..BASE
@@ -20,8 +20,8 @@ pub const SLOTS: Command = Command {
 pub const SHARDS: Command = Command {
     name: "shards",
     since: "7.0.0",
-    summary: "Returns the mapping of cluster slots to shards.",
-    complexity: "O(N) where N is the total number of cluster nodes",
+    summary: "Lists the shards, each with its slots and nodes.",
+    complexity: "O(N) for N nodes",
     tips: &["nondeterministic_output"],
     run: reply_shards,
     ..SLOTS

@@ -13,7 +13,7 @@ pub const MEET: Command = Command {
     name: "meet",
     arity: -4,
     flags: ADMINISTRATION.or(Flags::NO_ASYNC_LOADING),
-    summary: "Forces a node to handshake with another node.",
+    summary: "Introduces this node to the node at an address, so that both are in one cluster.",
     syntax: "ip port [cluster-bus-port]",
     run: meet,
     ..BASE
@@ -23,7 +23,7 @@ pub const FORGET: Command = Command {
     name: "forget",
     arity: 3,
     flags: ADMINISTRATION.or(Flags::NO_ASYNC_LOADING),
-    summary: "Removes a node from the nodes table.",
+    summary: "Takes a node out of the cluster.",
     syntax: "node-id",
     run: forget,
     ..BASE
@@ -33,8 +33,8 @@ pub const RESET: Command = Command {
     name: "reset",
     arity: -2,
     flags: ADMINISTRATION.or(Flags::NOSCRIPT),
-    summary: "Resets a node.",
-    complexity: "O(N) where N is the number of known nodes",
+    summary: "Makes a node without keys leave its cluster.",
+    complexity: "O(N) for N nodes",
     syntax: "[HARD | SOFT]",
     run: reset,
     ..BASE

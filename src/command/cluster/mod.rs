@@ -29,8 +29,8 @@ pub const ROWS: &[Command] = &[
 const CLUSTER: Command = Command {
     name: "cluster",
     since: "3.0.0",
-    summary: "A container for Redis Cluster commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that inspect and change the cluster.",
+    complexity: "See each subcommand",
     subcommands: &[
         moves::CANCELSLOTMIGRATIONS,
         links::COUNT_FAILURE_REPORTS,

@@ -18,7 +18,7 @@ pub const MIGRATESLOTS: Command = Command {
     flags: ADMINISTRATION,
     since: "9.0.0",
     summary: "Moves slots to the group of a node.",
-    complexity: "O(N) where N is the total number of slots",
+    complexity: "O(N) for N slots",
     syntax: "<SLOTSRANGE start end [start end ...] NODE node-id [SLOTSRANGE start end [start end ...] \
              NODE node-id ...]>",
     run: migrate,
@@ -29,7 +29,7 @@ pub const GETSLOTMIGRATIONS: Command = Command {
     name: "getslotmigrations",
     arity: 2,
     summary: "Returns the latest moves of slots.",
-    complexity: "O(N) where N is the number of moves",
+    complexity: "O(N) for N moves",
     syntax: "",
     run: list,
     ..MIGRATESLOTS

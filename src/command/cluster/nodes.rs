@@ -10,8 +10,8 @@ pub const NODES: Command = Command {
     name: "nodes",
     arity: 2,
     flags: ALWAYS,
-    summary: "Returns the cluster configuration for a node.",
-    complexity: "O(N) where N is the total number of Cluster nodes",
+    summary: "Describes every known node in one line of text.",
+    complexity: "O(N) for N nodes",
     tips: &["nondeterministic_output"],
     run: nodes,
     ..BASE

@@ -11,22 +11,19 @@ pub const READONLY: Command = Command {
     arity: 1,
     flags: Flags::LOADING.or(Flags::STALE).or(Flags::FAST),
     reach: Reach::Keys,
-    summary: "Enables read-only queries for a connection to a Redis Cluster replica node.",
+    summary: "Declares that this connection wants to read from replicas too.",
     categories: &["connection"],
     run: reply_ok,
     ..BASE
 };
 
-pub const READWRITE: Command = Command {
-    name: "readwrite",
-    summary: "Enables read-write queries for a connection to a Redis Cluster replica node.",
-    ..READONLY
-};
+pub const READWRITE: Command =
+    Command { name: "readwrite", summary: "Undoes READONLY.", ..READONLY };
 
 pub const ASKING: Command = Command {
     name: "asking",
     flags: Flags::FAST,
-    summary: "Signals that a cluster client is following an -ASK redirect.",
+    summary: "Announces that the next command was redirected here by an ASK error.",
     ..READONLY
 };
 

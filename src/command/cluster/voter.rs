@@ -16,7 +16,7 @@ pub const VOTER: Command = Command {
     flags: ADMINISTRATION.or(Flags::NOSCRIPT).or(Flags::NO_MULTI),
     since: "0.1.0",
     summary: "Lists, adds or removes the voters for linearizable keys.",
-    complexity: "O(N) where N is the number of linearizable keys",
+    complexity: "O(N) for N linearizable keys",
     syntax: "LIST | ADD host:port | REMOVE host:port | REMOVE voter-id",
     run: voter,
     ..BASE

@@ -15,7 +15,7 @@ pub const HELLO: Command = Command {
     arity: -1,
     flags: HANDSHAKE_FLAGS,
     since: "6.0.0",
-    summary: "Handshakes with the Redis server.",
+    summary: "Selects the protocol version, optionally logs in, and describes the server.",
     syntax: "[protover [AUTH username password] [SETNAME clientname]]",
     redact: Some(hide_password),
     run: hello,

@@ -31,7 +31,7 @@ const PING: Command = Command {
     arity: -1,
     flags: Flags::FAST.or(Flags::FOR_SUBSCRIBERS).or(Flags::CHECKS_DISK),
     since: "1.0.0",
-    summary: "Returns the server's liveliness response.",
+    summary: "Replies with PONG, or with its argument.",
     syntax: "[message]",
     tips: &["request_policy:all_shards", "response_policy:all_succeeded"],
     run: ping,
@@ -43,7 +43,7 @@ const ECHO: Command = Command {
     arity: 2,
     flags: Flags::LOADING.or(Flags::STALE).or(Flags::FAST),
     since: "1.0.0",
-    summary: "Returns the given string.",
+    summary: "Replies with its argument.",
     syntax: "message",
     run: echo,
     ..BASE
@@ -54,7 +54,7 @@ const QUIT: Command = Command {
     arity: -1,
     flags: LEAVES,
     since: "1.0.0",
-    summary: "Closes the connection.",
+    summary: "Replies with OK and disconnects.",
     run: quit,
     ..BASE
 };
@@ -64,7 +64,7 @@ const RESET: Command = Command {
     arity: 1,
     flags: LEAVES,
     since: "6.2.0",
-    summary: "Resets the connection.",
+    summary: "Puts this connection back into the state of a new one.",
     run: reset,
     ..BASE
 };

@@ -15,7 +15,7 @@ const MANY_CONDITIONS: CommandError = CommandError::fixed("ERR Multiple conditio
 
 pub const HEXPIRE: Command = Command {
     name: "hexpire",
-    summary: "Set expiry for hash field using relative time to expire (seconds)",
+    summary: "Makes hash fields expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hexpire", TimeOption::EX),
     ..SETS_DEADLINE
@@ -23,7 +23,7 @@ pub const HEXPIRE: Command = Command {
 
 pub const HPEXPIRE: Command = Command {
     name: "hpexpire",
-    summary: "Set expiry for hash field using relative time to expire (milliseconds)",
+    summary: "Makes hash fields expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hpexpire", TimeOption::PX),
     ..SETS_DEADLINE
@@ -31,7 +31,7 @@ pub const HPEXPIRE: Command = Command {
 
 pub const HEXPIREAT: Command = Command {
     name: "hexpireat",
-    summary: "Set expiry for hash field using an absolute Unix timestamp (seconds)",
+    summary: "Makes hash fields expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hexpireat", TimeOption::EXAT),
     ..SETS_DEADLINE
@@ -39,7 +39,7 @@ pub const HEXPIREAT: Command = Command {
 
 pub const HPEXPIREAT: Command = Command {
     name: "hpexpireat",
-    summary: "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
+    summary: "Makes hash fields expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hpexpireat", TimeOption::PXAT),
     ..SETS_DEADLINE
@@ -51,13 +51,13 @@ const SETS_DEADLINE: Command = Command {
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
     keys: UPDATES,
     since: "7.4.0",
-    complexity: "O(N) where N is the number of specified fields",
+    complexity: "O(N) for N given fields",
     ..READ
 };
 
 pub const HTTL: Command = Command {
     name: "httl",
-    summary: "Returns the TTL in seconds of a hash field.",
+    summary: "Replies with the seconds that hash fields have left to live.",
     tips: &["nondeterministic_output"],
     run: |call| times(call, TimeOption::EX),
     ..ASKS
@@ -65,7 +65,7 @@ pub const HTTL: Command = Command {
 
 pub const HPTTL: Command = Command {
     name: "hpttl",
-    summary: "Returns the TTL in milliseconds of a hash field.",
+    summary: "Replies with the milliseconds that hash fields have left to live.",
     tips: &["nondeterministic_output"],
     run: |call| times(call, TimeOption::PX),
     ..ASKS
@@ -73,14 +73,14 @@ pub const HPTTL: Command = Command {
 
 pub const HEXPIRETIME: Command = Command {
     name: "hexpiretime",
-    summary: "Returns the expiration time of a hash field as a Unix timestamp, in seconds.",
+    summary: "Replies with the Unix times in seconds at which hash fields expire.",
     run: |call| times(call, TimeOption::EXAT),
     ..ASKS
 };
 
 pub const HPEXPIRETIME: Command = Command {
     name: "hpexpiretime",
-    summary: "Returns the expiration time of a hash field as a Unix timestamp, in msec.",
+    summary: "Replies with the Unix times in milliseconds at which hash fields expire.",
     run: |call| times(call, TimeOption::PXAT),
     ..ASKS
 };
@@ -89,7 +89,7 @@ pub const HPERSIST: Command = Command {
     name: "hpersist",
     flags: Flags::WRITE.or(Flags::FAST),
     keys: UPDATES,
-    summary: "Removes the expiration time for each specified field",
+    summary: "Cancels the expiry of hash fields.",
     run: hpersist,
     ..ASKS
 };
@@ -98,7 +98,7 @@ pub const HPERSIST: Command = Command {
 const ASKS: Command = Command {
     arity: -5,
     since: "7.4.0",
-    complexity: "O(N) where N is the number of specified fields",
+    complexity: "O(N) for N given fields",
     syntax: "key FIELDS numfields field [field ...]",
     ..READ_FAST
 };

@@ -12,9 +12,8 @@ pub const HSETEX: Command = Command {
     arity: -6,
     keys: INSERTS,
     since: "8.0.0",
-    summary: "Set the value of one or more fields of a given hash key, and optionally set their \
-        expiration.",
-    complexity: "O(N) where N is the number of fields being set.",
+    summary: "Writes hash fields together with their expiry time.",
+    complexity: "O(N) for N given fields",
     syntax: "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
         unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
     run: hsetex,
@@ -27,9 +26,8 @@ pub const HGETEX: Command = Command {
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec::first(&["RW", "access", "update"])],
     since: "8.0.0",
-    summary: "Get the value of one or more fields of a given hash key, and optionally set their \
-        expiration.",
-    complexity: "O(N) where N is the number of specified fields",
+    summary: "Reads hash fields, and can change or cancel their expiry.",
+    complexity: "O(N) for N given fields",
     syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
         unix-time-milliseconds | PERSIST] FIELDS numfields field [field ...]",
     run: hgetex,
@@ -42,8 +40,8 @@ pub const HGETDEL: Command = Command {
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec::first(&["RW", "access", "delete"])],
     since: "8.0.0",
-    summary: "Returns the value of a field and deletes it from the hash.",
-    complexity: "O(N) where N is the number of specified fields",
+    summary: "Reads hash fields and removes them.",
+    complexity: "O(N) for N given fields",
     syntax: "key FIELDS numfields field [field ...]",
     run: hgetdel,
     ..READ

@@ -44,9 +44,8 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hset",
         arity: -4,
-        summary: "Creates or modifies the value of a field in a hash.",
-        complexity: "O(1) for each field/value pair added, so O(N) to add N field/value pairs when the \
-            command is called with multiple field/value pairs.",
+        summary: "Writes hash fields, and replies with how many of them are new.",
+        complexity: "O(N) for N given fields",
         syntax: "key field value [field value ...]",
         run: edit::hset,
         ..GROW
@@ -54,8 +53,8 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hmset",
         arity: -4,
-        summary: "Sets the values of multiple fields.",
-        complexity: "O(N) where N is the number of fields being set.",
+        summary: "Writes hash fields like HSET, but replies with OK.",
+        complexity: "O(N) for N given fields",
         syntax: "key field value [field value ...]",
         run: edit::hmset,
         ..GROW
@@ -64,7 +63,7 @@ pub const ROWS: &[Command] = &[
         name: "hsetnx",
         arity: 4,
         keys: INSERTS,
-        summary: "Sets the value of a field in a hash only when the field doesn't exist.",
+        summary: "Writes a hash field unless it exists.",
         syntax: "key field value",
         run: edit::hsetnx,
         ..GROW
@@ -72,9 +71,8 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hdel",
         arity: -3,
-        summary: "Deletes one or more fields and their values from a hash. Deletes the hash if no \
-            fields remain.",
-        complexity: "O(N) where N is the number of fields to be removed.",
+        summary: "Removes hash fields. The key disappears with its last field.",
+        complexity: "O(N) for N given fields",
         syntax: "key field [field ...]",
         run: edit::hdel,
         ..SHRINK
@@ -82,7 +80,7 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hget",
         arity: 3,
-        summary: "Returns the value of a field in a hash.",
+        summary: "Reads one hash field.",
         syntax: "key field",
         run: read::hget,
         ..READ_FAST
@@ -90,32 +88,32 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hmget",
         arity: -3,
-        summary: "Returns the values of all fields in a hash.",
-        complexity: "O(N) where N is the number of fields being requested.",
+        summary: "Reads several hash fields.",
+        complexity: "O(N) for N given fields",
         syntax: "key field [field ...]",
         run: read::hmget,
         ..READ_FAST
     },
     Command {
         name: "hgetall",
-        summary: "Returns all fields and values in a hash.",
-        complexity: "O(N) where N is the size of the hash.",
+        summary: "Reads a whole hash.",
+        complexity: "O(N) for N fields in the hash",
         tips: &["nondeterministic_output_order"],
         run: read::hgetall,
         ..READ
     },
     Command {
         name: "hkeys",
-        summary: "Returns all fields in a hash.",
-        complexity: "O(N) where N is the size of the hash.",
+        summary: "Lists the names of a hash's fields.",
+        complexity: "O(N) for N fields in the hash",
         tips: &["nondeterministic_output_order"],
         run: read::hkeys,
         ..READ
     },
     Command {
         name: "hvals",
-        summary: "Returns all values in a hash.",
-        complexity: "O(N) where N is the size of the hash.",
+        summary: "Lists the values of a hash's fields.",
+        complexity: "O(N) for N fields in the hash",
         tips: &["nondeterministic_output_order"],
         run: read::hvals,
         ..READ
@@ -123,7 +121,7 @@ pub const ROWS: &[Command] = &[
     Command {
         name: "hlen",
         keys: LOOKS,
-        summary: "Returns the number of fields in a hash.",
+        summary: "Counts the fields of a hash.",
         run: read::hlen,
         ..READ_FAST
     },
@@ -131,7 +129,7 @@ pub const ROWS: &[Command] = &[
         name: "hexists",
         arity: 3,
         keys: LOOKS,
-        summary: "Determines whether a field exists in a hash.",
+        summary: "Replies with 1 if a hash has the field, otherwise with 0.",
         syntax: "key field",
         run: read::hexists,
         ..READ_FAST
@@ -141,7 +139,7 @@ pub const ROWS: &[Command] = &[
         arity: 3,
         keys: LOOKS,
         since: "3.2.0",
-        summary: "Returns the length of the value of a field.",
+        summary: "Replies with the size of a hash field's value in bytes.",
         syntax: "key field",
         run: read::hstrlen,
         ..READ_FAST
@@ -150,8 +148,7 @@ pub const ROWS: &[Command] = &[
         name: "hincrby",
         arity: 4,
         keys: COUNTS,
-        summary: "Increments the integer value of a field in a hash by a number. Uses 0 as initial \
-            value if the field doesn't exist.",
+        summary: "Adds an integer to a hash field. A missing field counts as 0.",
         syntax: "key field increment",
         run: count::hincrby,
         ..GROW
@@ -161,8 +158,7 @@ pub const ROWS: &[Command] = &[
         arity: 4,
         keys: COUNTS,
         since: "2.6.0",
-        summary: "Increments the floating point value of a field by a number. Uses 0 as initial value \
-            if the field doesn't exist.",
+        summary: "Adds a decimal number to a hash field. A missing field counts as 0.",
         syntax: "key field increment",
         run: count::hincrbyfloat,
         ..GROW
@@ -171,8 +167,8 @@ pub const ROWS: &[Command] = &[
         name: "hrandfield",
         arity: -2,
         since: "6.2.0",
-        summary: "Returns one or more random fields from a hash.",
-        complexity: "O(N) where N is the number of fields returned",
+        summary: "Picks fields of a hash at random.",
+        complexity: "O(N) for N fields in the reply",
         syntax: "key [count [WITHVALUES]]",
         tips: &["nondeterministic_output"],
         run: random::hrandfield,
@@ -182,10 +178,8 @@ pub const ROWS: &[Command] = &[
         name: "hscan",
         arity: -3,
         since: "2.8.0",
-        summary: "Iterates over fields and values of a hash.",
-        complexity: "O(1) for every call. O(N) for a complete iteration, including enough command \
-            calls for the cursor to return back to 0. N is the number of elements inside the \
-            collection.",
+        summary: "Reads a hash in pages, by a cursor.",
+        complexity: "O(1) per page, O(N) for all N elements",
         syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
         tips: &["nondeterministic_output"],
         run: scan::hscan,

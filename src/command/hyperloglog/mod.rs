@@ -26,8 +26,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: ADDED,
         since: "2.8.9",
-        summary: "Adds elements to a HyperLogLog key. Creates the key if it doesn't exist.",
-        complexity: "O(1) to add every element.",
+        summary: "Records elements in a HyperLogLog, starting a new one if needed.",
+        complexity: "O(1) per element",
         syntax: "key [element [element ...]]",
         run: add::pfadd,
         ..BASE
@@ -38,10 +38,9 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY.or(Flags::MAY_WRITE),
         keys: COUNTED,
         since: "2.8.9",
-        summary: "Returns the approximated cardinality of the set(s) observed by the HyperLogLog key(s).",
-        complexity: "O(1) with a very small average constant time when called with a single key. O(N) \
-            with N being the number of keys, and much bigger constant times, when called with multiple \
-            keys.",
+        summary: "Estimates how many distinct elements one or several HyperLogLogs have recorded \
+                  together.",
+        complexity: "O(1) for one key; O(N) for N keys, with a much larger constant",
         syntax: "key [key ...]",
         run: count::pfcount,
         ..BASE
@@ -52,7 +51,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::ADMIN).or(Flags::INTERNAL),
         keys: LOOKED_AT,
         since: "2.8.9",
-        summary: "Internal commands for debugging HyperLogLog values.",
+        summary: "Shows or converts the representation of a HyperLogLog, for tests.",
         complexity: "N/A",
         syntax: "subcommand key",
         run: debug::pfdebug,
@@ -64,8 +63,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: MERGED,
         since: "2.8.9",
-        summary: "Merges one or more HyperLogLog values into a single key.",
-        complexity: "O(N) to merge N HyperLogLogs, but with high constant times.",
+        summary: "Adds what the source HyperLogLogs have recorded to the destination.",
+        complexity: "O(N) for N keys, with a large constant",
         syntax: "destkey [sourcekey [sourcekey ...]]",
         run: add::pfmerge,
         ..BASE
@@ -75,7 +74,7 @@ pub const ROWS: &[Command] = &[
         arity: 1,
         flags: Flags::ADMIN.or(Flags::INTERNAL),
         since: "2.8.9",
-        summary: "An internal command for testing HyperLogLog values.",
+        summary: "Checks the implementation of HyperLogLog, for tests.",
         complexity: "N/A",
         run: debug::pfselftest,
         route: Route::Local,

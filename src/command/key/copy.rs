@@ -19,8 +19,8 @@ pub const COPY: Command = Command {
     ],
     reach: Reach::Databases,
     since: "6.2.0",
-    summary: "Copies the value of a key to a new key.",
-    complexity: "O(N) worst case for collections, where N is the number of nested items. O(1) for string values.",
+    summary: "Duplicates a key under another name, optionally in another database.",
+    complexity: "O(1) for a string, O(N) for a collection of N elements",
     syntax: "source destination [DB destination-db] [REPLACE]",
     run: copy,
     ..Command::routed(Route::ByKey)
@@ -33,7 +33,7 @@ pub const MOVE: Command = Command {
     keys: &[KeySpec { place: FIRST, access: &["RW", "access", "update"] }],
     reach: Reach::Databases,
     since: "1.0.0",
-    summary: "Moves a key to another database.",
+    summary: "Transfers a key from the selected database to the given one.",
     syntax: "key db",
     run: move_key,
     ..Command::routed(Route::ByKey)

@@ -11,7 +11,7 @@ pub const EXPIRE: Command = Command {
     name: "expire",
     linearizable: Some(linearizable::expire),
     since: "1.0.0",
-    summary: "Sets the expiration time of a key in seconds.",
+    summary: "Makes a key expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "expire", TimeOption::EX),
     ..SETS_DEADLINE
@@ -21,7 +21,7 @@ pub const PEXPIRE: Command = Command {
     name: "pexpire",
     linearizable: Some(linearizable::pexpire),
     since: "2.6.0",
-    summary: "Sets the expiration time of a key in milliseconds.",
+    summary: "Makes a key expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "pexpire", TimeOption::PX),
     ..SETS_DEADLINE
@@ -30,7 +30,7 @@ pub const PEXPIRE: Command = Command {
 pub const EXPIREAT: Command = Command {
     name: "expireat",
     since: "1.2.0",
-    summary: "Sets the expiration time of a key to a Unix timestamp.",
+    summary: "Makes a key expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "expireat", TimeOption::EXAT),
     ..SETS_DEADLINE
@@ -39,7 +39,7 @@ pub const EXPIREAT: Command = Command {
 pub const PEXPIREAT: Command = Command {
     name: "pexpireat",
     since: "2.6.0",
-    summary: "Sets the expiration time of a key to a Unix milliseconds timestamp.",
+    summary: "Makes a key expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "pexpireat", TimeOption::PXAT),
     ..SETS_DEADLINE

@@ -10,15 +10,15 @@ use crate::{Args, Call, CommandError};
 pub const MEMORY: Command = Command {
     name: "memory",
     arity: -2,
-    summary: "A container for memory diagnostics commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that report on memory.",
+    complexity: "See each subcommand",
     subcommands: &[DOCTOR, HELP, MALLOC_STATS, PURGE, STATS, USAGE],
     ..LOOKS_AT_SERVER
 };
 
 const DOCTOR: Command = Command {
     name: "doctor",
-    summary: "Outputs a memory problems report.",
+    summary: "Gives advice on the node's memory use, in prose.",
     tips: &["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     run: doctor,
     ..LOOKS_AT_SERVER
@@ -28,7 +28,7 @@ const HELP: Command = Command { since: "4.0.0", group: Group::Server, ..help::HE
 
 const MALLOC_STATS: Command = Command {
     name: "malloc-stats",
-    summary: "Returns the allocator statistics.",
+    summary: "Shows the memory allocator's own report.",
     tips: &["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     run: malloc_stats,
     ..LOOKS_AT_SERVER
@@ -36,8 +36,8 @@ const MALLOC_STATS: Command = Command {
 
 const PURGE: Command = Command {
     name: "purge",
-    summary: "Asks the allocator to release memory.",
-    complexity: "Depends on how much memory is allocated, could be slow",
+    summary: "Gives unused memory back to the operating system where possible.",
+    complexity: "Grows with the allocated memory, and can be slow",
     tips: &["request_policy:all_shards", "response_policy:all_succeeded"],
     run: purge,
     ..LOOKS_AT_SERVER
@@ -46,7 +46,7 @@ const PURGE: Command = Command {
 const STATS: Command = Command {
     name: "stats",
     reach: Reach::Browse,
-    summary: "Returns details about memory usage.",
+    summary: "Breaks the node's memory use down by purpose.",
     tips: &["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     run: stats,
     ..LOOKS_AT_SERVER
@@ -57,8 +57,8 @@ const USAGE: Command = Command {
     arity: -3,
     flags: Flags::READONLY,
     keys: &[KeySpec { place: SECOND, access: &["RO"] }],
-    summary: "Estimates the memory usage of a key.",
-    complexity: "O(N) where N is the number of members of a set.",
+    summary: "Replies with about how many bytes a key and its value occupy.",
+    complexity: "O(N) for a set of N members",
     syntax: "key [SAMPLES count]",
     run: usage,
     route: Route::ByKey,

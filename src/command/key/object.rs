@@ -13,15 +13,15 @@ pub const OBJECT: Command = Command {
     name: "object",
     arity: -2,
     since: "2.2.3",
-    summary: "A container for object introspection commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that report on how a key is stored and used.",
+    complexity: "See each subcommand",
     subcommands: &[ENCODING, FREQ, HELP, IDLETIME, REFCOUNT],
     ..Command::routed(Route::ByKey)
 };
 
 const ENCODING: Command = Command {
     name: "encoding",
-    summary: "Returns the internal encoding of a Redis object.",
+    summary: "Replies with Redis's name for the representation of a key's value.",
     tips: &["nondeterministic_output"],
     run: encoding_of_key,
     ..LOOKS_AT_KEY
@@ -30,7 +30,7 @@ const ENCODING: Command = Command {
 const FREQ: Command = Command {
     name: "freq",
     since: "4.0.0",
-    summary: "Returns the logarithmic access frequency counter of a Redis object.",
+    summary: "Replies with a key's LFU counter, which grows with the logarithm of its use.",
     tips: &["nondeterministic_output"],
     run: freq,
     ..LOOKS_AT_KEY
@@ -38,7 +38,7 @@ const FREQ: Command = Command {
 
 const IDLETIME: Command = Command {
     name: "idletime",
-    summary: "Returns the time since the last access to a Redis object.",
+    summary: "Replies with the seconds for which a key has not been used.",
     tips: &["nondeterministic_output"],
     run: idletime,
     ..LOOKS_AT_KEY
@@ -46,7 +46,7 @@ const IDLETIME: Command = Command {
 
 const REFCOUNT: Command = Command {
     name: "refcount",
-    summary: "Returns the reference count of a value of a key.",
+    summary: "Replies with how many references to a key's value exist.",
     tips: &["nondeterministic_output"],
     run: refcount,
     ..LOOKS_AT_KEY

@@ -14,7 +14,7 @@ pub const RENAME: Command = Command {
         KeySpec { place: SECOND, access: &["OW", "update"] },
     ],
     since: "1.0.0",
-    summary: "Renames a key and overwrites the destination.",
+    summary: "Gives a key a new name, replacing any key of that name.",
     syntax: "key newkey",
     run: rename,
     ..Command::routed(Route::ByKey)
@@ -29,7 +29,7 @@ pub const RENAMENX: Command = Command {
         KeySpec { place: SECOND, access: &["OW", "insert"] },
     ],
     since: "1.0.0",
-    summary: "Renames a key only when the target key name doesn't exist.",
+    summary: "Gives a key a new name unless that name is taken.",
     syntax: "key newkey",
     run: renamenx,
     ..Command::routed(Route::ByKey)

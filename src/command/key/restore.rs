@@ -15,8 +15,8 @@ pub const RESTORE: Command = Command {
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::DANGEROUS),
     keys: &[KeySpec::first(&["OW", "update"])],
     since: "2.6.0",
-    summary: "Creates a key from the serialized representation of a value.",
-    complexity: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the number of objects composing the value and M their average size.",
+    summary: "Stores a value that DUMP has encoded.",
+    complexity: "O(N) for a value of N bytes",
     syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [MERGE] [LOST]",
     run: restore,
     ..Command::routed(Route::ByKey)
@@ -28,7 +28,7 @@ pub const RESTORE_ASKING: Command = Command {
     name: "restore-asking",
     flags: RESTORE.flags.or(Flags::INTERNAL),
     since: "3.0.0",
-    summary: "An internal command for migrating keys in a cluster.",
+    summary: "RESTORE as cluster nodes send it while a slot moves.",
     ..RESTORE
 };
 

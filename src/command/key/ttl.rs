@@ -15,7 +15,7 @@ pub const TTL: Command = Command {
     arity: -2,
     linearizable: Some(linearizable::ttl),
     since: "1.0.0",
-    summary: "Returns the expiration time in seconds of a key, or of a member of it.",
+    summary: "Replies with the seconds that a key, or a member of it, has left to live.",
     syntax: "key [member]",
     tips: &["nondeterministic_output"],
     run: |call| time_left(call, "ttl", TimeUnit::Seconds),
@@ -27,7 +27,7 @@ pub const PTTL: Command = Command {
     arity: -2,
     linearizable: Some(linearizable::pttl),
     since: "2.6.0",
-    summary: "Returns the expiration time in milliseconds of a key, or of a member of it.",
+    summary: "Replies with the milliseconds that a key, or a member of it, has left to live.",
     syntax: "key [member]",
     tips: &["nondeterministic_output"],
     run: |call| time_left(call, "pttl", TimeUnit::Milliseconds),
@@ -37,7 +37,7 @@ pub const PTTL: Command = Command {
 pub const EXPIRETIME: Command = Command {
     name: "expiretime",
     since: "7.0.0",
-    summary: "Returns the expiration time of a key as a Unix timestamp.",
+    summary: "Replies with the Unix time in seconds at which a key expires.",
     run: |call| reply_deadline(call, |at_ms| TimeUnit::Seconds.of_ms(at_ms)),
     ..READS_DEADLINE
 };
@@ -45,7 +45,7 @@ pub const EXPIRETIME: Command = Command {
 pub const PEXPIRETIME: Command = Command {
     name: "pexpiretime",
     since: "7.0.0",
-    summary: "Returns the expiration time of a key as a Unix milliseconds timestamp.",
+    summary: "Replies with the Unix time in milliseconds at which a key expires.",
     run: |call| reply_deadline(call, |at_ms| TimeUnit::Milliseconds.of_ms(at_ms)),
     ..READS_DEADLINE
 };
@@ -57,7 +57,7 @@ pub const PERSIST: Command = Command {
     keys: &[KeySpec { place: FIRST, access: &["RW", "update"] }],
     linearizable: Some(linearizable::persist),
     since: "2.2.0",
-    summary: "Removes the expiration time of a key, or of a member of it.",
+    summary: "Cancels the expiry of a key, or of a member of it.",
     syntax: "key [member]",
     run: persist,
     ..READS_DEADLINE

@@ -13,7 +13,8 @@ pub const WAIT: Command = Command {
     arity: 3,
     flags: Flags::BLOCKING,
     since: "3.0.0",
-    summary: "Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed.",
+    summary: "Waits until a number of other nodes have this connection's earlier writes, or until \
+              a timeout.",
     syntax: "numreplicas timeout",
     categories: &["connection"],
     tips: &["request_policy:all_shards", "response_policy:agg_min"],
@@ -25,7 +26,8 @@ pub const WAITAOF: Command = Command {
     name: "waitaof",
     arity: 4,
     since: "7.2.0",
-    summary: "Blocks until all of the preceding write commands sent by the connection are written to the append-only file of the master and/or replicas.",
+    summary: "Waits until this connection's earlier writes are on disk, here and on a number of \
+              other nodes, or until a timeout.",
     syntax: "numlocal numreplicas timeout",
     categories: &[],
     tips: &[],

@@ -21,8 +21,7 @@ pub const ROWS: &[Command] = &[
         keys: &[KeySpec::first(&["RW", "access", "update"])],
         summary: "Takes an amount from a limit, if no more than the maximum is in use afterwards. It \
                   counts for the given number of seconds.",
-        complexity: "O(log N) where N is the number of names that hold something; O(N) on a \
-                     linearizable key.",
+        complexity: "O(log N) for N names that hold something; O(N) on a linearizable key",
         syntax: "key maximum seconds [BY amount] [ID name] [FORCE]",
         linearizable: Some(take::linearizable),
         run: take::limit,

@@ -55,9 +55,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: ADDS,
         since: "1.0.0",
-        summary: "Prepends one or more elements to a list. Creates the key if it doesn't exist.",
-        complexity: "O(1) for each element added, so O(N) to add N elements when the command is called \
-            with multiple arguments.",
+        summary: "Inserts elements at the head of a list, starting a new one if needed.",
+        complexity: "O(N) for N given elements",
         syntax: "key element [element ...]",
         run: |call| push::push(call, End::Left, Missing::Create),
         ..BASE
@@ -68,9 +67,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: ADDS,
         since: "1.0.0",
-        summary: "Appends one or more elements to a list. Creates the key if it doesn't exist.",
-        complexity: "O(1) for each element added, so O(N) to add N elements when the command is called \
-            with multiple arguments.",
+        summary: "Inserts elements at the tail of a list, starting a new one if needed.",
+        complexity: "O(N) for N given elements",
         syntax: "key element [element ...]",
         run: |call| push::push(call, End::Right, Missing::Create),
         ..BASE
@@ -81,9 +79,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: ADDS,
         since: "2.2.0",
-        summary: "Prepends one or more elements to a list only when the list exists.",
-        complexity: "O(1) for each element added, so O(N) to add N elements when the command is called \
-            with multiple arguments.",
+        summary: "Inserts elements at the head of an existing list.",
+        complexity: "O(N) for N given elements",
         syntax: "key element [element ...]",
         run: |call| push::push(call, End::Left, Missing::Skip),
         ..BASE
@@ -94,9 +91,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: ADDS,
         since: "2.2.0",
-        summary: "Appends an element to a list only when the list exists.",
-        complexity: "O(1) for each element added, so O(N) to add N elements when the command is called \
-            with multiple arguments.",
+        summary: "Inserts elements at the tail of an existing list.",
+        complexity: "O(N) for N given elements",
         syntax: "key element [element ...]",
         run: |call| push::push(call, End::Right, Missing::Skip),
         ..BASE
@@ -107,9 +103,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: POPS,
         since: "1.0.0",
-        summary: "Returns the first elements in a list after removing it. Deletes the list if the last \
-            element was popped.",
-        complexity: "O(N) where N is the number of elements returned",
+        summary: "Takes elements from the head of a list. The key disappears with its last \
+                  element.",
+        complexity: "O(N) for N elements in the reply",
         syntax: "key [count]",
         run: |call| pop::pop(call, "lpop", End::Left),
         ..BASE
@@ -120,9 +116,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: POPS,
         since: "1.0.0",
-        summary: "Returns and removes the last elements of a list. Deletes the list if the last \
-            element was popped.",
-        complexity: "O(N) where N is the number of elements returned",
+        summary: "Takes elements from the tail of a list. The key disappears with its last \
+                  element.",
+        complexity: "O(N) for N elements in the reply",
         syntax: "key [count]",
         run: |call| pop::pop(call, "rpop", End::Right),
         ..BASE
@@ -133,7 +129,7 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: LOOKS,
         since: "1.0.0",
-        summary: "Returns the length of a list.",
+        summary: "Counts the elements of a list.",
         syntax: "key",
         run: read::llen,
         ..BASE
@@ -144,9 +140,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READS,
         since: "1.0.0",
-        summary: "Returns a range of elements from a list.",
-        complexity: "O(log(S)+N) where S is the length of the list, and N is the number of elements in \
-            the specified range.",
+        summary: "Reads the part of a list between two positions.",
+        complexity: "O(log(S)+N) for N of a list's S elements",
         syntax: "key start stop",
         run: read::lrange,
         ..BASE
@@ -157,8 +152,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READS,
         since: "1.0.0",
-        summary: "Returns an element from a list by its index.",
-        complexity: "O(log(N)) where N is the length of the list.",
+        summary: "Reads the list element at a position.",
+        complexity: "O(log(N)) for a list of N elements",
         syntax: "key index",
         run: read::lindex,
         ..BASE
@@ -169,8 +164,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: UPDATES,
         since: "1.0.0",
-        summary: "Sets the value of an element in a list by its index.",
-        complexity: "O(log(N)) where N is the length of the list.",
+        summary: "Overwrites the list element at a position.",
+        complexity: "O(log(N)) for a list of N elements",
         syntax: "key index element",
         run: edit::lset,
         ..BASE
@@ -181,10 +176,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: ADDS,
         since: "2.2.0",
-        summary: "Inserts an element before or after another element in a list.",
-        complexity: "O(N) where N is the number of elements to traverse before seeing the value pivot. \
-            This means that inserting somewhere on the left end on the list (head) can be \
-            considered O(1) and inserting somewhere on the right end (tail) is O(N).",
+        summary: "Puts an element into a list next to the first one that equals the pivot.",
+        complexity: "O(N) for N elements between the head and the pivot",
         syntax: "key <BEFORE | AFTER> pivot element",
         run: edit::linsert,
         ..BASE
@@ -195,8 +188,9 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE,
         keys: REMOVES,
         since: "1.0.0",
-        summary: "Removes elements from a list. Deletes the list if the last element was removed.",
-        complexity: "O(N+M) where N is the length of the list and M is the number of elements removed.",
+        summary: "Removes some or all occurrences of a value in a list. The key disappears with \
+                  its last element.",
+        complexity: "O(N+M) to remove M of a list's N elements",
         syntax: "key count element",
         run: edit::lrem,
         ..BASE
@@ -207,9 +201,9 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE,
         keys: REMOVES,
         since: "1.0.0",
-        summary: "Removes elements from both ends a list. Deletes the list if all elements were \
-            trimmed.",
-        complexity: "O(N) where N is the number of elements to be removed by the operation.",
+        summary: "Keeps only the part of a list between two positions. The key disappears with its \
+                  last element.",
+        complexity: "O(N) for N removed elements",
         syntax: "key start stop",
         run: edit::ltrim,
         ..BASE
@@ -220,10 +214,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READS,
         since: "6.0.6",
-        summary: "Returns the index of matching elements in a list.",
-        complexity: "O(N) where N is the number of elements in the list, for the average case. When \
-            searching for elements near the head or the tail of the list, or when the MAXLEN \
-            option is provided, the command may run in constant time.",
+        summary: "Finds the positions at which a list has a value.",
+        complexity: "O(N) for N compared elements, which MAXLEN limits",
         syntax: "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
         run: position::lpos,
         ..BASE
@@ -234,8 +226,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: MOVES,
         since: "6.2.0",
-        summary: "Returns an element after popping it from one list and pushing it to another. Deletes \
-            the list if the last element was moved.",
+        summary: "Transfers an element from either end of a list to either end of another, and \
+                  replies with it.",
         syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
         run: transfer::lmove,
         ..BASE
@@ -247,8 +239,7 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: MOVES,
         since: "1.2.0",
-        summary: "Returns the last element of a list after removing and pushing it to another list. \
-            Deletes the list if the last element was popped.",
+        summary: "Transfers the tail of a list to the head of another, and replies with it.",
         syntax: "source destination",
         run: |call| transfer::transfer(call, End::Right, End::Left),
         ..BASE
@@ -259,10 +250,8 @@ pub const ROWS: &[Command] = &[
         flags: POP_MANY,
         keys: POPS_COUNTED,
         since: "7.0.0",
-        summary: "Returns multiple elements from a list after removing them. Deletes the list if the \
-            last element was popped.",
-        complexity: "O(N+M) where N is the number of provided keys and M is the number of elements \
-            returned.",
+        summary: "Takes elements from the first of several lists that has any.",
+        complexity: "O(N+M) for N given keys and M elements in the reply",
         syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
         run: pop::lmpop,
         ..BASE
@@ -273,9 +262,9 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_POP,
         keys: POPS_ALL,
         since: "2.0.0",
-        summary: "Removes and returns the first element in a list. Blocks until an element is \
-            available otherwise. Deletes the list if the last element was popped.",
-        complexity: "O(N) where N is the number of provided keys.",
+        summary: "Takes the head of the first of several lists that has one, and waits if all are \
+                  empty.",
+        complexity: "O(N) for N given keys",
         syntax: "key [key ...] timeout",
         run: |call| blocking::pop(call, End::Left),
         ..BASE
@@ -286,9 +275,9 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_POP,
         keys: POPS_ALL,
         since: "2.0.0",
-        summary: "Removes and returns the last element in a list. Blocks until an element is available \
-            otherwise. Deletes the list if the last element was popped.",
-        complexity: "O(N) where N is the number of provided keys.",
+        summary: "Takes the tail of the first of several lists that has one, and waits if all are \
+                  empty.",
+        complexity: "O(N) for N given keys",
         syntax: "key [key ...] timeout",
         run: |call| blocking::pop(call, End::Right),
         ..BASE
@@ -299,8 +288,7 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_MOVE,
         keys: MOVES,
         since: "6.2.0",
-        summary: "Pops an element from a list, pushes it to another list and returns it. Blocks until \
-            an element is available otherwise. Deletes the list if the last element was moved.",
+        summary: "LMOVE that waits while the source is empty.",
         syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
         run: blocking::blmove,
         ..BASE
@@ -311,8 +299,7 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_MOVE,
         keys: MOVES,
         since: "2.2.0",
-        summary: "Pops an element from a list, pushes it to another list and returns it. Block until \
-            an element is available otherwise. Deletes the list if the last element was popped.",
+        summary: "RPOPLPUSH that waits while the source is empty.",
         syntax: "source destination timeout",
         run: |call| blocking::transfer(call, End::Right, End::Left),
         ..BASE
@@ -323,10 +310,8 @@ pub const ROWS: &[Command] = &[
         flags: POP_MANY.or(Flags::BLOCKING),
         keys: POPS_COUNTED_SECOND,
         since: "7.0.0",
-        summary: "Pops the first element from one of multiple lists. Blocks until an element is \
-            available otherwise. Deletes the list if the last element was popped.",
-        complexity: "O(N+M) where N is the number of provided keys and M is the number of elements \
-            returned.",
+        summary: "LMPOP that waits while all of the lists are empty.",
+        complexity: "O(N+M) for N given keys and M elements in the reply",
         syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
         run: blocking::blmpop,
         ..BASE

@@ -13,9 +13,9 @@ pub const LMOVEM: Command = Command {
     flags: GROW,
     keys: MOVES,
     since: "8.10.0",
-    summary: "Moves up to (or exactly) a number of elements from one list to another and returns them. \
-        Deletes the source list if it becomes empty.",
-    complexity: "O(N) where N is the number of elements moved.",
+    summary: "Transfers several elements between two lists, at most or exactly a given number, and \
+              replies with them.",
+    complexity: "O(N) for N transferred elements",
     syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY exactly> <OBO | \
         BULK>]",
     run: lmovem,

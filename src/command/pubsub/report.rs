@@ -12,8 +12,8 @@ pub const PUBSUB: Command = Command {
     arity: -2,
     flags: Flags::NONE,
     since: "2.8.0",
-    summary: "A container for Pub/Sub commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that report on channels and subscriptions.",
+    complexity: "See each subcommand",
     subcommands: &[CHANNELS, HELP, NUMPAT, NUMSUB, SHARDCHANNELS, SHARDNUMSUB],
     ..BASE
 };
@@ -23,9 +23,8 @@ const CHANNELS: Command = Command {
     arity: -2,
     flags: ALWAYS,
     since: "2.8.0",
-    summary: "Returns the active channels.",
-    complexity: "O(N) where N is the number of active channels, and assuming constant time pattern \
-                 matching (relatively short channels and patterns)",
+    summary: "Lists the channels that have subscribers.",
+    complexity: "O(N) for N channels with subscribers, if names and pattern are short",
     syntax: "[pattern]",
     run: |call| channels(call, Space::Channels),
     ..BASE
@@ -34,9 +33,8 @@ const CHANNELS: Command = Command {
 const SHARDCHANNELS: Command = Command {
     name: "shardchannels",
     since: "7.0.0",
-    summary: "Returns the active shard channels.",
-    complexity: "O(N) where N is the number of active shard channels, and assuming constant time \
-                 pattern matching (relatively short shard channels).",
+    summary: "Lists the shard channels that have subscribers.",
+    complexity: "O(N) for N shard channels with subscribers, if names and pattern are short",
     run: |call| channels(call, Space::ShardChannels),
     ..CHANNELS
 };
@@ -46,8 +44,8 @@ const NUMSUB: Command = Command {
     arity: -2,
     flags: ALWAYS,
     since: "2.8.0",
-    summary: "Returns a count of subscribers to channels.",
-    complexity: "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
+    summary: "Counts the subscribers of each given channel.",
+    complexity: "O(N) for N given channels",
     syntax: "[channel [channel ...]]",
     run: |call| numsub(call, Space::Channels),
     ..BASE
@@ -56,9 +54,8 @@ const NUMSUB: Command = Command {
 const SHARDNUMSUB: Command = Command {
     name: "shardnumsub",
     since: "7.0.0",
-    summary: "Returns the count of subscribers of shard channels.",
-    complexity: "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard \
-                 channels",
+    summary: "Counts the subscribers of each given shard channel.",
+    complexity: "O(N) for N given channels",
     syntax: "[shardchannel [shardchannel ...]]",
     run: |call| numsub(call, Space::ShardChannels),
     ..NUMSUB
@@ -67,7 +64,7 @@ const SHARDNUMSUB: Command = Command {
 const NUMPAT: Command = Command {
     name: "numpat",
     since: "2.8.0",
-    summary: "Returns a count of unique pattern subscriptions.",
+    summary: "Counts the distinct patterns that have subscribers.",
     run: numpat,
     ..BASE
 };

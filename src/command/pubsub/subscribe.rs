@@ -8,14 +8,14 @@ use crate::table::{Channels, Command, Flags};
 use crate::{Call, CommandError};
 use headcount_node::Space;
 
-const OF_N: &str = "O(N) where N is the number of channels to subscribe to.";
+const OF_N: &str = "O(N) for N given channels";
 const FLAGS: Flags = ALWAYS.or(Flags::NOSCRIPT).or(Flags::PUSHES);
 
 pub const SUBSCRIBE: Command = Command {
     name: "subscribe",
     arity: -2,
     flags: FLAGS,
-    summary: "Listens for messages published to channels.",
+    summary: "Makes this connection receive the messages of channels.",
     complexity: OF_N,
     syntax: "channel [channel ...]",
     channels: Some(Channels { place: EVERY, are_patterns: false }),
@@ -25,8 +25,9 @@ pub const SUBSCRIBE: Command = Command {
 
 pub const PSUBSCRIBE: Command = Command {
     name: "psubscribe",
-    summary: "Listens for messages published to channels that match one or more patterns.",
-    complexity: "O(N) where N is the number of patterns to subscribe to.",
+    summary: "Makes this connection receive the messages of all channels whose names fit glob \
+              patterns.",
+    complexity: "O(N) for N given patterns",
     syntax: "pattern [pattern ...]",
     channels: Some(Channels { place: EVERY, are_patterns: true }),
     run: |call| subscribe(call, Space::Patterns),
@@ -37,8 +38,8 @@ pub const SSUBSCRIBE: Command = Command {
     name: "ssubscribe",
     keys: &[SHARD_CHANNELS],
     since: "7.0.0",
-    summary: "Listens for messages published to shard channels.",
-    complexity: "O(N) where N is the number of shard channels to subscribe to.",
+    summary: "Makes this connection receive the messages of shard channels.",
+    complexity: "O(N) for N given channels",
     syntax: "shardchannel [shardchannel ...]",
     run: |call| subscribe(call, Space::ShardChannels),
     ..SUBSCRIBE
@@ -48,8 +49,8 @@ pub const UNSUBSCRIBE: Command = Command {
     name: "unsubscribe",
     arity: -1,
     flags: FLAGS,
-    summary: "Stops listening to messages posted to channels.",
-    complexity: "O(N) where N is the number of channels to unsubscribe.",
+    summary: "Ends subscriptions to the given channels, or to all.",
+    complexity: "O(N) for N channels",
     syntax: "[channel [channel ...]]",
     run: |call| unsubscribe(call, Space::Channels),
     ..BASE
@@ -57,8 +58,8 @@ pub const UNSUBSCRIBE: Command = Command {
 
 pub const PUNSUBSCRIBE: Command = Command {
     name: "punsubscribe",
-    summary: "Stops listening to messages published to channels that match one or more patterns.",
-    complexity: "O(N) where N is the number of patterns to unsubscribe.",
+    summary: "Ends subscriptions to the given patterns, or to all.",
+    complexity: "O(N) for N patterns",
     syntax: "[pattern [pattern ...]]",
     run: |call| unsubscribe(call, Space::Patterns),
     ..UNSUBSCRIBE
@@ -68,8 +69,8 @@ pub const SUNSUBSCRIBE: Command = Command {
     name: "sunsubscribe",
     keys: &[SHARD_CHANNELS],
     since: "7.0.0",
-    summary: "Stops listening to messages posted to shard channels.",
-    complexity: "O(N) where N is the number of shard channels to unsubscribe.",
+    summary: "Ends subscriptions to the given shard channels, or to all.",
+    complexity: "O(N) for N channels",
     syntax: "[shardchannel [shardchannel ...]]",
     run: |call| unsubscribe(call, Space::ShardChannels),
     ..UNSUBSCRIBE

@@ -24,8 +24,8 @@ pub const SCRIPT: Command = Command {
     name: "script",
     arity: -2,
     flags: Flags::NONE,
-    summary: "A container for Lua scripts management commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that manage cached and running scripts.",
+    complexity: "See each subcommand",
     subcommands: &[DEBUG, EXISTS, FLUSH, HELP, KILL, LOAD, SHOW],
     ..ROW
 };
@@ -34,7 +34,7 @@ const DEBUG: Command = Command {
     name: "debug",
     arity: 3,
     since: "3.2.0",
-    summary: "Sets the debug mode of server-side Lua scripts.",
+    summary: "Accepts only NO, because there is no Lua debugger.",
     syntax: "<YES | SYNC | NO>",
     run: debug,
     ..ROW
@@ -43,9 +43,8 @@ const DEBUG: Command = Command {
 const EXISTS: Command = Command {
     name: "exists",
     arity: -3,
-    summary: "Determines whether server-side Lua scripts exist in the script cache.",
-    complexity: "O(N) with N being the number of scripts to check (so checking a single script is an O(1) \
-                 operation).",
+    summary: "Tells for each SHA-1 digest whether its script is cached.",
+    complexity: "O(N) for N given digests",
     syntax: "sha1 [sha1 ...]",
     tips: &["request_policy:all_shards", "response_policy:agg_logical_and"],
     run: exists,
@@ -55,8 +54,8 @@ const EXISTS: Command = Command {
 const FLUSH: Command = Command {
     name: "flush",
     arity: -2,
-    summary: "Removes all server-side Lua scripts from the script cache.",
-    complexity: "O(N) with N being the number of scripts in cache",
+    summary: "Discards every cached script.",
+    complexity: "O(N) for N cached scripts",
     syntax: "[ASYNC | SYNC]",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: flush,
@@ -69,7 +68,7 @@ const HELP: Command = Command { since: "5.0.0", group: Group::Scripting, ..help:
 const KILL: Command = Command {
     name: "kill",
     flags: Flags::NOSCRIPT.or(Flags::ALLOW_BUSY),
-    summary: "Terminates a server-side Lua script during execution.",
+    summary: "Aborts the running script, unless it has written.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
     run: |call| kill_one(call, Kind::Script),
     route: Route::AllGroups(Needs::Any),
@@ -80,8 +79,8 @@ const LOAD: Command = Command {
     name: "load",
     arity: 3,
     flags: Flags::NOSCRIPT.or(Flags::STALE),
-    summary: "Loads a server-side Lua script to the script cache.",
-    complexity: "O(N) with N being the length in bytes of the script body.",
+    summary: "Caches a script for EVALSHA, and replies with its SHA-1 digest.",
+    complexity: "O(N) for a script of N bytes",
     syntax: "script",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: script_load,
@@ -93,7 +92,7 @@ const SHOW: Command = Command {
     name: "show",
     arity: 3,
     since: "8.0.0",
-    summary: "Show server-side Lua script in the script cache.",
+    summary: "Replies with the source of a cached script.",
     syntax: "sha1",
     run: show,
     ..ROW

@@ -31,13 +31,13 @@ const BASE: Command = Command {
     reach: Reach::Script,
     group: Group::Scripting,
     since: "2.6.0",
-    complexity: "Depends on the script that is executed.",
+    complexity: "That of the script",
     ..Command::routed(Route::ByKey)
 };
 
 const EVAL: Command = Command {
     name: "eval",
-    summary: "Executes a server-side Lua script.",
+    summary: "Runs Lua code atomically, with the given keys and arguments.",
     syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Text),
     run: |call| eval::run(call, false, eval::by_body),
@@ -46,7 +46,7 @@ const EVAL: Command = Command {
 
 const EVALSHA: Command = Command {
     name: "evalsha",
-    summary: "Executes a server-side Lua script by SHA1 digest.",
+    summary: "Runs the cached script that has a SHA-1 digest.",
     syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Digest),
     run: |call| eval::run(call, false, eval::by_digest),
@@ -62,7 +62,7 @@ const READ_ONLY: Command = Command {
 
 const EVAL_RO: Command = Command {
     name: "eval_ro",
-    summary: "Executes a read-only server-side Lua script.",
+    summary: "EVAL for a script that may not write.",
     syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Text),
     run: |call| eval::run(call, true, eval::by_body),
@@ -72,8 +72,8 @@ const EVAL_RO: Command = Command {
 const FCALL: Command = Command {
     name: "fcall",
     since: "7.0.0",
-    summary: "Invokes a function.",
-    complexity: "Depends on the function that is executed.",
+    summary: "Runs a function of a loaded library.",
+    complexity: "That of the function",
     syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Function),
     run: |call| fcall::run(call, false),
@@ -82,8 +82,8 @@ const FCALL: Command = Command {
 
 const FCALL_RO: Command = Command {
     name: "fcall_ro",
-    summary: "Invokes a read-only function.",
-    complexity: "Depends on the function that is executed.",
+    summary: "FCALL for a function that has the flag no-writes.",
+    complexity: "That of the function",
     syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Function),
     run: |call| fcall::run(call, true),
@@ -92,7 +92,7 @@ const FCALL_RO: Command = Command {
 
 const EVALSHA_RO: Command = Command {
     name: "evalsha_ro",
-    summary: "Executes a read-only server-side Lua script by SHA1 digest.",
+    summary: "EVALSHA for a script that may not write.",
     syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
     script: Some(ScriptName::Digest),
     run: |call| eval::run(call, true, eval::by_digest),

@@ -23,8 +23,8 @@ pub const DEBUG: Command = Command {
     // connection performs SLEEP after the command.
     reach: Reach::Whole,
     since: "1.0.0",
-    summary: "A container for debugging commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands for tests and troubleshooting.",
+    complexity: "See each subcommand",
     syntax: "<CONFIG-REWRITE-FORCE-ALL | DIGEST | DIGEST-VALUE key [key ...] | ERROR text | LOADAOF | LOG text | \
              OBJECT key | PANIC | PAUSE-CRON <0 | 1> | POPULATE count [prefix [size]] | PROTOCOL type | \
              QUICKLIST-PACKED-THRESHOLD size | RELOAD [MERGE | NOFLUSH | NOSAVE] | REPLYBUFFER option value | \

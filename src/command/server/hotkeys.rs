@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 pub const HOTKEYS: Command = Command {
     name: "hotkeys",
     since: "8.6.0",
-    summary: "A container for hotkeys tracking commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that find the busiest keys.",
+    complexity: "See each subcommand",
     subcommands: &[GET, Command { since: "8.6.0", ..HELP }, RESET, START, STOP],
     ..BASE
 };
@@ -21,7 +21,7 @@ const GET: Command = Command {
     flags: ADMINISTRATION,
     since: "8.6.0",
     summary: "Returns the hot keys that the current or last session has found.",
-    complexity: "O(K) where K is the number of hotkeys returned.",
+    complexity: "O(K) for K keys in the reply",
     run: get,
     ..BASE
 };
@@ -31,7 +31,7 @@ const RESET: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "8.6.0",
-    summary: "Releases the resources used for hotkey tracking.",
+    summary: "Discards the result of the last measurement.",
     run: reset,
     ..BASE
 };
@@ -40,7 +40,7 @@ const START: Command = Command {
     name: "start",
     flags: ADMINISTRATION,
     since: "8.6.0",
-    summary: "Starts hotkeys tracking.",
+    summary: "Begins to measure which keys take the most CPU time or network traffic.",
     syntax: "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio]",
     run: start,
     ..BASE
@@ -51,7 +51,7 @@ const STOP: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "8.6.0",
-    summary: "Stops hotkeys tracking.",
+    summary: "Ends the measurement and keeps its result.",
     run: stop,
     ..BASE
 };

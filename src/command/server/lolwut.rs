@@ -10,7 +10,7 @@ pub const LOLWUT: Command = Command {
     arity: -1,
     flags: Flags::READONLY.or(Flags::FAST),
     since: "5.0.0",
-    summary: "Displays computer art and the Redis version",
+    summary: "Draws the connected clients as tally marks, with the server's version.",
     syntax: "[VERSION version]",
     run: lolwut,
     ..BASE

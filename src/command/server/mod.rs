@@ -61,7 +61,7 @@ const TIME: Command = Command {
     arity: 1,
     flags: ALWAYS.or(Flags::FAST),
     since: "2.6.0",
-    summary: "Returns the server time.",
+    summary: "Replies with the node's clock, as Unix seconds and microseconds.",
     tips: &["nondeterministic_output"],
     run: time,
     ..BASE
@@ -72,7 +72,7 @@ const ROLE: Command = Command {
     arity: 1,
     flags: ALWAYS.or(Flags::NOSCRIPT).or(Flags::FAST),
     since: "2.8.12",
-    summary: "Returns the replication role.",
+    summary: "Replies that this node is a master, because every node accepts writes.",
     categories: &["admin", "dangerous"],
     run: role,
     ..BASE

@@ -7,8 +7,8 @@ use crate::{Call, CommandError};
 pub const MODULE: Command = Command {
     name: "module",
     since: "4.0.0",
-    summary: "A container for module commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands about modules, which Headcount does not load.",
+    complexity: "See each subcommand",
     subcommands: &[Command { since: "5.0.0", ..HELP }, LIST],
     ..BASE
 };
@@ -18,7 +18,7 @@ const LIST: Command = Command {
     arity: 2,
     flags: Flags::ADMIN.or(Flags::NOSCRIPT),
     since: "4.0.0",
-    summary: "Returns all loaded modules.",
+    summary: "Replies with an empty list.",
     tips: &["nondeterministic_output_order"],
     run: list,
     ..BASE

@@ -10,7 +10,7 @@ pub const MONITOR: Command = Command {
     arity: 1,
     flags: ADMINISTRATION,
     since: "1.0.0",
-    summary: "Listens for all requests received by the server in real-time.",
+    summary: "Turns this connection into a live feed of the commands that the node runs.",
     run: monitor,
     ..BASE
 };

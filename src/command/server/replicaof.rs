@@ -10,18 +10,14 @@ pub const REPLICAOF: Command = Command {
     arity: 3,
     flags: Flags::ADMIN.or(Flags::NOSCRIPT).or(Flags::STALE).or(Flags::NO_ASYNC_LOADING),
     since: "5.0.0",
-    summary: "Configures a server as replica of another, or promotes it to a master.",
+    summary: "Accepts only NO ONE, because every node accepts writes.",
     syntax: "<host port | NO ONE>",
     run: replicaof,
     ..BASE
 };
 
-pub const SLAVEOF: Command = Command {
-    name: "slaveof",
-    since: "1.0.0",
-    summary: "Sets a Redis server as a replica of another, or promotes it to being a master.",
-    ..REPLICAOF
-};
+pub const SLAVEOF: Command =
+    Command { name: "slaveof", since: "1.0.0", summary: "The old name of REPLICAOF.", ..REPLICAOF };
 
 const NO_REPLICAS: CommandError = CommandError::fixed(
     "ERR there are no replicas: every node takes writes. Give the nodes a cluster-port and say \

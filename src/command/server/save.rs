@@ -12,7 +12,7 @@ pub const BGSAVE: Command = Command {
     arity: -1,
     flags: SAVING,
     since: "1.0.0",
-    summary: "Asynchronously saves the database(s) to disk.",
+    summary: "Starts a snapshot in the background.",
     syntax: "[SCHEDULE]",
     run: bgsave,
     ..BASE
@@ -23,7 +23,7 @@ pub const BGREWRITEAOF: Command = Command {
     arity: 1,
     flags: SAVING,
     since: "1.0.0",
-    summary: "Asynchronously rewrites the append-only file to disk.",
+    summary: "Starts to compact the log in the background.",
     run: bgrewriteaof,
     ..BASE
 };
@@ -33,8 +33,8 @@ pub const SAVE: Command = Command {
     arity: 1,
     flags: SAVING.or(Flags::NO_MULTI),
     since: "1.0.0",
-    summary: "Synchronously saves the database(s) to disk.",
-    complexity: "O(N) where N is the total number of keys in all databases",
+    summary: "Writes a snapshot and replies when it is on disk.",
+    complexity: "O(N) for N keys on the node",
     run: save,
     ..BASE
 };
@@ -44,7 +44,7 @@ pub const LASTSAVE: Command = Command {
     arity: 1,
     flags: ALWAYS.or(Flags::FAST),
     since: "1.0.0",
-    summary: "Returns the Unix timestamp of the last successful save to disk.",
+    summary: "Replies with the Unix time at which the last snapshot was completed.",
     categories: &["admin", "dangerous"],
     tips: &["nondeterministic_output"],
     run: lastsave,

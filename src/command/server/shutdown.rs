@@ -10,9 +10,8 @@ pub const SHUTDOWN: Command = Command {
     arity: -1,
     flags: ADMINISTRATION.or(Flags::NO_MULTI).or(Flags::ALLOW_BUSY),
     since: "1.0.0",
-    summary: "Synchronously saves the database(s) to disk and shuts down the Redis server.",
-    complexity: "O(N) when saving, where N is the total number of keys in all databases when \
-                 saving data, otherwise O(1)",
+    summary: "Stops the node in an orderly way.",
+    complexity: "O(N) for N keys if a snapshot is written, otherwise O(1)",
     syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
     run: shutdown,
     ..BASE

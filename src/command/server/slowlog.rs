@@ -8,8 +8,8 @@ use headcount_base::number::parse_i64;
 pub const SLOWLOG: Command = Command {
     name: "slowlog",
     since: "2.2.12",
-    summary: "A container for slow log commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that report on slow requests.",
+    complexity: "See each subcommand",
     subcommands: &[GET, Command { since: "6.2.0", ..HELP }, LEN, RESET],
     ..BASE
 };
@@ -22,8 +22,8 @@ const GET: Command = Command {
     name: "get",
     flags: FLAGS,
     since: "2.2.12",
-    summary: "Returns the slow log's entries.",
-    complexity: "O(N) where N is the number of entries returned",
+    summary: "Lists the latest slow requests, newest first.",
+    complexity: "O(N) for N entries in the reply",
     syntax: "[count]",
     tips: &["request_policy:all_nodes", "nondeterministic_output"],
     run: get,
@@ -35,7 +35,7 @@ const LEN: Command = Command {
     arity: 2,
     flags: FLAGS,
     since: "2.2.12",
-    summary: "Returns the number of entries in the slow log.",
+    summary: "Counts the recorded slow requests.",
     tips: &["request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"],
     run: len,
     ..BASE
@@ -46,8 +46,8 @@ const RESET: Command = Command {
     arity: 2,
     flags: FLAGS,
     since: "2.2.12",
-    summary: "Clears all entries from the slow log.",
-    complexity: "O(N) where N is the number of entries in the slowlog",
+    summary: "Discards the recorded slow requests.",
+    complexity: "O(N) for N entries",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: reset,
     ..BASE

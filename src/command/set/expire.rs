@@ -9,7 +9,7 @@ use crate::{Args, Call, CommandError};
 
 pub const SEXPIRE: Command = Command {
     name: "sexpire",
-    summary: "Sets the expiration time of members of a set in seconds from now.",
+    summary: "Makes set members expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "sexpire", TimeOption::EX),
     ..SETS_DEADLINE
@@ -17,7 +17,7 @@ pub const SEXPIRE: Command = Command {
 
 pub const SPEXPIRE: Command = Command {
     name: "spexpire",
-    summary: "Sets the expiration time of members of a set in milliseconds from now.",
+    summary: "Makes set members expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "spexpire", TimeOption::PX),
     ..SETS_DEADLINE
@@ -25,7 +25,7 @@ pub const SPEXPIRE: Command = Command {
 
 pub const SEXPIREAT: Command = Command {
     name: "sexpireat",
-    summary: "Sets the expiration time of members of a set to a Unix timestamp in seconds.",
+    summary: "Makes set members expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "sexpireat", TimeOption::EXAT),
     ..SETS_DEADLINE
@@ -33,7 +33,7 @@ pub const SEXPIREAT: Command = Command {
 
 pub const SPEXPIREAT: Command = Command {
     name: "spexpireat",
-    summary: "Sets the expiration time of members of a set to a Unix timestamp in milliseconds.",
+    summary: "Makes set members expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "spexpireat", TimeOption::PXAT),
     ..SETS_DEADLINE
@@ -45,13 +45,13 @@ const SETS_DEADLINE: Command = Command {
     flags: WRITE_FAST,
     keys: UPDATES,
     since: "8.12.0",
-    complexity: "O(N) where N is the number of specified members",
+    complexity: "O(N) for N given members",
     ..BASE
 };
 
 pub const STTL: Command = Command {
     name: "sttl",
-    summary: "Returns the time to live of members of a set in seconds.",
+    summary: "Replies with the seconds that set members have left to live.",
     tips: &["nondeterministic_output"],
     run: |call| times(call, TimeOption::EX),
     ..ASKS
@@ -59,7 +59,7 @@ pub const STTL: Command = Command {
 
 pub const SPTTL: Command = Command {
     name: "spttl",
-    summary: "Returns the time to live of members of a set in milliseconds.",
+    summary: "Replies with the milliseconds that set members have left to live.",
     tips: &["nondeterministic_output"],
     run: |call| times(call, TimeOption::PX),
     ..ASKS
@@ -67,14 +67,14 @@ pub const SPTTL: Command = Command {
 
 pub const SEXPIRETIME: Command = Command {
     name: "sexpiretime",
-    summary: "Returns the expiration time of members of a set as a Unix timestamp in seconds.",
+    summary: "Replies with the Unix times in seconds at which set members expire.",
     run: |call| times(call, TimeOption::EXAT),
     ..ASKS
 };
 
 pub const SPEXPIRETIME: Command = Command {
     name: "spexpiretime",
-    summary: "Returns the expiration time of members of a set as a Unix timestamp in milliseconds.",
+    summary: "Replies with the Unix times in milliseconds at which set members expire.",
     run: |call| times(call, TimeOption::PXAT),
     ..ASKS
 };
@@ -83,7 +83,7 @@ pub const SPERSIST: Command = Command {
     name: "spersist",
     flags: WRITE_FAST,
     keys: UPDATES,
-    summary: "Removes the expiration time of members of a set.",
+    summary: "Cancels the expiry of set members.",
     run: spersist,
     ..ASKS
 };
@@ -94,7 +94,7 @@ const ASKS: Command = Command {
     flags: READ_FAST,
     keys: READS,
     since: "8.12.0",
-    complexity: "O(N) where N is the number of specified members",
+    complexity: "O(N) for N given members",
     syntax: "key MEMBERS nummembers member [member ...]",
     ..super::BASE
 };

@@ -11,7 +11,8 @@ pub const FIELDTTL: Command = Command {
     arity: 3,
     flags: READ_FAST,
     keys: READS,
-    summary: "Returns the time to live in seconds of a member of a set, hash or sorted set.",
+    summary: "Replies with the seconds that a member of a set, hash or sorted set has left to \
+              live.",
     syntax: "key member",
     run: fieldttl,
     ..OF_MEMBER
@@ -21,8 +22,8 @@ pub const FIELDEXPIRE: Command = Command {
     name: "fieldexpire",
     arity: -4,
     flags: GROW_FAST,
-    summary: "Sets the expiration time of members of a set, hash or sorted set in seconds.",
-    complexity: "O(N) where N is the number of members.",
+    summary: "Makes members of a set, hash or sorted set expire after a number of seconds.",
+    complexity: "O(N) for N given members",
     syntax: "key seconds member [member ...]",
     run: fieldexpire,
     ..OF_MEMBER
@@ -31,8 +32,8 @@ pub const FIELDEXPIRE: Command = Command {
 pub const EXPIREMEMBER: Command = Command {
     name: "expiremember",
     arity: -4,
-    summary: "Sets the expiration time of a member of a set, hash or sorted set in seconds or \
-        milliseconds.",
+    summary: "Makes a member of a set, hash or sorted set expire after a number of seconds or \
+              milliseconds.",
     syntax: "key member time [S | MS]",
     run: expiremember,
     ..OF_MEMBER
@@ -40,7 +41,7 @@ pub const EXPIREMEMBER: Command = Command {
 
 pub const EXPIREMEMBERAT: Command = Command {
     name: "expirememberat",
-    summary: "Sets the expiration time of a member of a set, hash or sorted set to a Unix timestamp.",
+    summary: "Makes a member of a set, hash or sorted set expire at a Unix time in seconds.",
     syntax: "key member unix-time-seconds",
     run: expirememberat,
     ..OF_MEMBER
@@ -48,8 +49,7 @@ pub const EXPIREMEMBERAT: Command = Command {
 
 pub const PEXPIREMEMBERAT: Command = Command {
     name: "pexpirememberat",
-    summary: "Sets the expiration time of a member of a set, hash or sorted set to a Unix \
-        milliseconds timestamp.",
+    summary: "Makes a member of a set, hash or sorted set expire at a Unix time in milliseconds.",
     syntax: "key member unix-time-milliseconds",
     run: pexpirememberat,
     ..OF_MEMBER

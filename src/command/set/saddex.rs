@@ -17,7 +17,7 @@ pub const SADDEX: Command = Command {
     keys: ADDS,
     since: "headcount 0.1",
     summary: "Adds members with an expiration time to a set, or renews that of existing members.",
-    complexity: "O(N) where N is the number of members.",
+    complexity: "O(N) for N given members",
     syntax: "key <[KEEPTTL] seconds member [member ...] | [MNX | MXX] [EX seconds | PX milliseconds | \
         EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] MEMBERS nummembers member \
         [member ...]>",

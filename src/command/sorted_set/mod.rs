@@ -61,10 +61,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: UPDATES,
         since: "1.2.0",
-        summary: "Adds one or more members to a sorted set, or updates their scores. Creates the \
-            key if it doesn't exist.",
-        complexity: "O(log(N)) for each item added, where N is the number of elements in the \
-            sorted set.",
+        summary: "Gives members of a sorted set their scores, and inserts those that are new.",
+        complexity: "O(log(N)) per given member, for N members in the sorted set",
         syntax: "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
         run: add::zadd,
         ..BASE
@@ -75,8 +73,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: COUNTS,
         since: "1.2.0",
-        summary: "Increments the score of a member in a sorted set.",
-        complexity: "O(log(N)) where N is the number of elements in the sorted set.",
+        summary: "Adds a number to a member's score. A missing member counts as 0.",
+        complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key increment member",
         run: add::zincrby,
         ..BASE
@@ -87,10 +85,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: REMOVES,
         since: "1.2.0",
-        summary: "Removes one or more members from a sorted set. Deletes the sorted set if all \
-            members were removed.",
-        complexity: "O(M*log(N)) with N being the number of elements in the sorted set and M the \
-            number of elements to be removed.",
+        summary: "Takes the given members out of a sorted set. The key disappears with its last \
+                  member.",
+        complexity: "O(M*log(N)) to remove M of N members",
         syntax: "key member [member ...]",
         run: remove::zrem,
         ..BASE
@@ -101,7 +98,7 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: LOOKS,
         since: "1.2.0",
-        summary: "Returns the number of members in a sorted set.",
+        summary: "Counts the members of a sorted set.",
         syntax: "key",
         run: read::zcard,
         ..BASE
@@ -112,7 +109,7 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "1.2.0",
-        summary: "Returns the score of a member in a sorted set.",
+        summary: "Reads one member's score.",
         syntax: "key member",
         run: read::zscore,
         ..BASE
@@ -123,8 +120,8 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "6.2.0",
-        summary: "Returns the score of one or more members in a sorted set.",
-        complexity: "O(N) where N is the number of members being requested.",
+        summary: "Reads the scores of several members.",
+        complexity: "O(N) for N given members",
         syntax: "key member [member ...]",
         run: read::zmscore,
         ..BASE
@@ -135,7 +132,7 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "2.0.0",
-        summary: "Returns the index of a member in a sorted set ordered by ascending scores.",
+        summary: "Replies with a member's rank, where the lowest score has rank 0.",
         complexity: "O(log(N))",
         syntax: "key member [WITHSCORE]",
         run: |call| read::rank(call, |rank, _| rank),
@@ -147,7 +144,7 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "2.0.0",
-        summary: "Returns the index of a member in a sorted set ordered by descending scores.",
+        summary: "Replies with a member's rank, where the highest score has rank 0.",
         complexity: "O(log(N))",
         syntax: "key member [WITHSCORE]",
         run: |call| read::rank(call, |rank, len| len - 1 - rank),
@@ -159,8 +156,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "6.2.0",
-        summary: "Returns one or more random members from a sorted set.",
-        complexity: "O(N) where N is the number of elements returned",
+        summary: "Picks members of a sorted set at random.",
+        complexity: "O(N) for N elements in the reply",
         syntax: "key [count [WITHSCORES]]",
         tips: &["nondeterministic_output"],
         run: random::zrandmember,
@@ -172,10 +169,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "2.8.0",
-        summary: "Iterates over members and scores of a sorted set.",
-        complexity: "O(1) for every call. O(N) for a complete iteration, including enough \
-            command calls for the cursor to return back to 0. N is the number of elements inside \
-            the collection.",
+        summary: "Reads a sorted set in pages, by a cursor.",
+        complexity: "O(1) per page, O(N) for all N elements",
         syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
         tips: &["nondeterministic_output"],
         run: scan::zscan,
@@ -187,10 +182,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: POPS,
         since: "5.0.0",
-        summary: "Returns the lowest-scoring members from a sorted set after removing them. \
-            Deletes the sorted set if the last member was popped.",
-        complexity: "O(log(N)*M) with N being the number of elements in the sorted set, and M \
-            being the number of elements popped.",
+        summary: "Takes members from the low end of a sorted set. The key disappears with its last \
+                  member.",
+        complexity: "O(M*log(N)) to take M of N members",
         syntax: "key [count]",
         run: |call| pop::pop_from_one(call, Edge::Min),
         ..BASE
@@ -201,10 +195,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: POPS,
         since: "5.0.0",
-        summary: "Returns the highest-scoring members from a sorted set after removing them. \
-            Deletes the sorted set if the last member was popped.",
-        complexity: "O(log(N)*M) with N being the number of elements in the sorted set, and M \
-            being the number of elements popped.",
+        summary: "Takes members from the high end of a sorted set. The key disappears with its \
+                  last member.",
+        complexity: "O(M*log(N)) to take M of N members",
         syntax: "key [count]",
         run: |call| pop::pop_from_one(call, Edge::Max),
         ..BASE
@@ -215,10 +208,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_MOVABLE,
         keys: POPS_COUNTED,
         since: "7.0.0",
-        summary: "Returns the highest- or lowest-scoring members from one or more sorted sets \
-            after removing them. Deletes the sorted set if the last member was popped.",
-        complexity: "O(K) + O(M*log(N)) where K is the number of provided keys, N being the \
-            number of elements in the sorted set, and M being the number of elements popped.",
+        summary: "Takes members from either end of the first of several sorted sets that has any.",
+        complexity: "O(K+M*log(N)) for K given keys, to take M of N members",
         syntax: "numkeys key [key ...] <MIN | MAX> [COUNT count]",
         run: pop::zmpop,
         ..BASE
@@ -229,10 +220,9 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_POP,
         keys: POPS_ALL,
         since: "5.0.0",
-        summary: "Removes and returns the member with the lowest score from one or more sorted sets. \
-            Blocks until a member is available otherwise. Deletes the sorted set if the last element \
-            was popped.",
-        complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+        summary: "Takes the lowest member of the first of several sorted sets that has one, and \
+                  waits if all are empty.",
+        complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key [key ...] timeout",
         run: |call| blocking::pop_one(call, Edge::Min),
         ..BASE
@@ -243,10 +233,9 @@ pub const ROWS: &[Command] = &[
         flags: BLOCKING_POP,
         keys: POPS_ALL,
         since: "5.0.0",
-        summary: "Removes and returns the member with the highest score from one or more sorted sets. \
-            Blocks until a member available otherwise. Deletes the sorted set if the last element was \
-            popped.",
-        complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+        summary: "Takes the highest member of the first of several sorted sets that has one, and \
+                  waits if all are empty.",
+        complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key [key ...] timeout",
         run: |call| blocking::pop_one(call, Edge::Max),
         ..BASE
@@ -257,10 +246,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_MOVABLE.or(Flags::BLOCKING),
         keys: POPS_COUNTED_SECOND,
         since: "7.0.0",
-        summary: "Removes and returns a member by score from one or more sorted sets. Blocks until a \
-            member is available otherwise. Deletes the sorted set if the last element was popped.",
-        complexity: "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of \
-            elements in the sorted set, and M being the number of elements popped.",
+        summary: "ZMPOP that waits while all of the sorted sets are empty.",
+        complexity: "O(K+M*log(N)) for K given keys, to take M of N members",
         syntax: "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
         run: blocking::bzmpop,
         ..BASE
@@ -271,9 +258,9 @@ pub const ROWS: &[Command] = &[
         flags: READ_MOVABLE,
         keys: READS_COUNTED,
         since: "6.2.0",
-        summary: "Returns the union of multiple sorted sets.",
-        complexity: "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted \
-            sets, and M being the number of elements in the resulting sorted set.",
+        summary: "Lists the members that any of the given sorted sets has, with their scores \
+                  combined.",
+        complexity: "O(N+M*log(M)) for N members in all inputs together and M in the result",
         syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | \
             MAX | COUNT>] [WITHSCORES]",
         run: |call| algebra::show(call, "zunion", algebra::union),
@@ -285,10 +272,10 @@ pub const ROWS: &[Command] = &[
         flags: READ_MOVABLE,
         keys: READS_COUNTED,
         since: "6.2.0",
-        summary: "Returns the intersect of multiple sorted sets.",
-        complexity: "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K \
-            being the number of input sorted sets and M being the number of elements in the \
-            resulting sorted set.",
+        summary: "Lists the members that all of the given sorted sets have, with their scores \
+                  combined.",
+        complexity: "At most O(N*K+M*log(M)) for K inputs, of which the smallest has N members, \
+                     and M members in the result",
         syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | \
             MAX | COUNT>] [WITHSCORES]",
         run: |call| algebra::show(call, "zinter", algebra::intersection),
@@ -300,9 +287,9 @@ pub const ROWS: &[Command] = &[
         flags: READ_MOVABLE,
         keys: READS_COUNTED,
         since: "6.2.0",
-        summary: "Returns the difference between multiple sorted sets.",
-        complexity: "O(L + (N-K)log(N)) worst case where L is the total number of elements in \
-            all the sets, N is the size of the first set, and K is the size of the result set.",
+        summary: "Lists the members of the first sorted set that none of the others has.",
+        complexity: "At most O(L+(N-K)*log(N)) for L members in all inputs together, N in the \
+                     first and K in the result",
         syntax: "numkeys key [key ...] [WITHSCORES]",
         run: |call| algebra::show(call, "zdiff", algebra::difference),
         ..BASE
@@ -313,9 +300,9 @@ pub const ROWS: &[Command] = &[
         flags: READ_MOVABLE,
         keys: READS_COUNTED,
         since: "7.0.0",
-        summary: "Returns the number of members of the intersect of multiple sorted sets.",
-        complexity: "O(N*K) worst case with N being the smallest input sorted set, K being the \
-            number of input sorted sets.",
+        summary: "Counts the members that all of the given sorted sets have, up to an optional \
+                  limit.",
+        complexity: "At most O(N*K) for K inputs, of which the smallest has N members",
         syntax: "numkeys key [key ...] [LIMIT limit]",
         run: algebra::zintercard,
         ..BASE
@@ -326,9 +313,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_MOVABLE,
         keys: STORES_COUNTED,
         since: "2.0.0",
-        summary: "Stores the union of multiple sorted sets in a key.",
-        complexity: "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted \
-            sets, and M being the number of elements in the resulting sorted set.",
+        summary: "Writes the result of ZUNION to a key.",
+        complexity: "O(N+M*log(M)) for N members in all inputs together and M in the result",
         syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM \
             | MIN | MAX | COUNT>]",
         run: |call| algebra::store(call, "zunionstore", algebra::union),
@@ -340,10 +326,9 @@ pub const ROWS: &[Command] = &[
         flags: GROW_MOVABLE,
         keys: STORES_COUNTED,
         since: "2.0.0",
-        summary: "Stores the intersect of multiple sorted sets in a key.",
-        complexity: "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K \
-            being the number of input sorted sets and M being the number of elements in the \
-            resulting sorted set.",
+        summary: "Writes the result of ZINTER to a key.",
+        complexity: "At most O(N*K+M*log(M)) for K inputs, of which the smallest has N members, \
+                     and M members in the result",
         syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM \
             | MIN | MAX | COUNT>]",
         run: |call| algebra::store(call, "zinterstore", algebra::intersection),
@@ -355,9 +340,9 @@ pub const ROWS: &[Command] = &[
         flags: GROW_MOVABLE,
         keys: STORES_COUNTED,
         since: "6.2.0",
-        summary: "Stores the difference of multiple sorted sets in a key.",
-        complexity: "O(L + (N-K)log(N)) worst case where L is the total number of elements in \
-            all the sets, N is the size of the first set, and K is the size of the result set.",
+        summary: "Writes the result of ZDIFF to a key.",
+        complexity: "At most O(L+(N-K)*log(N)) for L members in all inputs together, N in the \
+                     first and K in the result",
         syntax: "destination numkeys key [key ...]",
         run: |call| algebra::store(call, "zdiffstore", algebra::difference),
         ..BASE

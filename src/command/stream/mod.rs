@@ -64,9 +64,9 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: UPDATES,
         since: "5.0.0",
-        summary: "Appends a new message to a stream. Creates the key if it doesn't exist.",
-        complexity: "O(1) when adding a new entry, O(N) when trimming where N being the number of \
-            entries evicted.",
+        summary: "Adds an entry at the end of a stream, optionally trims the stream, and replies \
+                  with the entry's ID.",
+        complexity: "O(1), plus O(N) for N trimmed entries",
         syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] [<MAXLEN \
             | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
         tips: RANDOM,
@@ -79,7 +79,7 @@ pub const ROWS: &[Command] = &[
         flags: READ.or(Flags::FAST),
         keys: LOOKS,
         since: "5.0.0",
-        summary: "Return the number of messages in a stream.",
+        summary: "Counts the entries of a stream.",
         syntax: "key",
         run: read::xlen,
         ..BASE
@@ -90,9 +90,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "5.0.0",
-        summary: "Returns the messages from a stream within a range of IDs.",
-        complexity: "O(N) with N being the number of elements being returned. If N is constant \
-            (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1).",
+        summary: "Reads the stream entries between two IDs, oldest first.",
+        complexity: "O(N) for N entries in the reply",
         syntax: "key start end [COUNT count]",
         run: |call| read::range(call, false),
         ..BASE
@@ -103,9 +102,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "5.0.0",
-        summary: "Returns the messages from a stream within a range of IDs in reverse order.",
-        complexity: "O(N) with N being the number of elements returned. If N is constant (e.g. \
-            always asking for the first 10 elements with COUNT), you can consider it O(1).",
+        summary: "Reads the stream entries between two IDs, newest first.",
+        complexity: "O(N) for N entries in the reply",
         syntax: "key end start [COUNT count]",
         run: |call| read::range(call, true),
         ..BASE
@@ -116,9 +114,9 @@ pub const ROWS: &[Command] = &[
         flags: READ.or(WAIT),
         keys: &[KeySpec { place: Place::Streams { first: 1 }, access: &["RO", "access"] }],
         since: "5.0.0",
-        summary: "Returns messages from multiple streams with IDs greater than the ones requested. \
-            Blocks until a message is available otherwise.",
-        complexity: "O(N) for each stream, with N being the number of messages that are returned.",
+        summary: "Reads the entries after an ID from each of several streams, and can wait for new \
+                  ones.",
+        complexity: "O(N) for N entries in the reply",
         syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
         run: |call| xread::xread(call, false),
         ..BASE
@@ -129,12 +127,9 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(WAIT),
         keys: &[KeySpec { place: Place::Streams { first: 4 }, access: &["RO", "access"] }],
         since: "5.0.0",
-        summary: "Returns new or historical messages from a stream for a consumer in a group. \
-            Blocks until a message is available otherwise.",
-        complexity: "For each stream mentioned: O(M) with M being the number of elements returned. \
-            If M is constant (e.g. always asking for the first 10 elements with COUNT), you can \
-            consider it O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time \
-            in order to serve the N clients blocked on the stream getting new data.",
+        summary: "Delivers a group's next entries to a consumer, or repeats its pending ones, and \
+                  can wait for new ones.",
+        complexity: "O(M) for M entries in the reply. Each waiting client adds O(1) to XADD",
         syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] \
             [NOACK] STREAMS key [key ...] id [id ...]",
         run: |call| xread::xread(call, true),
@@ -146,9 +141,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: DELETES,
         since: "5.0.0",
-        summary: "Returns the number of messages after removing them from a stream.",
-        complexity: "O(1) for each single item to delete in the stream, regardless of the stream \
-            size.",
+        summary: "Removes stream entries by ID, and replies with how many existed.",
+        complexity: "O(1) per given ID",
         syntax: "key id [id ...]",
         run: delete::xdel,
         ..BASE
@@ -159,9 +153,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: DELETES,
         since: "8.2.0",
-        summary: "Deletes one or multiple entries from the stream.",
-        complexity: "O(1) for each single item to delete in the stream, regardless of the stream \
-            size.",
+        summary: "Removes stream entries by ID, with a choice of what happens to those that groups \
+                  still need.",
+        complexity: "O(1) per given ID",
         syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
         run: delete::xdelex,
         ..BASE
@@ -172,8 +166,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: DELETES_ACKNOWLEDGED,
         since: "8.2.0",
-        summary: "Acknowledges and deletes one or multiple messages for a stream consumer group.",
-        complexity: "O(1) for each message ID processed.",
+        summary: "Combines XACK and XDELEX in one step.",
+        complexity: "O(1) per given ID",
         syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
         run: delete::xackdel,
         ..BASE
@@ -184,10 +178,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE,
         keys: DELETES,
         since: "5.0.0",
-        summary: "Deletes messages from the beginning of a stream.",
-        complexity: "O(N), with N being the number of evicted entries. Constant times are very \
-            small however, since entries are organized in macro nodes containing multiple entries \
-            that can be released with a single deallocation.",
+        summary: "Drops the oldest entries of a stream, down to a length or up to an ID.",
+        complexity: "O(N) for N trimmed entries",
         syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
         tips: RANDOM,
         run: trim::xtrim,
@@ -199,7 +191,7 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: UPDATES,
         since: "5.0.0",
-        summary: "An internal command for replicating stream values.",
+        summary: "Overwrites a stream's last ID and its counts of added and deleted entries.",
         syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
         run: set_id::xsetid,
         ..BASE
@@ -210,7 +202,7 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: UPDATES,
         since: "8.6.0",
-        summary: "Sets the IDMP configuration parameters for a stream.",
+        summary: "Chooses how long a stream keeps idempotency tokens, and how many.",
         syntax: "key [IDMP-DURATION idmp-duration] [IDMP-MAXSIZE idmp-maxsize]",
         run: tokens::xcfgset,
         ..BASE
@@ -221,7 +213,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_FAST,
         keys: UPDATES,
         since: "8.6.2",
-        summary: "An internal command for setting IDMP metadata on an existing stream message.",
+        summary: "Attaches an idempotency token to a stream entry, as Redis's append-only files \
+                  do.",
         syntax: "key pid iid stream-id",
         run: tokens::xidmprecord,
         ..BASE
@@ -232,9 +225,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: UPDATES,
         since: "8.8.0",
-        summary: "Releases claimed messages back to the group's PEL without acknowledging them, \
-            making them available for re-delivery.",
-        complexity: "O(1) for each message ID processed.",
+        summary: "Gives pending entries back to their group, so that another consumer can take \
+                  them.",
+        complexity: "O(1) per given ID",
         syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] \
             [FORCE]",
         run: give_back::xnack,
@@ -246,9 +239,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: UPDATES,
         since: "5.0.0",
-        summary: "Returns the number of messages that were successfully acknowledged by the \
-            consumer group member of a stream.",
-        complexity: "O(1) for each message ID processed.",
+        summary: "Marks a group's pending entries as processed, and replies with how many were \
+                  pending.",
+        complexity: "O(1) per given ID",
         syntax: "key group id [id ...]",
         run: pending::xack,
         ..BASE
@@ -259,13 +252,10 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "5.0.0",
-        summary: "Returns the information and entries from a stream consumer group's pending \
-            entries list.",
-        complexity: "O(N) with N being the number of elements returned, so asking for a small fixed \
-            number of entries per call is O(1). O(M), where M is the total number of entries \
-            scanned when used with the IDLE filter. When the command returns just the summary and \
-            the list of consumers is small, it runs in O(1) time; otherwise, an additional O(N) \
-            time for iterating every consumer.",
+        summary: "Summarises or lists the entries that a group has delivered and that are not yet \
+                  acknowledged.",
+        complexity: "O(N) for N entries in the reply, or for N examined entries with IDLE; the \
+                     summary takes O(N) for N consumers",
         syntax: "key group [[IDLE min-idle-time] start end count [consumer]]",
         tips: RANDOM,
         run: pending::xpending,
@@ -277,9 +267,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: UPDATES,
         since: "5.0.0",
-        summary: "Changes, or acquires, ownership of a message in a consumer group, as if the \
-            message was delivered a consumer group member.",
-        complexity: "O(log N) with N being the number of messages in the PEL of the consumer group.",
+        summary: "Assigns the given pending entries to a consumer, if they have been idle long \
+                  enough.",
+        complexity: "O(log N) for N pending entries in the group",
         syntax: "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME \
             unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
         tips: RANDOM,
@@ -292,9 +282,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE_FAST,
         keys: DELETES,
         since: "6.2.0",
-        summary: "Changes, or acquires, ownership of messages in a consumer group, as if the \
-            messages were delivered to as consumer group member.",
-        complexity: "O(1) if COUNT is small.",
+        summary: "Searches a group's pending entries for idle ones, and assigns them to a \
+                  consumer.",
+        complexity: "Grows with COUNT",
         syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
         tips: RANDOM,
         run: claim::xautoclaim,
@@ -304,8 +294,8 @@ pub const ROWS: &[Command] = &[
         name: "xgroup",
         arity: -2,
         since: "5.0.0",
-        summary: "A container for consumer groups commands.",
-        complexity: "Depends on subcommand.",
+        summary: "Commands that manage consumer groups and their consumers.",
+        complexity: "See each subcommand",
         subcommands: &[CREATE, CREATE_CONSUMER, DELETE_CONSUMER, DESTROY, HELP, SET_ID],
         ..BASE
     },
@@ -313,8 +303,8 @@ pub const ROWS: &[Command] = &[
         name: "xinfo",
         arity: -2,
         since: "5.0.0",
-        summary: "A container for stream introspection commands.",
-        complexity: "Depends on subcommand.",
+        summary: "Commands that report on streams, groups and consumers.",
+        complexity: "See each subcommand",
         subcommands: &[CONSUMERS, GROUPS, HELP, STREAM],
         ..BASE
     },
@@ -326,7 +316,7 @@ const CREATE: Command = Command {
     flags: GROW,
     keys: INSERTS_SECOND,
     since: "5.0.0",
-    summary: "Creates a consumer group.",
+    summary: "Adds a group to a stream, which delivers the entries after an ID.",
     syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
     run: group::create,
     ..BASE
@@ -338,7 +328,7 @@ const CREATE_CONSUMER: Command = Command {
     flags: GROW,
     keys: INSERTS_SECOND,
     since: "6.2.0",
-    summary: "Creates a consumer in a consumer group.",
+    summary: "Adds a consumer to a group.",
     syntax: "key group consumer",
     run: group::create_consumer,
     ..BASE
@@ -350,7 +340,7 @@ const DELETE_CONSUMER: Command = Command {
     flags: Flags::WRITE,
     keys: DELETES_SECOND,
     since: "5.0.0",
-    summary: "Deletes a consumer from a consumer group.",
+    summary: "Removes a consumer with its pending entries.",
     syntax: "key group consumer",
     run: group::delete_consumer,
     ..BASE
@@ -362,8 +352,8 @@ const DESTROY: Command = Command {
     flags: Flags::WRITE,
     keys: DELETES_SECOND,
     since: "5.0.0",
-    summary: "Destroys a consumer group.",
-    complexity: "O(N) where N is the number of entries in the group's pending entries list (PEL).",
+    summary: "Removes a group with its consumers and pending entries.",
+    complexity: "O(N) for N pending entries in the group",
     syntax: "key group",
     run: group::destroy,
     ..BASE
@@ -375,7 +365,7 @@ const SET_ID: Command = Command {
     flags: Flags::WRITE,
     keys: UPDATES_SECOND,
     since: "5.0.0",
-    summary: "Sets the last-delivered ID of a consumer group.",
+    summary: "Chooses the ID after which a group continues to deliver.",
     syntax: "key group <id | $> [ENTRIESREAD entries-read]",
     run: group::set_id,
     ..BASE
@@ -387,7 +377,7 @@ const STREAM: Command = Command {
     flags: READ,
     keys: READS_SECOND,
     since: "5.0.0",
-    summary: "Returns information about a stream.",
+    summary: "Shows a stream's length, IDs and ends, or with FULL its entries and groups.",
     syntax: "key [FULL [COUNT count]]",
     run: info::stream,
     ..BASE
@@ -399,7 +389,7 @@ const GROUPS: Command = Command {
     flags: READ,
     keys: READS_SECOND,
     since: "5.0.0",
-    summary: "Returns a list of the consumer groups of a stream.",
+    summary: "Shows each group of a stream with its position and lag.",
     syntax: "key",
     run: info::groups,
     ..BASE
@@ -411,7 +401,7 @@ const CONSUMERS: Command = Command {
     flags: READ,
     keys: READS_SECOND,
     since: "5.0.0",
-    summary: "Returns a list of the consumers in a consumer group.",
+    summary: "Shows each consumer of a group with its pending count and idle time.",
     syntax: "key group",
     tips: RANDOM,
     run: info::consumers,

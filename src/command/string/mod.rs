@@ -40,9 +40,7 @@ const fn over(step: i16, last: i16, access: &'static [&'static str]) -> KeySpec 
     KeySpec { place: Place::Range { first: 1, last, step }, access }
 }
 
-const SUBSTRING_COST: &str = "O(N) where N is the length of the returned string. The complexity is ultimately \
-    determined by the returned length, but because creating a substring from an existing \
-    string is very cheap, it can be considered O(1) for small strings.";
+const SUBSTRING_COST: &str = "O(N) for N bytes in the reply";
 
 const BASE: Command = Command { group: Group::String, ..Command::routed(Route::ByKey) };
 
@@ -54,10 +52,9 @@ pub const ROWS: &[Command] = &[
         keys: APPENDED,
         linearizable: Some(linearizable::append),
         since: "2.0.0",
-        summary: "Appends a string to the value of a key. Creates the key if it doesn't exist.",
-        complexity: "O(1). The amortized time complexity is O(1) assuming the appended value is small and \
-            the already present value is of any size, since the dynamic string library used by \
-            Redis will double the free space available on every reallocation.",
+        summary: "Extends a string at its end, and replies with the new length. A missing key \
+                  counts as empty.",
+        complexity: "Amortised O(1) for a short addition",
         syntax: "key value",
         run: range::append,
         ..BASE
@@ -69,8 +66,7 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(linearizable::decr),
         since: "1.0.0",
-        summary: "Decrements the integer value of a key by one. Uses 0 as initial value if the key \
-            doesn't exist.",
+        summary: "Subtracts 1 from a counter. A missing key counts as 0.",
         syntax: "key",
         direct: Some(direct::decr),
         run: |call| counter::add(call, -1),
@@ -83,8 +79,7 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(linearizable::decrby),
         since: "1.0.0",
-        summary: "Decrements a number from the integer value of a key. Uses 0 as initial value if the \
-            key doesn't exist.",
+        summary: "Subtracts an integer from a counter. A missing key counts as 0.",
         syntax: "key decrement",
         direct: Some(direct::decrby),
         run: counter::decrby,
@@ -98,8 +93,9 @@ pub const ROWS: &[Command] = &[
         access: Some(compare::access_of_delex),
         linearizable: Some(compare::linearizable_delex),
         since: "8.4.0",
-        summary: "Conditionally removes the specified key based on value or digest comparison.",
-        complexity: "O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.",
+        summary: "Removes a key, optionally only if its string or that string's digest equals or \
+                  differs from a given one.",
+        complexity: "O(1) to compare values, O(N) to compare the digest of N bytes",
         syntax: "key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]",
         run: compare::delex,
         ..BASE
@@ -123,8 +119,8 @@ pub const ROWS: &[Command] = &[
         keys: READ,
         linearizable: Some(compare::linearizable_digest),
         since: "8.4.0",
-        summary: "Returns the XXH3 hash of a string value.",
-        complexity: "O(N) where N is the length of the string value.",
+        summary: "Computes the digest of a string (XXH3), for the conditions of SET and DELEX.",
+        complexity: "O(N) for a string of N bytes",
         syntax: "key",
         run: compare::reply_digest,
         ..BASE
@@ -136,7 +132,7 @@ pub const ROWS: &[Command] = &[
         keys: READ,
         linearizable: Some(linearizable::get),
         since: "1.0.0",
-        summary: "Returns the string value of a key.",
+        summary: "Reads a string or counter.",
         syntax: "key",
         direct: Some(direct::get),
         run: value::get,
@@ -149,7 +145,7 @@ pub const ROWS: &[Command] = &[
         keys: TAKEN,
         linearizable: Some(linearizable::getdel),
         since: "6.2.0",
-        summary: "Returns the string value of a key after deleting the key.",
+        summary: "Reads a string or counter and removes the key.",
         syntax: "key",
         run: value::getdel,
         ..BASE
@@ -160,7 +156,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::FAST),
         keys: UPDATED,
         since: "6.2.0",
-        summary: "Returns the string value of a key after setting its expiration time.",
+        summary: "Reads a string or counter, and can change or cancel its expiry.",
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
             unix-time-milliseconds | PERSIST]",
         run: value::getex,
@@ -172,7 +168,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READ,
         since: "2.4.0",
-        summary: "Returns a substring of the string stored at a key.",
+        summary: "Reads the bytes of a string between two offsets.",
         complexity: SUBSTRING_COST,
         syntax: "key start end",
         run: range::getrange,
@@ -185,7 +181,7 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(linearizable::getset),
         since: "1.0.0",
-        summary: "Returns the previous string value of a key after setting it to a new value.",
+        summary: "Writes a string and replies with the one that it replaces.",
         syntax: "key value",
         run: value::getset,
         ..BASE
@@ -197,8 +193,7 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(linearizable::incr),
         since: "1.0.0",
-        summary: "Increments the integer value of a key by one. Uses 0 as initial value if the key \
-            doesn't exist.",
+        summary: "Adds 1 to a counter. A missing key counts as 0.",
         syntax: "key",
         direct: Some(direct::incr),
         run: |call| counter::add(call, 1),
@@ -211,8 +206,7 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(linearizable::incrby),
         since: "1.0.0",
-        summary: "Increments the integer value of a key by a number. Uses 0 as initial value if the \
-            key doesn't exist.",
+        summary: "Adds an integer to a counter. A missing key counts as 0.",
         syntax: "key increment",
         direct: Some(direct::incrby),
         run: counter::incrby,
@@ -224,8 +218,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: UPDATED,
         since: "2.6.0",
-        summary: "Increment the floating point value of a key by a number. Uses 0 as initial value if \
-            the key doesn't exist.",
+        summary: "Adds a decimal number to a counter. A missing key counts as 0.",
         syntax: "key increment",
         run: counter::incrbyfloat,
         ..BASE
@@ -237,8 +230,8 @@ pub const ROWS: &[Command] = &[
         keys: UPDATED,
         linearizable: Some(increx::linearizable::increx),
         since: "8.8.0",
-        summary: "Increments the numeric value of a key by a number and sets its expiration time. Uses \
-            0 as initial value if the key doesn't exist.",
+        summary: "Adds a number to a counter, within optional bounds, and can set its expiry. A \
+                  missing key counts as 0.",
         syntax: "key [BYFLOAT increment | BYINT increment] [LBOUND lowerbound] [UBOUND upperbound] \
             [SATURATE] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
             unix-time-milliseconds | PERSIST] [ENX]",
@@ -251,8 +244,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READ_TWO,
         since: "7.0.0",
-        summary: "Finds the longest common substring.",
-        complexity: "O(N*M) where N and M are the lengths of s1 and s2, respectively",
+        summary: "Computes the longest subsequence that two strings share.",
+        complexity: "O(N*M) for strings of N and M bytes",
         syntax: "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
         run: lcs::lcs,
         ..BASE
@@ -264,8 +257,8 @@ pub const ROWS: &[Command] = &[
         keys: READ_ALL,
         linearizable: Some(linearizable::mget),
         since: "1.0.0",
-        summary: "Atomically returns the string values of one or more keys.",
-        complexity: "O(N) where N is the number of keys to retrieve.",
+        summary: "Reads several strings or counters in one step.",
+        complexity: "O(N) for N given keys",
         syntax: "key [key ...]",
         tips: &["request_policy:multi_shard"],
         direct_each: Some(direct::mget),
@@ -280,8 +273,8 @@ pub const ROWS: &[Command] = &[
         keys: OVERWRITTEN_PAIRS,
         linearizable: Some(linearizable::mset),
         since: "1.0.1",
-        summary: "Atomically creates or modifies the string values of one or more keys.",
-        complexity: "O(N) where N is the number of keys to set.",
+        summary: "Writes several strings in one step.",
+        complexity: "O(N) for N given keys",
         syntax: "key value [key value ...]",
         tips: &["request_policy:multi_shard", "response_policy:all_succeeded"],
         run: many::mset,
@@ -294,8 +287,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::MOVABLEKEYS),
         keys: OVERWRITTEN_COUNTED,
         since: "8.4.0",
-        summary: "Atomically sets the string values of one or more keys, with a shared expiration time.",
-        complexity: "O(N) where N is the number of keys to set.",
+        summary: "Writes several strings in one step, all with the same expiry time.",
+        complexity: "O(N) for N given keys",
         syntax: "numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | \
             PXAT unix-time-milliseconds | KEEPTTL]",
         tips: &["request_policy:multi_shard", "response_policy:all_succeeded"],
@@ -308,9 +301,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: INSERTED_PAIRS,
         since: "1.0.1",
-        summary: "Atomically modifies the string values of one or more keys only when all keys don't \
-            exist.",
-        complexity: "O(N) where N is the number of keys to set.",
+        summary: "Writes several strings in one step, or none if any of the keys exists.",
+        complexity: "O(N) for N given keys",
         syntax: "key value [key value ...]",
         tips: &["request_policy:multi_shard", "response_policy:agg_min"],
         run: many::msetnx,
@@ -322,8 +314,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: OVERWRITTEN,
         since: "2.6.0",
-        summary: "Sets both string value and expiration time in milliseconds of a key. The key is \
-            created if it doesn't exist.",
+        summary: "Writes a string that expires after a number of milliseconds.",
         syntax: "key milliseconds value",
         run: |call| set::set_expiring(call, "psetex", TimeOption::PX),
         ..BASE
@@ -336,8 +327,8 @@ pub const ROWS: &[Command] = &[
         access: Some(set::access),
         linearizable: Some(linearizable::set),
         since: "1.0.0",
-        summary: "Sets the string value of a key, ignoring its type. The key is created if it doesn't \
-            exist.",
+        summary: "Writes a string in place of any earlier value, optionally under a condition or \
+                  with an expiry time.",
         syntax: "key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE \
             ifdne-digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
             unix-time-milliseconds | KEEPTTL]",
@@ -350,8 +341,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: OVERWRITTEN,
         since: "2.0.0",
-        summary: "Sets the string value and expiration time of a key. Creates the key if it doesn't \
-            exist.",
+        summary: "Writes a string that expires after a number of seconds.",
         syntax: "key seconds value",
         run: |call| set::set_expiring(call, "setex", TimeOption::EX),
         ..BASE
@@ -363,7 +353,7 @@ pub const ROWS: &[Command] = &[
         keys: INSERTED,
         linearizable: Some(linearizable::setnx),
         since: "1.0.0",
-        summary: "Set the string value of a key only when the key doesn't exist.",
+        summary: "Writes a string unless the key exists.",
         syntax: "key value",
         run: set::setnx,
         ..BASE
@@ -374,11 +364,8 @@ pub const ROWS: &[Command] = &[
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: PATCHED,
         since: "2.2.0",
-        summary: "Overwrites a part of a string value with another by an offset. Creates the key if it \
-            doesn't exist.",
-        complexity: "O(1), not counting the time taken to copy the new string in place. Usually, this \
-            string is very small so the amortized complexity is O(1). Otherwise, complexity is \
-            O(M) with M being the length of the value argument.",
+        summary: "Writes bytes at an offset into a string, which is padded with zeros as needed.",
+        complexity: "O(M) for M written bytes, unless the string must be copied",
         syntax: "key offset value",
         run: range::setrange,
         ..BASE
@@ -390,7 +377,7 @@ pub const ROWS: &[Command] = &[
         keys: MEASURED,
         linearizable: Some(linearizable::strlen),
         since: "2.2.0",
-        summary: "Returns the length of a string value.",
+        summary: "Replies with the size of a string in bytes.",
         syntax: "key",
         run: value::strlen,
         ..BASE
@@ -401,7 +388,7 @@ pub const ROWS: &[Command] = &[
         flags: Flags::READONLY,
         keys: READ,
         since: "1.0.0",
-        summary: "Returns a substring from a string value.",
+        summary: "The old name of GETRANGE.",
         complexity: SUBSTRING_COST,
         syntax: "key start end",
         run: range::getrange,

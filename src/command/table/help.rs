@@ -8,7 +8,7 @@ pub const HELP: Command = Command {
     name: "help",
     arity: 2,
     flags: Flags::LOADING.or(Flags::STALE),
-    summary: "Returns helpful text about the different subcommands.",
+    summary: "Lists the subcommands with their syntax.",
     run: reply_help,
     ..Command::routed(Route::Local)
 };
@@ -33,7 +33,7 @@ pub fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.reply.simple(line);
     }
     call.reply.simple("HELP");
-    call.reply.simple("    Prints this help.");
+    call.reply.simple("    Show this list.");
     Ok(())
 }
 

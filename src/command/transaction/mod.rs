@@ -19,7 +19,7 @@ const MULTI: Command = Command {
     name: "multi",
     flags: FAST.or(Flags::UNQUEUED),
     since: "1.2.0",
-    summary: "Starts a transaction.",
+    summary: "Begins to queue this connection's commands for EXEC.",
     run: multi,
     ..BASE
 };
@@ -29,8 +29,8 @@ const EXEC: Command = Command {
     flags: BARE.or(Flags::SKIP_SLOWLOG).or(Flags::UNQUEUED),
     reach: Reach::Transaction,
     since: "1.2.0",
-    summary: "Executes all commands in a transaction.",
-    complexity: "Depends on commands in the transaction",
+    summary: "Runs the commands that were queued since MULTI, atomically.",
+    complexity: "That of the queued commands",
     run: exec,
     ..BASE
 };
@@ -39,8 +39,8 @@ const DISCARD: Command = Command {
     name: "discard",
     flags: FAST.or(Flags::UNQUEUED).or(Flags::ENDS_TRANSACTION),
     since: "2.0.0",
-    summary: "Discards a transaction.",
-    complexity: "O(N), when N is the number of queued commands",
+    summary: "Drops the commands that were queued since MULTI.",
+    complexity: "O(N) for N queued commands",
     run: discard,
     ..BASE
 };
@@ -51,8 +51,8 @@ const WATCH: Command = Command {
     flags: FAST.or(Flags::UNQUEUED),
     keys: &[KeySpec { place: Place::Range { first: 1, last: -1, step: 1 }, access: &["RO"] }],
     since: "2.2.0",
-    summary: "Monitors changes to keys to determine the execution of a transaction.",
-    complexity: "O(1) for every key.",
+    summary: "Makes the next EXEC fail if one of the keys changes before it.",
+    complexity: "O(1) per key",
     syntax: "key [key ...]",
     run: watch,
     route: Route::ByKey,
@@ -62,7 +62,7 @@ const WATCH: Command = Command {
 const UNWATCH: Command = Command {
     name: "unwatch",
     since: "2.2.0",
-    summary: "Forgets about watched keys of a transaction.",
+    summary: "Cancels every WATCH of this connection.",
     run: unwatch,
     ..BASE
 };

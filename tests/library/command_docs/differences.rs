@@ -14,11 +14,7 @@ const REFERENCES: &str = "argument condition:oneof+8.2.0 optional (keepref:pure-
 /// states. Entries without a comment follow Redis 7.2.
 pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
     ("acl|cat", &["argument categoryname:string optional"], &["argument category:string optional"]),
-    (
-        "acl|log",
-        &[],
-        &["change 7.2.0 Added entry ID, timestamp created, and timestamp last updated."],
-    ),
+    ("acl|log", &[], &["change 7.2.0"]),
     (
         "psubscribe",
         &["argument pattern:block multiple (pattern:pattern)"],
@@ -45,7 +41,7 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
             "argument condition:oneof+2.6.12 optional (nx:pure-token=NX, xx:pure-token=XX, \
              ifeq-value:string=IFEQ+8.4.0, ifne-value:string=IFNE+8.4.0, \
              ifdeq-digest:string=IFDEQ+8.4.0, ifdne-digest:string=IFDNE+8.4.0)",
-            "change 8.4.0 Added 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE' options.",
+            "change 8.4.0",
         ],
     ),
     (
@@ -110,7 +106,7 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
              laddr:string=LADDR+6.2.0 optional, \
              skipme:oneof=SKIPME optional (yes:pure-token=YES, no:pure-token=NO), \
              maxage:integer=MAXAGE+7.4.0 optional))",
-            "change 7.4.0 `MAXAGE` option.",
+            "change 7.4.0",
         ],
     ),
     (
@@ -259,12 +255,12 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
         &["argument sourcekey:key@1 multiple"],
         &["argument sourcekey:key@1 optional multiple"],
     ),
-    ("psetex", &[], &["deprecated 2.6.12 `SET` with the `PX` argument", "flag deprecated"]),
+    ("psetex", &[], &["deprecated 2.6.12 PX SET", "flag deprecated"]),
     // PTTL also takes a member, as in KeyDB.
     ("pttl", &[], &["argument member:string optional"]),
-    ("quit", &[], &["deprecated 7.2.0 just closing the connection", "flag deprecated"]),
-    ("setex", &[], &["deprecated 2.6.12 `SET` with the `EX` argument", "flag deprecated"]),
-    ("setnx", &[], &["deprecated 2.6.12 `SET` with the `NX` argument", "flag deprecated"]),
+    ("quit", &[], &["deprecated 7.2.0", "flag deprecated"]),
+    ("setex", &[], &["deprecated 2.6.12 EX SET", "flag deprecated"]),
+    ("setnx", &[], &["deprecated 2.6.12 NX SET", "flag deprecated"]),
     (
         "shutdown",
         &["argument nosave_save:oneof optional (nosave:pure-token=NOSAVE, save:pure-token=SAVE)"],
@@ -297,14 +293,7 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
         &["argument offset_count:block=LIMIT optional (offset:integer, count:integer)"],
         &["argument limit:block=LIMIT optional (offset:integer, count:integer)"],
     ),
-    (
-        "zrank",
-        &[],
-        &[
-            "argument withscore:pure-token=WITHSCORE+7.2.0 optional",
-            "change 7.2.0 Added the optional `WITHSCORE` argument.",
-        ],
-    ),
+    ("zrank", &[], &["argument withscore:pure-token=WITHSCORE+7.2.0 optional", "change 7.2.0"]),
     (
         "zrevrangebylex",
         &["argument offset_count:block=LIMIT optional (offset:integer, count:integer)"],
@@ -315,14 +304,7 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
         &["argument offset_count:block=LIMIT optional (offset:integer, count:integer)"],
         &["argument limit:block=LIMIT optional (offset:integer, count:integer)"],
     ),
-    (
-        "zrevrank",
-        &[],
-        &[
-            "argument withscore:pure-token=WITHSCORE+7.2.0 optional",
-            "change 7.2.0 Added the optional `WITHSCORE` argument.",
-        ],
-    ),
+    ("zrevrank", &[], &["argument withscore:pure-token=WITHSCORE+7.2.0 optional", "change 7.2.0"]),
     (
         "xadd",
         &[],
@@ -330,8 +312,8 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
             REFERENCES,
             "argument idmp:oneof+8.6.0 optional (pid:string=IDMPAUTO, idmp:block=IDMP+8.6.0 \
              (pid:string, iid:string))",
-            "change 8.2.0 Added the `KEEPREF`, `DELREF` and `ACKED` options.",
-            "change 8.6.0 Added the `IDMPAUTO` and `IDMP` options.",
+            "change 8.2.0",
+            "change 8.6.0",
         ],
     ),
     // This option is from Redis 8.4.
@@ -348,21 +330,14 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
             "argument threshold:string",
             "argument count:integer=LIMIT+6.2.0 optional",
             REFERENCES,
-            "change 8.2.0 Added the `KEEPREF`, `DELREF` and `ACKED` options.",
+            "change 8.2.0",
         ],
     ),
-    (
-        "xinfo|consumers",
-        &[],
-        &["change 7.2.0 Added the `inactive` field, and changed the meaning of `idle`."],
-    ),
+    ("xinfo|consumers", &[], &["change 7.2.0"]),
     (
         "xinfo|stream",
         &["argument full:block=FULL optional (count:integer=COUNT optional)"],
-        &[
-            "argument count:integer=FULL optional",
-            "change 7.2.0 Added the `active-time` field, and changed the meaning of `seen-time`.",
-        ],
+        &["argument count:integer=FULL optional", "change 7.2.0"],
     ),
     // This option is from Valkey 8.0.
     ("zscan", &[], &["argument noscores:pure-token=NOSCORES+8.0.0 optional"]),

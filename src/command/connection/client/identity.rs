@@ -10,7 +10,7 @@ pub const ID: Command = Command {
     arity: 2,
     flags: COMMON_FLAGS,
     since: "5.0.0",
-    summary: "Returns the unique client ID of the connection.",
+    summary: "Replies with the number that identifies this connection.",
     run: id,
     ..BASE
 };
@@ -20,7 +20,7 @@ pub const GETNAME: Command = Command {
     arity: 2,
     flags: COMMON_FLAGS,
     since: "2.6.9",
-    summary: "Returns the name of the connection.",
+    summary: "Replies with the name that CLIENT SETNAME gave this connection.",
     run: getname,
     ..BASE
 };
@@ -30,7 +30,7 @@ pub const SETNAME: Command = Command {
     arity: 3,
     flags: COMMON_FLAGS,
     since: "2.6.9",
-    summary: "Sets the connection name.",
+    summary: "Gives this connection a name, which CLIENT LIST shows.",
     syntax: "connection-name",
     run: setname,
     ..BASE
@@ -41,7 +41,7 @@ pub const SETINFO: Command = Command {
     arity: 4,
     flags: COMMON_FLAGS,
     since: "7.2.0",
-    summary: "Sets information specific to the client or connection.",
+    summary: "Records the name or version of the library that uses this connection.",
     syntax: "<LIB-NAME libname | LIB-VER libver>",
     run: setinfo,
     ..BASE

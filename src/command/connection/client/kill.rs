@@ -14,8 +14,8 @@ pub const KILL: Command = Command {
     arity: -3,
     flags: ADMIN_FLAGS,
     since: "2.4.0",
-    summary: "Terminates open connections.",
-    complexity: "O(N) where N is the number of client connections",
+    summary: "Disconnects the clients that match an address or filters.",
+    complexity: "O(N) for N connected clients",
     syntax: "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | \
              [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | \
              [MAXAGE maxage]> ...>",
@@ -28,8 +28,8 @@ pub const UNBLOCK: Command = Command {
     arity: -3,
     flags: ADMIN_FLAGS,
     since: "5.0.0",
-    summary: "Unblocks a client blocked by a blocking command from a different connection.",
-    complexity: "O(log N) where N is the number of client connections",
+    summary: "Ends another client's wait in a blocking command, as a timeout or with an error.",
+    complexity: "O(log N) for N connected clients",
     syntax: "client-id [TIMEOUT | ERROR]",
     run: unblock,
     ..BASE

@@ -17,8 +17,8 @@ pub const CLIENT: Command = Command {
     name: "client",
     arity: -2,
     since: "2.4.0",
-    summary: "A container for client connection commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that inspect and control connections.",
+    complexity: "See each subcommand",
     subcommands: SUBCOMMANDS,
     ..BASE
 };

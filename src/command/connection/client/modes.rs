@@ -11,7 +11,7 @@ pub const REPLY: Command = Command {
     arity: 3,
     flags: COMMON_FLAGS,
     since: "3.2.0",
-    summary: "Instructs the server whether to reply to commands.",
+    summary: "Turns the replies on this connection on or off, or suppresses the next one.",
     syntax: "<ON | OFF | SKIP>",
     run: reply,
     ..BASE
@@ -22,7 +22,7 @@ pub const NO_EVICT: Command = Command {
     arity: 3,
     flags: ADMIN_FLAGS,
     since: "7.0.0",
-    summary: "Sets the client eviction mode of the connection.",
+    summary: "Exempts this connection from client eviction, or ends the exemption.",
     syntax: "<ON | OFF>",
     run: no_evict,
     ..BASE
@@ -33,7 +33,7 @@ pub const NO_TOUCH: Command = Command {
     arity: 3,
     flags: COMMON_FLAGS,
     since: "7.2.0",
-    summary: "Controls whether commands sent by the client affect the LRU/LFU of accessed keys.",
+    summary: "Lets this connection use keys without changing their access time and frequency.",
     syntax: "<ON | OFF>",
     run: no_touch,
     ..BASE

@@ -12,7 +12,7 @@ pub const PAUSE: Command = Command {
     arity: -3,
     flags: ADMIN_FLAGS,
     since: "2.9.50",
-    summary: "Suspends commands processing.",
+    summary: "Holds back the commands of clients, or only their writes, for some milliseconds.",
     syntax: "timeout [WRITE | ALL]",
     run: pause,
     ..BASE
@@ -23,8 +23,8 @@ pub const UNPAUSE: Command = Command {
     arity: 2,
     flags: ADMIN_FLAGS,
     since: "6.2.0",
-    summary: "Resumes processing commands from paused clients.",
-    complexity: "O(N) Where N is the number of paused clients",
+    summary: "Ends a CLIENT PAUSE early.",
+    complexity: "O(N) for N paused clients",
     run: unpause,
     ..BASE
 };

@@ -13,8 +13,8 @@ pub const TRACKING: Command = Command {
     arity: -3,
     flags: COMMON_FLAGS,
     since: "6.0.0",
-    summary: "Controls server-assisted client-side caching for the connection.",
-    complexity: "O(1). Some options may introduce additional complexity.",
+    summary: "Turns on or off the invalidation messages that keep a client's cache current.",
+    complexity: "O(1), or more with some options",
     syntax: "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] \
              [OPTOUT] [NOLOOP]",
     run: tracking,
@@ -26,7 +26,7 @@ pub const TRACKINGINFO: Command = Command {
     arity: 2,
     flags: COMMON_FLAGS,
     since: "6.2.0",
-    summary: "Returns information about server-assisted client-side caching for the connection.",
+    summary: "Shows this connection's settings of CLIENT TRACKING.",
     run: trackinginfo,
     ..BASE
 };
@@ -36,7 +36,8 @@ pub const CACHING: Command = Command {
     arity: 3,
     flags: COMMON_FLAGS,
     since: "6.0.0",
-    summary: "Instructs the server whether to track the keys in the next request.",
+    summary: "Includes the next command's keys in tracking, or excludes them, under OPTIN or \
+              OPTOUT.",
     syntax: "<YES | NO>",
     run: caching,
     ..BASE
@@ -47,8 +48,8 @@ pub const GETREDIR: Command = Command {
     arity: 2,
     flags: COMMON_FLAGS,
     since: "6.0.0",
-    summary: "Returns the client ID to which the connection's tracking notifications are \
-              redirected.",
+    summary: "Replies with the ID of the client that receives this connection's invalidation \
+              messages.",
     run: getredir,
     ..BASE
 };

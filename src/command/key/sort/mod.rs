@@ -21,8 +21,9 @@ pub const SORT: Command = Command {
     ],
     reach: Reach::Patterns,
     since: "1.0.0",
-    summary: "Sorts the elements in a list, a set, or a sorted set, optionally storing the result.",
-    complexity: "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number of returned elements. When the elements are not sorted, complexity is O(N).",
+    summary: "Orders a list, set or sorted set by its elements or by other keys, and replies with \
+              the result or stores it.",
+    complexity: "O(N+M*log(M)) for N elements, of which M are in the result; O(N) without sorting",
     syntax: "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
     categories: &["set", "sortedset", "list", "dangerous"],
     run: sort,
@@ -37,7 +38,7 @@ pub const SORT_RO: Command = Command {
         KeySpec { place: Place::Unknown, access: &["RO", "access"] },
     ],
     since: "7.0.0",
-    summary: "Returns the sorted elements of a list, a set, or a sorted set.",
+    summary: "SORT without the option STORE, for callers that may only read.",
     syntax: "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
     run: sort_ro,
     ..SORT

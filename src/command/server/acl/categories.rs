@@ -11,8 +11,8 @@ pub const CAT: Command = Command {
     arity: -2,
     flags: OWN,
     since: "6.0.0",
-    summary: "Lists the ACL categories, or the commands inside a category.",
-    complexity: "O(1) since the categories and commands are a fixed set.",
+    summary: "Names all command categories, or the commands that one of them has.",
+    complexity: "O(1)",
     syntax: "[category]",
     run: cat,
     ..BASE

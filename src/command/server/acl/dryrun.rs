@@ -13,7 +13,7 @@ pub const DRYRUN: Command = Command {
     arity: -4,
     flags: ADMINISTRATION,
     since: "7.0.0",
-    summary: "Simulates the execution of a command by a user, without executing the command.",
+    summary: "Tells whether a user's permissions would allow a command.",
     complexity: "O(1).",
     syntax: "username command [arg [arg ...]]",
     run: dryrun,

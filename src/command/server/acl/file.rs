@@ -15,18 +15,14 @@ pub const LOAD: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "6.0.0",
-    summary: "Reloads the rules from the configured ACL file.",
-    complexity: "O(N). Where N is the number of configured users.",
+    summary: "Replaces all users by those in `aclfile`.",
+    complexity: "O(N) for N users",
     run: load,
     ..BASE
 };
 
-pub const SAVE: Command = Command {
-    name: "save",
-    summary: "Saves the effective ACL rules in the configured ACL file.",
-    run: save,
-    ..LOAD
-};
+pub const SAVE: Command =
+    Command { name: "save", summary: "Writes all users to `aclfile`.", run: save, ..LOAD };
 
 const NO_FILE: CommandError = CommandError::fixed(
     "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via \

@@ -12,8 +12,8 @@ pub const LOG: Command = Command {
     arity: -2,
     flags: ADMINISTRATION,
     since: "6.0.0",
-    summary: "Lists recent security events generated due to ACL rules.",
-    complexity: "O(N) with N being the number of entries shown.",
+    summary: "Shows or clears the latest denied commands and failed logins.",
+    complexity: "O(N) for N entries in the reply",
     syntax: "[count | RESET]",
     run: log,
     ..BASE

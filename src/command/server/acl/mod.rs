@@ -15,8 +15,8 @@ use headcount_base::number::parse_i64;
 pub const ACL: Command = Command {
     name: "acl",
     since: "6.0.0",
-    summary: "A container for Access List Control commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that manage users and their permissions.",
+    complexity: "See each subcommand",
     subcommands: &[
         categories::CAT,
         edit::DELUSER,
@@ -43,7 +43,7 @@ const WHOAMI: Command = Command {
     arity: 2,
     flags: OWN,
     since: "6.0.0",
-    summary: "Returns the authenticated username of the current connection.",
+    summary: "Replies with the user as whom this connection is logged in.",
     run: whoami,
     ..BASE
 };
@@ -53,7 +53,7 @@ const GENPASS: Command = Command {
     arity: -2,
     flags: OWN,
     since: "6.0.0",
-    summary: "Generates a pseudorandom, secure password that can be used to identify ACL users.",
+    summary: "Replies with a random password in hexadecimal digits.",
     syntax: "[bits]",
     run: genpass,
     ..BASE

@@ -11,22 +11,22 @@ pub const LIST: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "6.0.0",
-    summary: "Dumps the effective rules in ACL file format.",
-    complexity: "O(N). Where N is the number of configured users.",
+    summary: "Shows every user as a line of `aclfile`.",
+    complexity: "O(N) for N users",
     run: list,
     ..BASE
 };
 
 pub const USERS: Command =
-    Command { name: "users", summary: "Lists all ACL users.", run: users, ..LIST };
+    Command { name: "users", summary: "Names every user.", run: users, ..LIST };
 
 pub const GETUSER: Command = Command {
     name: "getuser",
     arity: 3,
     flags: ADMINISTRATION,
     since: "6.0.0",
-    summary: "Lists the ACL rules of a user.",
-    complexity: "O(N). Where N is the number of password, command and pattern rules that the user has.",
+    summary: "Shows one user's flags, password hashes and permissions.",
+    complexity: "O(N) for a user with N passwords and rules",
     syntax: "username",
     run: getuser,
     ..BASE

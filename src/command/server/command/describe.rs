@@ -13,8 +13,8 @@ pub const INFO: Command = Command {
     name: "info",
     flags: ALWAYS,
     since: "2.8.13",
-    summary: "Returns information about one, multiple or all commands.",
-    complexity: "O(N) where N is the number of commands to look up",
+    summary: "Shows the arity, flags and key positions of the given commands, or of all.",
+    complexity: "O(N) for N commands",
     syntax: "[command-name [command-name ...]]",
     tips: &["nondeterministic_output_order"],
     run: info,
@@ -80,17 +80,13 @@ fn simple_set(reply: &mut ReplyWriter<'_>, names: impl ExactSizeIterator<Item = 
     }
 }
 
-/// Returns Redis's note on why the positions of a command's keys are not specified.
+/// Returns a note on why the positions of a command's keys are not specified.
 fn unknown_notes(spec: &KeySpec) -> Option<&'static str> {
     match spec.place {
-        Place::Unknown => Some(
-            "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the \
-             content of the key we sort",
-        ),
-        Place::StoreOption => Some(
-            "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere \
-             in the argument array",
-        ),
+        Place::Unknown => {
+            Some("The patterns of BY and GET name keys that depend on the sorted elements.")
+        }
+        Place::StoreOption => Some("STORE has no fixed position among the options."),
         Place::Nested { .. } => Some("Those of the command that is run."),
         Place::Range { .. }
         | Place::Counted { .. }

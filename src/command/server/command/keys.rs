@@ -11,8 +11,8 @@ pub const GETKEYS: Command = Command {
     arity: -3,
     flags: ALWAYS,
     since: "2.8.13",
-    summary: "Extracts the key names from an arbitrary command.",
-    complexity: "O(N) where N is the number of arguments to the command",
+    summary: "Tells which arguments of a request are keys.",
+    complexity: "O(N) for N arguments",
     syntax: "command [arg [arg ...]]",
     run: getkeys,
     ..BASE
@@ -21,7 +21,7 @@ pub const GETKEYS: Command = Command {
 pub const GETKEYSANDFLAGS: Command = Command {
     name: "getkeysandflags",
     since: "7.0.0",
-    summary: "Extracts the key names and access flags for an arbitrary command.",
+    summary: "Tells which arguments of a request are keys, and how each is accessed.",
     run: getkeysandflags,
     ..GETKEYS
 };

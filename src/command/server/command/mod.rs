@@ -17,8 +17,8 @@ pub const COMMAND: Command = Command {
     arity: -1,
     flags: ALWAYS,
     since: "2.8.13",
-    summary: "Returns detailed information about all commands.",
-    complexity: "O(N) where N is the total number of Redis commands",
+    summary: "Shows the arity, flags and key positions of every command.",
+    complexity: "O(N) for N known commands",
     categories: &["connection"],
     tips: &["nondeterministic_output_order"],
     subcommands: &[
@@ -39,7 +39,7 @@ const COUNT: Command = Command {
     arity: 2,
     flags: ALWAYS,
     since: "2.8.13",
-    summary: "Returns a count of commands.",
+    summary: "Replies with how many commands the server knows.",
     run: count,
     ..BASE
 };

@@ -13,8 +13,8 @@ use headcount_node::clients::flag;
 pub const CONFIG: Command = Command {
     name: "config",
     since: "2.0.0",
-    summary: "A container for server configuration commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that read and change the configuration.",
+    complexity: "See each subcommand",
     subcommands: &[GET, Command { since: "5.0.0", ..HELP }, RESETSTAT, REWRITE, SET],
     ..BASE
 };
@@ -24,8 +24,8 @@ const GET: Command = Command {
     arity: -3,
     flags: ADMINISTRATION,
     since: "2.0.0",
-    summary: "Returns the effective values of configuration parameters.",
-    complexity: "O(N) when N is the number of configuration parameters provided",
+    summary: "Shows the directives whose names fit glob patterns, with their current values.",
+    complexity: "O(N) for N given directives",
     syntax: "parameter [parameter ...]",
     run: get,
     ..BASE
@@ -36,8 +36,8 @@ const SET: Command = Command {
     arity: -4,
     flags: ADMINISTRATION,
     since: "2.0.0",
-    summary: "Sets configuration parameters in-flight.",
-    complexity: "O(N) when N is the number of configuration parameters provided",
+    summary: "Changes directives while the node runs.",
+    complexity: "O(N) for N given directives",
     syntax: "parameter value [parameter value ...]",
     // Switching persistence on locks all keys.
     reach: Reach::Engine,
@@ -52,7 +52,7 @@ const RESETSTAT: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "2.0.0",
-    summary: "Resets the server's statistics.",
+    summary: "Zeroes the counters of INFO.",
     run: resetstat,
     ..BASE
 };
@@ -62,7 +62,7 @@ const REWRITE: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "2.8.0",
-    summary: "Persists the effective configuration to file.",
+    summary: "Updates the configuration file to the current values.",
     run: rewrite::rewrite,
     ..BASE
 };

@@ -22,7 +22,7 @@ pub const INFO: Command = Command {
     // INFO locks the replication engine, whose lock comes before those of keys.
     reach: Reach::Engine,
     since: "1.0.0",
-    summary: "Returns information and statistics about the server.",
+    summary: "Reports the node's state and counters as text, by section.",
     syntax: "[section [section ...]]",
     tips: &["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     run: info,

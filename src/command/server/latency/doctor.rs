@@ -11,7 +11,7 @@ pub const DOCTOR: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "2.8.13",
-    summary: "Returns a human-readable latency analysis report.",
+    summary: "Explains the recorded latency spikes, in prose.",
     tips: &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"],
     run: doctor,
     ..BASE

@@ -11,7 +11,7 @@ pub const GRAPH: Command = Command {
     arity: 3,
     flags: ADMINISTRATION,
     since: "2.8.13",
-    summary: "Returns a latency graph for an event.",
+    summary: "Draws the spikes of one event as a text chart.",
     syntax: "event",
     tips: &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"],
     run: graph,

@@ -11,8 +11,9 @@ pub const HISTOGRAM: Command = Command {
     name: "histogram",
     flags: ADMINISTRATION,
     since: "7.0.0",
-    summary: "Returns the cumulative distribution of latencies of a subset or all commands.",
-    complexity: "O(N) where N is the number of commands with latency information being retrieved.",
+    summary: "Shows how many calls of each command finished within each power of two of \
+              microseconds.",
+    complexity: "O(N) for N commands in the reply",
     syntax: "[command [command ...]]",
     tips: &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"],
     run: histogram,

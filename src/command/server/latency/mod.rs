@@ -11,8 +11,8 @@ use crate::{Call, CommandError};
 pub const LATENCY: Command = Command {
     name: "latency",
     since: "2.8.13",
-    summary: "A container for latency diagnostics commands.",
-    complexity: "Depends on subcommand.",
+    summary: "Commands that report on latency.",
+    complexity: "See each subcommand",
     subcommands: &[
         doctor::DOCTOR,
         graph::GRAPH,
@@ -30,7 +30,7 @@ const HISTORY: Command = Command {
     arity: 3,
     flags: ADMINISTRATION,
     since: "2.8.13",
-    summary: "Returns timestamp-latency samples for an event.",
+    summary: "Lists the time and duration of each recorded spike of one event.",
     syntax: "event",
     tips: &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"],
     run: history,
@@ -42,7 +42,7 @@ const LATEST: Command = Command {
     arity: 2,
     flags: ADMINISTRATION,
     since: "2.8.13",
-    summary: "Returns the latest latency samples for all events.",
+    summary: "Shows the newest and the longest spike of every event.",
     tips: &["nondeterministic_output", "request_policy:all_nodes", "response_policy:special"],
     run: latest,
     ..BASE
@@ -52,7 +52,7 @@ const RESET: Command = Command {
     name: "reset",
     flags: ADMINISTRATION,
     since: "2.8.13",
-    summary: "Resets the latency data for one or more events.",
+    summary: "Discards the spikes of the given events, or of all.",
     syntax: "[event [event ...]]",
     tips: &["request_policy:all_nodes", "response_policy:all_succeeded"],
     run: reset,

@@ -33,10 +33,10 @@ const STORES: &[KeySpec] = &[
     KeySpec { place: Place::Range { first: 2, last: 2, step: 1 }, access: &["RO", "access"] },
 ];
 
-const SEARCH_COMPLEXITY: &str = "O(N+log(M)) where N is the number of elements in the grid-aligned bounding \
-    box area around the shape provided as the filter and M is the number of items inside the shape";
-const RADIUS_COMPLEXITY: &str = "O(N+log(M)) where N is the number of elements inside the bounding box of the \
-    circular area delimited by center and radius and M is the number of items inside the index.";
+const SEARCH_COMPLEXITY: &str =
+    "O(N+log(M)) for N members in the grid cells that cover the area, and M in the area itself";
+const RADIUS_COMPLEXITY: &str =
+    "O(N+log(M)) for N members in the grid cells that cover the circle, and M in the sorted set";
 
 pub const ROWS: &[Command] = &[
     Command {
@@ -45,10 +45,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: UPDATES,
         since: "3.2.0",
-        summary: "Adds one or more members to a geospatial index. The key is created if it doesn't \
-            exist.",
-        complexity: "O(log(N)) for each item added, where N is the number of elements in the \
-            sorted set.",
+        summary: "Stores members with their longitude and latitude in a sorted set.",
+        complexity: "O(log(N)) per given member, for N members in the sorted set",
         syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
         run: add::geoadd,
         ..BASE
@@ -59,7 +57,7 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "3.2.0",
-        summary: "Returns the distance between two members of a geospatial index.",
+        summary: "Computes how far apart two members are.",
         syntax: "key member1 member2 [M | KM | FT | MI]",
         run: read::geodist,
         ..BASE
@@ -70,8 +68,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "3.2.0",
-        summary: "Returns members from a geospatial index as geohash strings.",
-        complexity: "O(1) for each member requested.",
+        summary: "Replies with the geohash of each given member's position.",
+        complexity: "O(1) per given member",
         syntax: "key member [member ...]",
         run: read::geohash,
         ..BASE
@@ -82,8 +80,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "3.2.0",
-        summary: "Returns the longitude and latitude of members from a geospatial index.",
-        complexity: "O(1) for each member requested.",
+        summary: "Replies with the coordinates of each given member.",
+        complexity: "O(1) per given member",
         syntax: "key member [member ...]",
         run: read::geopos,
         ..BASE
@@ -94,8 +92,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_MOVABLE,
         keys: &reads_and_stores(6),
         since: "3.2.0",
-        summary: "Queries a geospatial index for members within a distance from a coordinate, \
-            optionally stores the result.",
+        summary: "Finds the members in a circle around a point, and replies with them or stores \
+                  them.",
         complexity: RADIUS_COMPLEXITY,
         syntax: "key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] \
             [WITHHASH] [COUNT count [ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
@@ -108,8 +106,7 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "3.2.10",
-        summary: "Returns members from a geospatial index that are within a distance from a \
-            coordinate.",
+        summary: "GEORADIUS without the options that store.",
         complexity: RADIUS_COMPLEXITY,
         syntax: "key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] \
             [WITHHASH] [COUNT count [ANY]] [ASC | DESC]",
@@ -122,8 +119,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW_MOVABLE,
         keys: &reads_and_stores(5),
         since: "3.2.0",
-        summary: "Queries a geospatial index for members within a distance from a member, \
-            optionally stores the result.",
+        summary: "Finds the members in a circle around a member, and replies with them or stores \
+                  them.",
         complexity: RADIUS_COMPLEXITY,
         syntax: "key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT \
             count [ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
@@ -136,7 +133,7 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "3.2.10",
-        summary: "Returns members from a geospatial index that are within a distance from a member.",
+        summary: "GEORADIUSBYMEMBER without the options that store.",
         complexity: RADIUS_COMPLEXITY,
         syntax: "key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT \
             count [ANY]] [ASC | DESC]",
@@ -149,7 +146,7 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "6.2.0",
-        summary: "Queries a geospatial index for members inside an area of a box or a circle.",
+        summary: "Finds the members in a circle or rectangle around a point or member.",
         complexity: SEARCH_COMPLEXITY,
         syntax: "key <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM \
             | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]] \
@@ -163,8 +160,7 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: STORES,
         since: "6.2.0",
-        summary: "Queries a geospatial index for members inside an area of a box or a circle, \
-            optionally stores the result.",
+        summary: "Writes the result of GEOSEARCH to a key.",
         complexity: SEARCH_COMPLEXITY,
         syntax: "destination source <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS \
             radius <M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] \

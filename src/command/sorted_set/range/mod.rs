@@ -21,9 +21,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "1.2.0",
-        summary: "Returns members in a sorted set within a range of indexes.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements returned.",
+        summary: "Reads the part of a sorted set between two ranks, scores or names.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
         run: |call| show::show(call, Preset::default()),
         ..BASE
@@ -34,9 +33,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "1.2.0",
-        summary: "Returns members in a sorted set within a range of indexes in reverse order.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements returned.",
+        summary: "Reads the part of a sorted set between two ranks, from high to low.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key start stop [WITHSCORES]",
         run: |call| show::show(call, Preset::named(By::Rank, true)),
         ..BASE
@@ -47,10 +45,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "1.0.5",
-        summary: "Returns members in a sorted set within a range of scores.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements being returned. If M is constant (e.g. always asking for the \
-            first 10 elements with LIMIT), you can consider it O(log(N)).",
+        summary: "Reads the part of a sorted set between two scores.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key min max [WITHSCORES] [LIMIT offset count]",
         run: |call| show::show(call, Preset::named(By::Score, false)),
         ..BASE
@@ -61,10 +57,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "2.2.0",
-        summary: "Returns members in a sorted set within a range of scores in reverse order.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements being returned. If M is constant (e.g. always asking for the \
-            first 10 elements with LIMIT), you can consider it O(log(N)).",
+        summary: "Reads the part of a sorted set between two scores, from high to low.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key max min [WITHSCORES] [LIMIT offset count]",
         run: |call| show::show(call, Preset::named(By::Score, true)),
         ..BASE
@@ -75,10 +69,8 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "2.8.9",
-        summary: "Returns members in a sorted set within a lexicographical range.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements being returned. If M is constant (e.g. always asking for the \
-            first 10 elements with LIMIT), you can consider it O(log(N)).",
+        summary: "Reads the part of a sorted set between two names, if all scores are equal.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key min max [LIMIT offset count]",
         run: |call| show::show(call, Preset::named(By::Name, false)),
         ..BASE
@@ -89,10 +81,9 @@ pub const ROWS: &[Command] = &[
         flags: READ,
         keys: READS,
         since: "2.8.9",
-        summary: "Returns members in a sorted set within a lexicographical range in reverse order.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements being returned. If M is constant (e.g. always asking for the \
-            first 10 elements with LIMIT), you can consider it O(log(N)).",
+        summary: "Reads the part of a sorted set between two names, from high to low, if all \
+                  scores are equal.",
+        complexity: "O(log(N)+M) to read M of N members",
         syntax: "key max min [LIMIT offset count]",
         run: |call| show::show(call, Preset::named(By::Name, true)),
         ..BASE
@@ -103,9 +94,8 @@ pub const ROWS: &[Command] = &[
         flags: GROW,
         keys: STORES,
         since: "6.2.0",
-        summary: "Stores a range of members from sorted set in a key.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements stored into the destination key.",
+        summary: "Writes the result of ZRANGE to a key.",
+        complexity: "O(log(N)+M) to store M of N members",
         syntax: "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
         run: store::zrangestore,
         ..BASE
@@ -116,8 +106,8 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "2.0.0",
-        summary: "Returns the count of members in a sorted set that have scores within a range.",
-        complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+        summary: "Counts the members between two scores.",
+        complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key min max",
         run: |call| count::count(call, By::Score),
         ..BASE
@@ -128,8 +118,8 @@ pub const ROWS: &[Command] = &[
         flags: READ_FAST,
         keys: READS,
         since: "2.8.9",
-        summary: "Returns the number of members in a sorted set within a lexicographical range.",
-        complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+        summary: "Counts the members between two names, if all scores are equal.",
+        complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key min max",
         run: |call| count::count(call, By::Name),
         ..BASE
@@ -140,10 +130,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE,
         keys: REMOVES,
         since: "1.2.0",
-        summary: "Removes members in a sorted set within a range of scores. Deletes the sorted \
-            set if all members were removed.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements removed by the operation.",
+        summary: "Removes the members between two scores. The key disappears with its last member.",
+        complexity: "O(log(N)+M) to remove M of N members",
         syntax: "key min max",
         run: |call| remove::remove(call, By::Score, "zremrangebyscore"),
         ..BASE
@@ -154,10 +142,8 @@ pub const ROWS: &[Command] = &[
         flags: WRITE,
         keys: REMOVES,
         since: "2.0.0",
-        summary: "Removes members in a sorted set within a range of indexes. Deletes the sorted \
-            set if all members were removed.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements removed by the operation.",
+        summary: "Removes the members between two ranks. The key disappears with its last member.",
+        complexity: "O(log(N)+M) to remove M of N members",
         syntax: "key start stop",
         run: |call| remove::remove(call, By::Rank, "zremrangebyrank"),
         ..BASE
@@ -168,10 +154,9 @@ pub const ROWS: &[Command] = &[
         flags: WRITE,
         keys: REMOVES,
         since: "2.8.9",
-        summary: "Removes members in a sorted set within a lexicographical range. Deletes the \
-            sorted set if all members were removed.",
-        complexity: "O(log(N)+M) with N being the number of elements in the sorted set and M the \
-            number of elements removed by the operation.",
+        summary: "Removes the members between two names, if all scores are equal. The key \
+                  disappears with its last member.",
+        complexity: "O(log(N)+M) to remove M of N members",
         syntax: "key min max",
         run: |call| remove::remove(call, By::Name, "zremrangebylex"),
         ..BASE
