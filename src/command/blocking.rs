@@ -47,16 +47,16 @@ pub fn wait<'n>(
     operation: BlockedOperation,
     timeout_ms: u64,
 ) {
-    if call.session.in_exec {
+    if call.session.execution.in_exec {
         return reply_nothing(&operation, &mut call.reply);
     }
     let client = &call.session.client;
     let (protocol, request) = (call.reply.protocol(), call.args.to_words());
     let requester = Requester { client: client.id, protocol, request };
     client.begin_waiting();
-    call.session.waiter = Some(call.keys.wait(call.session.db, names, operation, requester));
+    let waiter = call.keys.wait(call.session.db, names, operation, requester);
     let silent = call.session.is_silent();
-    call.session.after = After::AwaitKeys { timeout_ms, silent };
+    call.session.after = After::AwaitKeys { waiter, timeout_ms, silent };
 }
 
 /// Writes the reply of a transaction's blocking command that found nothing. (After a timeout all

@@ -63,7 +63,7 @@ impl<'c> Call<'c, '_> {
     /// calls this if its reply must follow them. In a transaction they are sent after EXEC's reply
     /// instead, because nothing may interrupt that reply.
     pub fn write_queued_messages(&mut self) {
-        if self.session.in_exec {
+        if self.session.execution.in_exec {
             return;
         }
         while let Some(message) = self.session.client.pop() {

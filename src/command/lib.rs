@@ -8,6 +8,7 @@
 //! | `shared` | what several families use |
 //! | all others | the families: their rows in [`FAMILIES`], and the functions of their commands |
 
+mod after;
 mod args;
 pub mod blocking;
 mod call;
@@ -35,6 +36,7 @@ pub mod stream;
 pub mod string;
 pub mod transaction;
 
+pub use after::{After, AwaitConfirmed, VotersOutcome};
 pub use args::Args;
 pub use call::{Call, CommandFn};
 use dispatch::run_script;
@@ -46,7 +48,7 @@ pub use request::resolved::ResolvedRequest;
 pub use request::script_request::{ScriptDone, ScriptRequest};
 pub use request::users;
 pub use server::SHUTDOWN_REFUSED;
-pub use session::{After, AwaitConfirmed, ReplyMode, Session};
+pub use session::{Drains, ReplyMode, Session};
 pub use shared::script_refusals::{busy, busy_with};
 pub use table::help::subcommand_refused;
 pub use table::registry;

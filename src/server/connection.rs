@@ -97,7 +97,7 @@ struct Connection<'c> {
 /// Serves a client until its connection ends.
 pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
-    session.hands_over = true;
+    session.execution.hands_over = true;
     let mut connection = Connection {
         shared: &shared,
         stream,
@@ -137,7 +137,7 @@ pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHand
 /// Removes the client's waiter and watched keys however the connection ends, also by a panic.
 impl Drop for Connection<'_> {
     fn drop(&mut self) {
-        self.session.forget(&self.shared.node.keyspace);
+        self.session.release(&self.shared.node.keyspace);
     }
 }
 
@@ -254,7 +254,7 @@ impl Connection<'_> {
         let session = &mut self.session;
         session.select(context.db);
         session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
-        session.no_touch = context.no_touch;
+        session.modes.no_touch = context.no_touch;
         (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
         if let Some(account) = account {
             session.account = account;
@@ -301,7 +301,7 @@ impl Connection<'_> {
         let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, now_ms);
         let before = requests.len();
         let mut stop = self.execute_batch(&mut batch, input, requests, replies);
-        if self.session.after == After::AwaitLinearizable {
+        if matches!(self.session.after, After::AwaitLinearizable(_)) {
             stop = Some(Stop::After);
         }
         batch.finish();
@@ -345,7 +345,7 @@ impl Connection<'_> {
                     return None;
                 }
                 batch.execute(planned, session, args, bytes);
-                if session.after == After::Repeat {
+                if matches!(session.after, After::Repeat) {
                     session.after = After::Nothing;
                     return Some(Stop::Full);
                 }
@@ -355,7 +355,7 @@ impl Connection<'_> {
                     collect(&session.client, bytes);
                 }
                 match session.after {
-                    After::Nothing | After::AwaitLinearizable => {}
+                    After::Nothing | After::AwaitLinearizable(_) => {}
                     _ => return Some(Stop::After),
                 }
             }

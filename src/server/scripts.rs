@@ -3,7 +3,7 @@
 //! If the running script exceeds `busy-reply-threshold`, clients whose scripts have not begun are
 //! answered with BUSY.
 
-use headcount_command::{Batch, ScriptDone, ScriptRequest};
+use headcount_command::{Batch, Drains, ScriptDone, ScriptRequest};
 use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, Node};
 use std::io;
@@ -130,7 +130,7 @@ fn busy(node: &Node, protocol: headcount_resp::Protocol) -> ScriptDone {
     let text = headcount_command::busy(node);
     node.stats.error(text);
     headcount_resp::ReplyWriter::new(&mut reply, protocol).error(text);
-    ScriptDone { reply, wrote: 0, dumped: 0, closes: false, moved: None }
+    ScriptDone { reply, drains: Drains::default(), closes: false, moved: None }
 }
 
 /// Drains all changes for the log. If the next script runs for long, the keys that it holds cannot

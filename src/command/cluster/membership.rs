@@ -46,14 +46,13 @@ pub const RESET: Command = Command {
 fn meet(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let address = address_to_dial(call.args)?;
-    let met = cluster.meetings.wait_for(&address);
+    let outcome = cluster.meetings.wait_for(&address);
     let is_dialled = cluster.change(&call.node.keyspace, |engine, _| engine.meet(address));
-    if !is_dialled || call.session.in_exec {
+    if !is_dialled || call.session.execution.in_exec {
         call.reply.ok();
         return Ok(());
     }
-    call.session.met = Some(met);
-    call.session.after = After::AwaitMeeting { silent: call.session.is_silent() };
+    call.session.after = After::AwaitMeeting { outcome, silent: call.session.is_silent() };
     Ok(())
 }
 

@@ -93,8 +93,7 @@ fn begin(
     if !consensus.change(RequestedMembershipChange { change, timeout, done }) {
         return Err(ENDED);
     }
-    call.session.requested_change = Some(outcome);
-    call.session.after = After::AwaitVoters { silent: call.session.is_silent() };
+    call.session.after = After::AwaitVoters { outcome, silent: call.session.is_silent() };
     Ok(())
 }
 

@@ -70,7 +70,7 @@ const RESET: Command = Command {
 };
 
 fn ping(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let by_message = call.session.subscribed && call.session.protocol == Protocol::Resp2;
+    let by_message = call.session.modes.subscribed && call.session.protocol == Protocol::Resp2;
     match call.args.len() {
         1 | 2 if by_message => {
             // A RESP2 subscriber expects only messages, so PONG is formatted as one.

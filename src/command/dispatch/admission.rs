@@ -29,7 +29,7 @@ impl Batch<'_, '_> {
         if !session.authenticated && !self.node.access.is_open() && !flags.has(Flags::NO_AUTH) {
             return refused(NO_AUTH);
         }
-        if session.queue.is_some() && flags.has(Flags::NO_MULTI) {
+        if session.transaction.queue.is_some() && flags.has(Flags::NO_MULTI) {
             return refused(NO_MULTI);
         }
         let request = ResolvedRequest::with_hash(entry, args, planned.hash);
@@ -40,7 +40,7 @@ impl Batch<'_, '_> {
             return refused(busy(self.node));
         }
         // Redis checks no memory while it loads, so this check comes first.
-        if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.is_importer {
+        if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.execution.is_importer {
             return refused(if self.node.is_reading() { READING } else { LOADING });
         }
         let config = self.config.get(&self.node.config);
@@ -57,10 +57,10 @@ impl Batch<'_, '_> {
             return refused(text);
         }
         // Redis treats a monitor as a kind of replica, which may not access keys.
-        if session.monitoring && (flags.has(Flags::WRITE) || flags.has(Flags::READONLY)) {
+        if session.modes.monitoring && (flags.has(Flags::WRITE) || flags.has(Flags::READONLY)) {
             return refused(MONITOR_TOUCHES_KEYS);
         }
-        if session.subscribed
+        if session.modes.subscribed
             && session.protocol == Protocol::Resp2
             && !allowed_to_subscribers(entry)
         {
@@ -73,7 +73,7 @@ impl Batch<'_, '_> {
     /// linearizable keys.
     fn permit(&self, session: &Session, request: &ResolvedRequest<'_>) -> Result<(), String> {
         // The node that has forwarded a request has checked it.
-        if !session.is_forwarded {
+        if !session.forwarding.is_forwarded {
             let context = permission::context(session);
             permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
         }
@@ -86,7 +86,7 @@ impl Batch<'_, '_> {
 
 /// Returns the flags that apply to a command. EXEC has those of the commands in its transaction.
 fn flags_of(entry: &Entry, session: &Session) -> Flags {
-    match &session.queue {
+    match &session.transaction.queue {
         None => entry.command.flags,
         Some(queue) => queue.flags_of(entry),
     }

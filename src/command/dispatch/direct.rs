@@ -100,7 +100,7 @@ impl Batch<'_, '_> {
         let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
             names.iter().map(|name| (KeyRef::new(session.db, name), ())).collect();
         let (start, protocol) = (out.len(), session.protocol);
-        let (id, no_touch) = (session.client.id, session.no_touch);
+        let (id, no_touch) = (session.client.id, session.modes.no_touch);
         let access = DirectAccess { client: id, no_touch, now_ms: self.now_ms };
         ReplyWriter::new(out, protocol).array(keys.len());
         let mut hits = 0;
@@ -169,7 +169,7 @@ impl Batch<'_, '_> {
     ) -> usize {
         let node = self.node;
         let (mut done, mut end, mut has_written) = (0, out.len(), false);
-        let (id, no_touch) = (session.client.id, session.no_touch);
+        let (id, no_touch) = (session.client.id, session.modes.no_touch);
         let access = DirectAccess { client: id, no_touch, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
         let slot_table = self.slot_table(session);
@@ -200,7 +200,7 @@ impl Batch<'_, '_> {
         let _ = catch_unwind(AssertUnwindSafe(attempt));
         out.truncate(end);
         if let Some(progress) = self.node.progress().filter(|_| has_written) {
-            session.wrote = progress.ticket();
+            session.drains.wrote = progress.ticket();
         }
         self.serve_waiting();
         done

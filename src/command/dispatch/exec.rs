@@ -41,13 +41,13 @@ impl<'b> Batch<'b, '_> {
         } else {
             self.run(request, session, out, None);
         }
-        if session.reply_mode != ReplyMode::On {
+        if session.modes.reply != ReplyMode::On {
             out.truncate(start);
         }
     }
 
     fn queue(&self, request: &ResolvedRequest<'_>, session: &mut Session, out: &mut Vec<u8>) {
-        let Some(queue) = &mut session.queue else { return };
+        let Some(queue) = &mut session.transaction.queue else { return };
         // The transaction will be aborted, so its commands need not be stored.
         if queue.is_doomed() {
             return out.extend_from_slice(b"+QUEUED\r\n");
@@ -73,12 +73,12 @@ impl<'b> Batch<'b, '_> {
         let is_exec = entry.is_some_and(Entry::is_exec);
         match refusal {
             Refusal::Error(text) if is_exec => {
-                session.forget(&self.node.keyspace);
+                session.release(&self.node.keyspace);
                 let text = text.strip_prefix(b"ERR ").unwrap_or(&text);
                 Refusal::Error([ABORTED_BECAUSE.as_bytes(), text].concat())
             }
             refusal => {
-                session.queue.iter_mut().for_each(|queue| queue.doom());
+                session.transaction.queue.iter_mut().for_each(|queue| queue.doom());
                 refusal
             }
         }
@@ -86,7 +86,7 @@ impl<'b> Batch<'b, '_> {
 
     fn exec(&mut self, request: &ResolvedRequest<'_>, session: &mut Session, out: &mut Vec<u8>) {
         let exec = request.entry;
-        let Some(queue) = session.queue.take() else { return };
+        let Some(queue) = session.transaction.queue.take() else { return };
         let is_doomed = queue.is_doomed();
         let place = if is_doomed { Place::Here } else { self.place_of(exec, &queue, session) };
         match &place {
@@ -101,8 +101,8 @@ impl<'b> Batch<'b, '_> {
                 self.abort(&format!("{ABORTED_BECAUSE}{text}"), session, out);
             }
         }
-        if session.after == After::Repeat {
-            session.queue = Some(queue);
+        if matches!(session.after, After::Repeat) {
+            session.transaction.queue = Some(queue);
             return;
         }
         let spare = match place {
@@ -146,7 +146,7 @@ impl<'b> Batch<'b, '_> {
             }
         };
         self.reply_in_exec(session, out, |reply| reply.array(queue.requests().len()));
-        session.in_exec = true;
+        session.execution.in_exec = true;
         let mut after = After::Nothing;
         for stretch in stretches {
             // A transaction that has begun must finish, so it waits for as long as a script holds
@@ -157,10 +157,10 @@ impl<'b> Batch<'b, '_> {
             let mut keys = held.take().or_else(|| holds_keys(stretch).then(open).flatten());
             for request in stretch {
                 self.run_queued(request, queue.args(request), session, keys.as_mut(), out);
-                after = after.and(std::mem::take(&mut session.after));
+                after.absorb(&mut session.after);
             }
         }
-        session.in_exec = false;
+        session.execution.in_exec = false;
         session.after = after;
     }
 
@@ -209,7 +209,7 @@ impl<'b> Batch<'b, '_> {
         out: &mut Vec<u8>,
         write: impl FnOnce(&mut ReplyWriter<'_>),
     ) {
-        if session.reply_mode == ReplyMode::On {
+        if session.modes.reply == ReplyMode::On {
             write(&mut ReplyWriter::new(out, session.protocol));
         }
     }
@@ -236,7 +236,7 @@ impl<'b> Batch<'b, '_> {
             }
         }
         // CLIENT REPLY SKIP applies to the command after EXEC, but has no reply itself.
-        let is_silent = match session.reply_mode {
+        let is_silent = match session.modes.reply {
             ReplyMode::On => false,
             ReplyMode::Off => true,
             ReplyMode::SkipNext => entry.full_name == "client|reply",

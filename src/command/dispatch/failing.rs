@@ -29,6 +29,7 @@ impl Batch<'_, '_> {
             }
             None => {
                 tracing::error!("command '{}' panicked; its client is closed", entry.full_name);
+                session.stop_waiting(&self.node.keyspace);
                 session.after = After::Close;
                 INTERNAL.into()
             }

@@ -17,11 +17,11 @@ impl Batch<'_, '_> {
     /// Whether the command must wait for the replies to earlier commands on linearizable keys,
     /// because it cannot join them.
     pub fn must_wait(&self, planned: Planned, session: &Session, args: Args<'_>) -> bool {
+        let After::AwaitLinearizable(pending) = &session.after else { return false };
         let joins = |entry: &'static Entry| {
-            session.linearizable.is_open()
-                && self.is_linearizable(&ResolvedRequest::new(entry, args))
+            pending.is_open() && self.is_linearizable(&ResolvedRequest::new(entry, args))
         };
-        session.after == After::AwaitLinearizable && !planned.entry.is_some_and(joins)
+        !planned.entry.is_some_and(joins)
     }
 
     /// Adds the command to the session's batch. If it is invalid, writes the error to `out`.
@@ -43,13 +43,9 @@ impl Batch<'_, '_> {
             _ => Ok(()),
         };
         let asked = is_known.and_then(|()| linearizable::ask(session, entry, args, now_ms, silent));
-        match &asked {
-            Ok(()) => session.after = After::AwaitLinearizable,
-            Err(CommandError::Reply(text)) if !silent => {
-                ReplyWriter::new(out, session.protocol).error(text);
-                self.node.stats.error(text);
-            }
-            Err(_) => {}
+        if !silent && let Err(CommandError::Reply(text)) = &asked {
+            ReplyWriter::new(out, session.protocol).error(text);
+            self.node.stats.error(text);
         }
         self.stopwatch.after(entry, false, asked.is_err(), self.recorder);
         if self.node.monitors.any() && !showing::hidden_from_monitors(entry) {

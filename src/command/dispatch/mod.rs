@@ -84,8 +84,9 @@ impl<'b, 'c> Batch<'b, 'c> {
         args: Args<'_>,
         out: &mut Vec<u8>,
     ) {
-        let (begin, mode) = (out.len(), session.reply_mode);
-        let (awaited, was_caching) = (session.after, session.caching);
+        let (begin, mode) = (out.len(), session.modes.reply);
+        let was_caching = session.modes.caching;
+        let follows_linearizable = matches!(session.after, After::AwaitLinearizable(_));
         let admitted = self.admit(planned, session, args);
         // Messages from before the command, such as invalidations of keys evicted to make room for
         // it, precede its reply.
@@ -97,14 +98,14 @@ impl<'b, 'c> Batch<'b, 'c> {
             Ok(request) if self.is_linearizable(&request) => {
                 self.submit_linearizable(&request, session, out);
             }
-            Ok(request) if session.queue.is_some() => {
+            Ok(request) if session.transaction.queue.is_some() => {
                 self.execute_after_multi(&request, session, out);
             }
             Ok(request) => match self.destination(&request, session) {
                 Destination::Here => {
                     self.run_here(&request, session, out);
-                    let is_heard = mode == ReplyMode::On && session.reply_mode == ReplyMode::On;
-                    if !is_heard && session.after != After::Repeat {
+                    let is_heard = mode == ReplyMode::On && session.modes.reply == ReplyMode::On;
+                    if !is_heard && !matches!(session.after, After::Repeat) {
                         silence(request.entry, mode, session, out, start);
                     }
                 }
@@ -120,16 +121,16 @@ impl<'b, 'c> Batch<'b, 'c> {
                 }
                 if mode != ReplyMode::On {
                     out.truncate(start);
-                    session.reply_mode =
+                    session.modes.reply =
                         if mode == ReplyMode::SkipNext { ReplyMode::On } else { mode };
                 }
             }
         }
-        if awaited == After::AwaitLinearizable {
+        if follows_linearizable && let After::AwaitLinearizable(pending) = &mut session.after {
             // This reply must follow those that the session still awaits from the consensus thread.
-            session.linearizable.say(out.split_off(begin));
+            pending.say(out.split_off(begin));
         }
-        if was_caching && session.after != After::Repeat {
+        if was_caching && !matches!(session.after, After::Repeat) {
             end_caching(session, planned);
         }
         self.serve_waiting();
@@ -248,7 +249,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         held: Option<&mut Keys<'b>>,
     ) {
         let ResolvedRequest { entry, args, .. } = *request;
-        let is_tracked = self.node.hot_keys.is_active() && !session.in_script;
+        let is_tracked = self.node.hot_keys.is_active() && !session.execution.in_script;
         let alone = is_tracked || alone(entry, args, self.config.get(&self.node.config));
         // Only CLIENT LIST shows this, and it is not FAST: FAST commands avoid the cost.
         if !entry.command.flags.has(Flags::FAST) {
@@ -276,7 +277,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         if let Some(progress) = self.node.progress()
             && entry.command.flags.has(Flags::WRITE)
         {
-            session.wrote = progress.ticket();
+            session.drains.wrote = progress.ticket();
         }
         // DEBUG SLEEP sleeps after the command here, but Redis counts the time as the command's.
         if let After::SleepMs(ms) = session.after {
@@ -339,7 +340,11 @@ impl<'b, 'c> Batch<'b, 'c> {
                 });
             };
             if !self.is_still_here(request, session) {
-                return Err(if session.in_exec { MOVED_AWAY } else { CommandError::Behind });
+                return Err(if session.execution.in_exec {
+                    MOVED_AWAY
+                } else {
+                    CommandError::Behind
+                });
             }
             match self.run_locked(request, only_key, session, out, &mut keys) {
                 Err(CommandError::NeedsExclusive) if mode == Mode::Shared => {
@@ -361,7 +366,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         keys: &mut Keys<'b>,
     ) -> Result<(), CommandError> {
         let (command, args) = (request.entry.command, request.args);
-        (keys.no_touch, keys.by) = (session.no_touch, session.client.id);
+        (keys.no_touch, keys.by) = (session.modes.no_touch, session.client.id);
         let reply = ReplyWriter::new(out, session.protocol);
         let (node, recorder) = (self.node, self.recorder);
         let mut call = Call { node, recorder, session, args, only_key, keys, reply };

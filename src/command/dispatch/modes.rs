@@ -5,7 +5,8 @@ use super::*;
 /// Ends the effect of CLIENT CACHING, which covers the next command or the next transaction.
 pub(super) fn end_caching(session: &mut Session, planned: Planned) {
     let is_client = |entry: &Entry| entry.full_name.starts_with("client|");
-    session.caching &= session.queue.is_some() || planned.entry.is_some_and(is_client);
+    session.modes.caching &=
+        session.transaction.queue.is_some() || planned.entry.is_some_and(is_client);
 }
 
 /// Whether a RESP2 client may run the command while it is subscribed.
@@ -23,7 +24,7 @@ pub(super) fn silence(
     out: &mut Vec<u8>,
     start: usize,
 ) {
-    if session.reply_mode == ReplyMode::On {
+    if session.modes.reply == ReplyMode::On {
         return;
     }
     let is_push = entry.command.flags.has(Flags::PUSHES) && out.get(start) != Some(&b'-');
@@ -31,16 +32,16 @@ pub(super) fn silence(
         out.truncate(start);
     }
     let said_again = entry.full_name == "client|reply";
-    if before == ReplyMode::SkipNext && session.reply_mode == before && !said_again {
-        session.reply_mode = ReplyMode::On;
+    if before == ReplyMode::SkipNext && session.modes.reply == before && !said_again {
+        session.modes.reply = ReplyMode::On;
     }
 }
 
 /// Whether the reply is turned off. CLIENT REPLY SKIP applies to one command.
 pub(super) fn take_silence(session: &mut Session) -> bool {
     let silent = session.is_silent();
-    if session.reply_mode == ReplyMode::SkipNext {
-        session.reply_mode = ReplyMode::On;
+    if session.modes.reply == ReplyMode::SkipNext {
+        session.modes.reply = ReplyMode::On;
     }
     silent
 }

@@ -12,7 +12,7 @@ impl Batch<'_, '_> {
             return None;
         }
         let (entry, scripts) = (planned.entry?, &self.node.scripts);
-        let writes = match session.queue.as_ref().filter(|_| entry.is_exec()) {
+        let writes = match session.transaction.queue.as_ref().filter(|_| entry.is_exec()) {
             Some(queue) => queue.any(|queued, args| may_write(scripts, queued.entry, args)),
             None => may_write(scripts, entry, args),
         };

@@ -41,7 +41,7 @@ impl<'b> Batch<'b, '_> {
     pub(super) fn is_still_here(&self, request: &ResolvedRequest<'_>, session: &Session) -> bool {
         let is_here = |table: &SlotTable| {
             let needs_all = request.entry.command.route == Route::AllGroups(Needs::All);
-            (session.is_forwarded || !needs_all)
+            (session.forwarding.is_forwarded || !needs_all)
                 && request.keys().all(|key| table.answers(key_slot(key), session.sender()))
         };
         // After MULTI only WATCH gets here with keys, and it is refused wherever they are.
@@ -58,7 +58,8 @@ impl<'b> Batch<'b, '_> {
     ) -> bool {
         let Some(table) = self.slot_table(session) else { return false };
         let mut slots: Vec<u16> = request.keys().map(key_slot).collect();
-        if let Some(queue) = session.queue.as_ref().filter(|_| request.entry.is_exec()) {
+        if let Some(queue) = session.transaction.queue.as_ref().filter(|_| request.entry.is_exec())
+        {
             for queued in queue.requests() {
                 let queued = ResolvedRequest::new(queued.entry, queue.args(queued));
                 slots.extend(queued.keys().map(key_slot));
@@ -108,7 +109,7 @@ impl<'b> Batch<'b, '_> {
             _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
                 Destination::Later
             }
-            (_, Route::AllGroups(needs), _) if !session.is_forwarded => {
+            (_, Route::AllGroups(needs), _) if !session.forwarding.is_forwarded => {
                 session.forwarding.round(table);
                 Destination::AllGroups(needs)
             }
@@ -134,7 +135,7 @@ impl<'b> Batch<'b, '_> {
         table: &SlotTable,
         session: &Session,
     ) -> Option<String> {
-        let may_redirect = !session.is_forwarded && !session.forwarding.is_resumed;
+        let may_redirect = !session.forwarding.is_forwarded && !session.forwarding.is_resumed;
         if !(may_redirect && self.config.get(&self.node.config).cluster_member.redirects)
             || table.slot_map().home(slot).phase() == Phase::HandingOver
         {

@@ -134,17 +134,17 @@ impl Batch<'_, '_> {
     ) {
         ReplyWriter::new(out, session.protocol).array(queue.requests().len());
         let (mut replies, mut after) = (items(remote), After::Nothing);
-        session.in_exec = true;
+        session.execution.in_exec = true;
         for request in queue.requests() {
             let reply = if request.goes_with_keys() { replies.next() } else { None };
             if request.stays_local() {
                 self.run_queued(request, queue.args(request), session, None, out);
-                after = after.and(std::mem::take(&mut session.after));
-            } else if session.reply_mode != ReplyMode::Off {
+                after.absorb(&mut session.after);
+            } else if session.modes.reply != ReplyMode::Off {
                 out.extend_from_slice(reply.unwrap_or(b"$-1\r\n"));
             }
         }
-        (session.in_exec, session.after) = (false, after);
+        (session.execution.in_exec, session.after) = (false, after);
     }
 }
 

@@ -27,7 +27,7 @@ impl<'b> Batch<'b, '_> {
         session: &mut Session,
         out: &mut Vec<u8>,
     ) {
-        if !session.hands_over {
+        if !session.execution.hands_over {
             return self.run(request, session, out, None);
         }
         let ResolvedRequest { entry, args, .. } = *request;
@@ -50,8 +50,8 @@ impl<'b> Batch<'b, '_> {
     /// Has the script thread run a request.
     pub(super) fn hand_over(&self, request: &ResolvedRequest<'_>, session: &mut Session) {
         let ResolvedRequest { entry, args, .. } = *request;
-        session.script = Some(Box::new(ScriptRequest::new(self.node, entry, session, args)));
-        session.after = After::AwaitScript { silent: session.is_silent() };
+        let request = Box::new(ScriptRequest::new(self.node, entry, session, args));
+        session.after = After::AwaitScript { request, silent: session.is_silent() };
     }
 
     /// Runs a script that a connection has handed over to the script thread.
@@ -65,9 +65,9 @@ impl<'b> Batch<'b, '_> {
         }
         self.run(&request, session, &mut reply, None);
         self.serve_waiting();
-        let closes = session.after == After::Close;
-        let moved = (session.after == After::Repeat).then(|| args.to_words());
-        ScriptDone { reply, wrote: session.wrote, dumped: session.dumped, closes, moved }
+        let closes = matches!(session.after, After::Close);
+        let moved = (matches!(session.after, After::Repeat)).then(|| args.to_words());
+        ScriptDone { reply, drains: session.drains, closes, moved }
     }
 }
 
@@ -98,9 +98,9 @@ pub(crate) fn run_script(
     let is_out_of_memory = is_out_of_memory(node, &config);
     refusals::before(node, &config, flags, is_read_only, is_out_of_memory)?;
     let mut batch = Batch::new(node, call.recorder, &mut cached, call.keys.now_ms());
-    let mut session = call.session.apart(&node.access);
+    let mut session = call.session.for_script(&node.access);
     session.protocol = Protocol::Resp2;
-    (session.in_exec, session.in_script) = (true, true);
+    (session.execution.in_exec, session.execution.in_script) = (true, true);
     let mut host = Calls {
         batch: &mut batch,
         session,
@@ -118,13 +118,13 @@ pub(crate) fn run_script(
         engine.run(code, (keys, arguments), &mut host, call.reply.protocol(), &mut reply)
     });
     drop(run);
-    let wrote = host.session.wrote;
+    let wrote = host.session.drains.wrote;
     // A request that declares keys of several slots has been counted already.
     if host.has_left_slot && keys.iter().all(|key| Some(key_slot(key)) == host.slot) {
         registry::named(call.args).into_iter().for_each(|entry| batch.count_cross_slot(entry));
     }
     batch.finish();
-    call.session.wrote = wrote;
+    call.session.drains.wrote = wrote;
     // The script's SELECT does not affect the caller, so the caller's database is shown again.
     call.session.select(call.session.db);
     match ran {
@@ -255,7 +255,9 @@ impl Host for Calls<'_, '_, '_> {
     fn call(&mut self, bytes: &[u8], spans: &[Span], reply: &mut Vec<u8>) -> Result<(), String> {
         let request = self.admit(Args::new(bytes, spans))?;
         self.batch.run(&request, &mut self.session, reply, Some(self.keys));
-        if let After::SleepMs(ms) = std::mem::take(&mut self.session.after) {
+        if !matches!(self.session.after, After::Nothing)
+            && let After::SleepMs(ms) = std::mem::take(&mut self.session.after)
+        {
             std::thread::sleep(Duration::from_millis(ms));
         }
         Ok(())

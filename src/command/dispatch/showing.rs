@@ -62,7 +62,7 @@ impl Batch<'_, '_> {
             return;
         }
         let words = shown(entry, args);
-        let client = (!session.in_script).then_some(&*session.client);
+        let client = (!session.execution.in_script).then_some(&*session.client);
         let line = monitor_line::line(clock::since_epoch(), session.db, client, &words);
         self.node.monitors.feed(&line);
     }

@@ -103,10 +103,10 @@ fn a_panic_is_answered_and_closes_only_its_connection() {
         replies,
         "+OK|-ERR internal error: the command failed. Please report what the server's log says|"
     );
-    assert_eq!(connected.session.after, After::Close);
+    assert!(matches!(connected.session.after, After::Close));
     let mut other = session_of(&connected.node);
     assert_eq!(run(&connected.node, &mut other, &["INCR a"]), ":2|");
-    assert_eq!(other.after, After::Nothing);
+    assert!(matches!(other.after, After::Nothing));
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn only_what_needs_no_data_runs_while_they_are_loaded() {
     {
         assert_eq!(connected.run(&[command]), loading, "{command}");
     }
-    connected.session.monitoring = true;
+    connected.session.modes.monitoring = true;
     assert_eq!(connected.run(&["GET a"]), loading);
     assert_eq!(connected.node.stats.errors().1["LOADING"], 8);
     let persistence = connected.run(&["INFO persistence"]);

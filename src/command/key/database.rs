@@ -118,7 +118,7 @@ fn save_flushed(call: &mut Call<'_, '_>) {
     let is_logged = disk.snapshots.get().begun.is_some();
     let number = disk.snapshots.request_another();
     disk.request_write();
-    if is_logged || call.session.in_exec || call.session.in_script {
+    if is_logged || call.session.execution.in_exec || call.session.execution.in_script {
         return call.reply.ok();
     }
     let silent = call.session.is_silent();

@@ -52,7 +52,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         Some(cluster) => {
             let mut engine = cluster.engine.lock();
             let payload = engine.dump(keyspace, cluster.now(), read);
-            call.session.dumped = cluster.progress.begun();
+            call.session.drains.dumped = cluster.progress.begun();
             payload
         }
         None => read().map(|state| Payload { read_ms: now_ms, state, ..Payload::default() }),

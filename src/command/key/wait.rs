@@ -74,9 +74,10 @@ fn waitaof(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn await_confirmed(call: &mut Call<'_, '_>, what: Confirmation, timeout_ms: u64) {
     let silent = call.session.is_silent();
     let wait = AwaitConfirmed { what, timeout_ms, silent };
-    let (wrote, has_written_elsewhere) = (call.session.wrote, call.session.forwarding.has_written);
+    let (wrote, has_written_elsewhere) =
+        (call.session.drains.wrote, call.session.forwarding.has_written);
     let is_there = what.is_there(call.node, wrote) && !has_written_elsewhere;
-    if !(call.session.in_exec || is_there) {
+    if !(call.session.execution.in_exec || is_there) {
         return call.session.after = After::AwaitConfirmed(wait);
     }
     let mut confirmed = wait.confirmed(call.node, wrote);

@@ -120,7 +120,7 @@ fn confirm(call: &mut Call<'_, '_>, verb: &str, name: Option<&[u8]>, space: Spac
         Space::ShardChannels => subscriptions.count(space),
         _ => subscriptions.count(Space::Channels) + subscriptions.count(Space::Patterns),
     };
-    call.session.subscribed = !subscriptions.is_empty();
+    call.session.modes.subscribed = !subscriptions.is_empty();
     let reply = &mut call.reply;
     reply.push(3);
     reply.bulk(verb.as_bytes());

@@ -8,7 +8,7 @@ use crate::session::Session;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, Shape, integers,
 };
-use crate::{Args, CommandError, ResolvedRequest};
+use crate::{After, Args, CommandError, ResolvedRequest};
 use headcount_base::Name;
 use headcount_node::{Consensus, Node, Recorder};
 use headcount_paxos::Outcome;
@@ -136,7 +136,10 @@ pub fn refusal(
     request: &ResolvedRequest<'_>,
 ) -> Option<String> {
     let prefix = String::from_utf8_lossy(prefix(consensus, request)?).into_owned();
-    if session.queue.is_some() || session.in_exec || session.in_script {
+    if session.transaction.queue.is_some()
+        || session.execution.in_exec
+        || session.execution.in_script
+    {
         // `headcount follow` recognises the first words.
         return Some(format!(
             "ERR linearizable keys ('{prefix}') cannot be used in transactions and scripts"
@@ -167,6 +170,11 @@ pub fn ask(
 ) -> Result<(), CommandError> {
     let translate = entry.command.linearizable.ok_or(CommandError::SYNTAX)?;
     let asked = translate(&LinearizableRequest { args, now_ms, account: &session.account })?;
-    session.linearizable.ask(asked, silent);
+    let mut pending = match std::mem::take(&mut session.after) {
+        After::AwaitLinearizable(pending) => pending,
+        _ => PendingRequests::default(),
+    };
+    pending.ask(asked, silent);
+    session.after = After::AwaitLinearizable(pending);
     Ok(())
 }

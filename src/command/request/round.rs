@@ -31,6 +31,8 @@ pub struct Forwarding {
     /// Whether the next request has been waiting for keys that have moved. It is forwarded even
     /// where others get MOVED, because it remembers what it has waited for.
     pub is_resumed: bool,
+    /// Whether another node forwards the requests, after it has checked their permissions.
+    pub is_forwarded: bool,
     /// The other node that has forwarded the session's requests, if one has.
     pub origin: Option<u32>,
     /// Whether a forwarded transaction has changed a function library. Its client may use that on

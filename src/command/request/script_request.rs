@@ -1,7 +1,7 @@
 //! Requests to the script thread, and its results.
 
 use crate::registry::Entry;
-use crate::{Args, Session};
+use crate::{Args, Drains, Session};
 use headcount_node::Node;
 use headcount_resp::{Protocol, Words};
 
@@ -20,7 +20,7 @@ impl ScriptRequest {
         session: &Session,
         args: Args<'_>,
     ) -> ScriptRequest {
-        ScriptRequest { entry, session: session.apart(&node.access), words: args.to_words() }
+        ScriptRequest { entry, session: session.for_script(&node.access), words: args.to_words() }
     }
 
     /// Returns the protocol in which the reply must be written.
@@ -38,10 +38,8 @@ impl ScriptRequest {
 pub struct ScriptDone {
     /// The encoded reply for the client.
     pub reply: Vec<u8>,
-    /// The connection's new value of [`Session::wrote`].
-    pub wrote: u64,
-    /// The connection's new value of [`Session::dumped`].
-    pub dumped: u64,
+    /// The drains on which the reply depends.
+    pub drains: Drains,
     /// Whether the connection must be closed, because the command panicked.
     pub closes: bool,
     /// The request, if it was not executed because its keys have moved to another group.

@@ -17,14 +17,14 @@ pub const MONITOR: Command = Command {
 
 /// Starts monitoring. As in Redis, a repeated MONITOR has no effect and no reply.
 fn monitor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    if call.session.in_exec {
+    if call.session.execution.in_exec {
         let text = "ERR MONITOR isn't allowed for DENY BLOCKING client";
         return Err(CommandError::fixed(text));
     }
-    if call.session.monitoring {
+    if call.session.modes.monitoring {
         return Ok(());
     }
-    call.session.monitoring = true;
+    call.session.modes.monitoring = true;
     call.session.client.set_flag(flag::MONITOR, true);
     call.node.monitors.add(call.session.client.clone());
     call.reply.ok();

@@ -42,7 +42,7 @@ pub struct Repeats {
 impl Repeats {
     fn new(call: &Call<'_, '_>, count: usize) -> Repeats {
         let limit = call.node.config().client_output_buffer_limit.normal.hard_bytes;
-        let is_sent = !(call.session.in_exec || call.session.in_script);
+        let is_sent = !(call.session.execution.in_exec || call.session.execution.in_script);
         let limit = usize::try_from(limit).ok().filter(|limit| is_sent && *limit != 0);
         Repeats { count, client_max_bytes: limit.filter(|limit| *limit < MAX_REPEATED_BYTES) }
     }

@@ -106,7 +106,7 @@ fn wait_for_news(
         return Ok(());
     };
     // Waiting changes the keys' lists of clients.
-    if !call.session.in_exec && !call.keys.are_exclusive() {
+    if !call.session.execution.in_exec && !call.keys.are_exclusive() {
         return Err(CommandError::NeedsExclusive);
     }
     let seen = options.keys.iter().zip(starts).map(|(name, start)| match start {

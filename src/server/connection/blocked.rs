@@ -2,13 +2,14 @@
 
 use super::waiting::elapsed;
 use super::{Connection, End};
-use headcount_command::{Args, ReplyMode, blocking};
+use headcount_command::{After, Args, ReplyMode, blocking};
 use headcount_node::clients::flag;
 use headcount_node::{ClientHandle, Node, Unblock, clock};
 use headcount_resp::{Protocol, ReplyWriter, Words};
 use headcount_store::Waiter;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -21,8 +22,14 @@ pub(super) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOC
 
 impl Connection<'_> {
     /// Waits until a thread has served this client, its time is over, or its keys have moved.
-    pub(super) async fn await_keys(&mut self, timeout_ms: u64, silent: bool) -> Result<(), End> {
-        let Some(waiter) = self.session.waiter() else { return Ok(()) };
+    pub(super) async fn await_keys(
+        &mut self,
+        waiter: Arc<Waiter>,
+        timeout_ms: u64,
+        silent: bool,
+    ) -> Result<(), End> {
+        // The session holds the waiter meanwhile, to unregister it however the connection ends.
+        self.session.after = After::AwaitKeys { waiter: waiter.clone(), timeout_ms, silent };
         let (client, node, begun) =
             (self.session.client.clone(), &self.shared.node, Instant::now());
         let ended = tokio::select! {
@@ -54,12 +61,10 @@ impl Connection<'_> {
             return Ok(());
         }
         if let Some(served) = &served {
-            self.session.wrote = served.wrote.max(self.session.wrote);
+            self.session.drains.wrote = served.wrote.max(self.session.drains.wrote);
         }
         if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match (served, unblocked) {
+            self.reply(|reply| match (served, unblocked) {
                 (Some(served), _) => {
                     if served.reply.starts_with(b"-") {
                         self.note_failure();
@@ -67,8 +72,8 @@ impl Connection<'_> {
                     reply.written(&served.reply);
                 }
                 (None, None | Some(Unblock::TimeOut)) => reply.null_array(),
-                (None, Some(Unblock::Error)) => self.say_unblocked(&mut reply),
-            }
+                (None, Some(Unblock::Error)) => self.say_unblocked(reply),
+            });
         }
         self.await_disk().await?;
         self.send().await
@@ -87,8 +92,8 @@ impl Connection<'_> {
     pub(super) fn repeat(&mut self, request: Vec<u8>, silent: bool) {
         self.requests.prepend(&mut self.input, request);
         self.session.forwarding.is_resumed = true;
-        if silent && self.session.reply_mode == ReplyMode::On {
-            self.session.reply_mode = ReplyMode::SkipNext;
+        if silent && self.session.modes.reply == ReplyMode::On {
+            self.session.modes.reply = ReplyMode::SkipNext;
         }
     }
 

@@ -12,7 +12,6 @@ use headcount_command::request::merge::integers;
 use headcount_command::request::round::Part;
 use headcount_node::Unblock;
 use headcount_node::clients::flag;
-use headcount_resp::ReplyWriter;
 use std::rc::Rc;
 use std::time::Instant;
 
@@ -23,7 +22,7 @@ impl Connection<'_> {
     /// Waits until enough nodes have confirmed this connection's writes, and replies with their
     /// number.
     pub(super) async fn await_confirmed(&mut self, wait: AwaitConfirmed) -> Result<(), End> {
-        let (node, wrote, begun) = (&self.shared.node, self.session.wrote, Instant::now());
+        let (node, wrote, begun) = (&self.shared.node, self.session.drains.wrote, Instant::now());
         let mut channels = Vec::new();
         for handle in self.handles.iter_mut().filter(|handle| handle.writes != Writes::None) {
             handle.writes = Writes::Reported;
@@ -53,12 +52,10 @@ impl Connection<'_> {
         self.put_back_held();
         self.await_disk().await?;
         if !wait.silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match unblocked {
-                None | Some(Unblock::TimeOut) => wait.answer(&confirmed, &mut reply),
-                Some(Unblock::Error) => self.say_unblocked(&mut reply),
-            }
+            self.reply(|reply| match unblocked {
+                None | Some(Unblock::TimeOut) => wait.answer(&confirmed, reply),
+                Some(Unblock::Error) => self.say_unblocked(reply),
+            });
         }
         self.send().await
     }

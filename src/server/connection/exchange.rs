@@ -173,7 +173,7 @@ impl Connection<'_> {
         let session = &self.session;
         let (db, is_resp3) = (session.db, session.protocol == Protocol::Resp3);
         let hops = session.forwarding.hops + 1;
-        Context { db, is_resp3, no_touch: session.no_touch, keeps_watch, hops }
+        Context { db, is_resp3, no_touch: session.modes.no_touch, keeps_watch, hops }
     }
 
     /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are

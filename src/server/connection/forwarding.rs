@@ -57,7 +57,7 @@ impl Connection<'_> {
         let own = self.shared.io_buffers.borrow_mut().replies.bytes.split_off(0);
         let is_alone = (1..=ALONE_MAX_BYTES).contains(&self.fresh_bytes)
             && (requests.len(), own.len(), self.input.len()) == (1, 0, 0)
-            && !self.session.is_forwarded
+            && !self.session.forwarding.is_forwarded
             && requests.iter().all(|request| !request.entry.is_exec());
         let held_bytes = own.len() + parts.iter().map(|part| part.bytes.len()).sum::<usize>();
         let (exchanges, out) = (Vec::new(), self.shared.io_buffers.borrow_mut().replies.spare());

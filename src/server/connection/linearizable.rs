@@ -2,29 +2,30 @@
 
 use super::{Connection, End};
 use headcount_base::Name;
+use headcount_command::VotersOutcome;
+use headcount_command::request::linearizable::PendingRequests;
 use headcount_node::Asked;
 use headcount_node::clients::flag;
 use headcount_paxos::Outcome;
 use headcount_paxos::change::ChangeError;
 use headcount_paxos::operation::Request;
 use headcount_paxos::router::MembershipChangeError;
-use headcount_resp::ReplyWriter;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 impl Connection<'_> {
     /// Submits the batch that the session has collected, waits for its outcomes, and sends the
     /// replies.
-    pub(super) async fn await_linearizable(&mut self) -> Result<(), End> {
-        let mut run = std::mem::take(&mut self.session.linearizable);
-        let mut outcomes = self.agree_on(std::mem::take(&mut run.requests)).await?;
-        let second = self.agree_on(run.second_round(&outcomes)).await?;
-        run.conclude(&mut outcomes, second);
-        {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            run.write(&outcomes, &self.shared.node, &self.shared.recorder, &mut reply);
-        }
+    pub(super) async fn await_linearizable(
+        &mut self,
+        mut pending: PendingRequests,
+    ) -> Result<(), End> {
+        let mut outcomes = self.agree_on(std::mem::take(&mut pending.requests)).await?;
+        let second = self.agree_on(pending.second_round(&outcomes)).await?;
+        pending.conclude(&mut outcomes, second);
+        self.reply(|reply| {
+            pending.write(&outcomes, &self.shared.node, &self.shared.recorder, reply)
+        });
         self.send().await
     }
 
@@ -47,24 +48,15 @@ impl Connection<'_> {
     }
 
     /// Waits for a change of voters and sends the reply.
-    pub(super) async fn await_voters(&mut self, silent: bool) -> Result<(), End> {
-        let Some(requested_change) = self.session.requested_change.take() else { return Ok(()) };
-        let ended = self.wait_for(flag::AWAITS_REPLY, requested_change).await?;
-        // The consensus thread has ended before it could report the result.
-        let ended = ended.unwrap_or(Err(ChangeError::Unknown.into()));
-        if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match ended {
-                Ok(()) => reply.ok(),
-                Err(error) => {
-                    let text = format!("{} {error}", code(error));
-                    self.shared.node.stats.error(&text);
-                    reply.error(&text);
-                }
-            }
-        }
-        self.send().await
+    pub(super) async fn await_voters(
+        &mut self,
+        outcome: VotersOutcome,
+        silent: bool,
+    ) -> Result<(), End> {
+        let outcome = self.wait_for(flag::AWAITS_REPLY, outcome).await?;
+        // The outcome is missing if the consensus thread has ended before it could send one.
+        let outcome = outcome.unwrap_or(Err(ChangeError::Unknown.into()));
+        self.send_outcome(outcome.map_err(|error| format!("{} {error}", code(error))), silent).await
     }
 }
 

@@ -17,10 +17,9 @@ impl Connection<'_> {
 
     /// Appends messages to the replies, up to the size of one write. Returns false if none wait.
     fn collect_messages(&self) -> bool {
-        let waiter = self.session.waiter();
         // A thread that serves this client's waiter locks the stage too, so messages about the
         // served operation follow its reply.
-        let stage = waiter.as_deref().map(Waiter::stage);
+        let stage = self.session.waiter().map(Waiter::stage);
         if stage.as_ref().is_some_and(|stage| matches!(**stage, Stage::Served(_))) {
             return false;
         }

@@ -7,18 +7,21 @@ use super::blocked::encode;
 use super::{Connection, End, add};
 use crate::io_buffers::append_input;
 use crate::link::ServedChannel;
-use headcount_command::{After, SHUTDOWN_REFUSED};
+use headcount_command::{After, Drains, SHUTDOWN_REFUSED, ScriptRequest};
 use headcount_config::AppendFsync;
 use headcount_node::clients::flag;
-use headcount_node::{Disk, Unblock};
+use headcount_node::{Disk, Met, Unblock};
 use headcount_resp::ReplyWriter;
 use std::future::{pending, poll_fn};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// How long CLUSTER MEET waits for the other node to answer.
 const MEETING: Duration = Duration::from_secs(3);
+
+const SNAPSHOT_FAILED: &str = "ERR the snapshot failed; see the server's log";
 
 impl Connection<'_> {
     /// Does the work that the last command left to the connection, such as waiting.
@@ -31,12 +34,18 @@ impl Connection<'_> {
             After::SleepMs(_) => Ok(()),
             // Boxed, because few connections wait and the others need no room for these futures.
             After::AwaitConfirmed(wait) => Box::pin(self.await_confirmed(wait)).await,
-            After::AwaitLinearizable => Box::pin(self.await_linearizable()).await,
-            After::AwaitVoters { silent } => Box::pin(self.await_voters(silent)).await,
-            After::AwaitMeeting { silent } => Box::pin(self.await_meeting(silent)).await,
-            After::AwaitScript { silent } => Box::pin(self.await_script(silent)).await,
-            After::AwaitKeys { timeout_ms, silent } => {
-                Box::pin(self.await_keys(timeout_ms, silent)).await
+            After::AwaitLinearizable(pending) => Box::pin(self.await_linearizable(pending)).await,
+            After::AwaitVoters { outcome, silent } => {
+                Box::pin(self.await_voters(outcome, silent)).await
+            }
+            After::AwaitMeeting { outcome, silent } => {
+                Box::pin(self.await_meeting(outcome, silent)).await
+            }
+            After::AwaitScript { request, silent } => {
+                Box::pin(self.await_script(request, silent)).await
+            }
+            After::AwaitKeys { waiter, timeout_ms, silent } => {
+                Box::pin(self.await_keys(waiter, timeout_ms, silent)).await
             }
             After::AwaitShutdown { refusals, silent } => {
                 Box::pin(self.await_shutdown(refusals, silent)).await
@@ -97,8 +106,7 @@ impl Connection<'_> {
 
     /// Has the script thread run a script, and sends its reply. Once a script exceeds
     /// `busy-reply-threshold`, those that wait in the queue are answered with BUSY.
-    pub(super) async fn await_script(&mut self, silent: bool) -> Result<(), End> {
-        let Some(request) = self.session.script.take() else { return Ok(()) };
+    async fn await_script(&mut self, request: Box<ScriptRequest>, silent: bool) -> Result<(), End> {
         let ran = self.shared.scripts.run(*request, &self.shared.node);
         let done = self.wait_for(flag::BLOCKED, ran).await?;
         if let Some(request) = &done.moved {
@@ -109,8 +117,8 @@ impl Connection<'_> {
             // The script thread does not say whether a transaction has changed a library.
             self.spread_libraries().await?;
         }
-        self.session.wrote = self.session.wrote.max(done.wrote);
-        self.session.dumped = self.session.dumped.max(done.dumped);
+        self.session.drains.wrote = self.session.drains.wrote.max(done.drains.wrote);
+        self.session.drains.dumped = self.session.drains.dumped.max(done.drains.dumped);
         if !silent {
             self.shared.io_buffers.borrow_mut().replies.bytes.extend_from_slice(&done.reply);
         }
@@ -121,52 +129,62 @@ impl Connection<'_> {
 
     /// Replies to CLUSTER MEET. As in Redis, the reply is OK if the other node cannot be reached
     /// yet; it is an error if one of the two nodes refuses the connection.
-    pub(super) async fn await_meeting(&mut self, silent: bool) -> Result<(), End> {
-        let Some(met) = self.session.met.take() else { return Ok(()) };
-        let met = self.wait_for(flag::AWAITS_REPLY, timeout(MEETING, met)).await?;
-        let met = met.map_or(Ok(()), |met| met.unwrap_or(Ok(())));
-        if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match met {
-                Ok(()) => reply.ok(),
-                Err(why) => {
-                    self.shared.node.stats.error(&why);
-                    reply.error(&why);
-                }
+    async fn await_meeting(
+        &mut self,
+        outcome: oneshot::Receiver<Met>,
+        silent: bool,
+    ) -> Result<(), End> {
+        let met = self.wait_for(flag::AWAITS_REPLY, timeout(MEETING, outcome)).await?;
+        self.send_outcome(met.map_or(Ok(()), |met| met.unwrap_or(Ok(()))), silent).await
+    }
+
+    /// Replies OK, or counts the error and replies with it.
+    pub(super) async fn send_outcome(
+        &mut self,
+        outcome: Result<(), String>,
+        silent: bool,
+    ) -> Result<(), End> {
+        match outcome {
+            _ if silent => {}
+            Ok(()) => self.reply(|reply| reply.ok()),
+            Err(error) => {
+                self.shared.node.stats.error(&error);
+                self.reply(|reply| reply.error(&error));
             }
         }
         self.send().await
     }
 
+    /// Appends the reply of a command that has waited to the thread's buffer.
+    pub(super) fn reply(&self, write: impl FnOnce(&mut ReplyWriter<'_>)) {
+        let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
+        write(&mut ReplyWriter::new(replies, self.session.protocol));
+    }
+
     /// Replies to SAVE when the snapshot with this number has ended.
-    pub(super) async fn await_snapshot(
+    async fn await_snapshot(
         &mut self,
         number: u64,
         may_fail: bool,
         silent: bool,
     ) -> Result<(), End> {
         let Some(disk) = self.shared.node.disk() else { return Ok(()) };
-        let is_there = self.wait_for(flag::AWAITS_REPLY, disk.snapshots.done(number)).await?;
-        if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            let mut reply = ReplyWriter::new(replies, self.session.protocol);
-            match is_there || may_fail {
-                true => reply.simple("OK"),
-                false => reply.error("ERR the snapshot failed; see the server's log"),
-            }
+        let is_saved = self.wait_for(flag::AWAITS_REPLY, disk.snapshots.done(number)).await?;
+        match is_saved || may_fail {
+            _ if silent => {}
+            true => self.reply(|reply| reply.ok()),
+            false => self.reply(|reply| reply.error(SNAPSHOT_FAILED)),
         }
         self.send().await
     }
 
     /// Replies to SHUTDOWN if the server refuses to stop. If the server does stop, the connection
     /// ends without a reply.
-    pub(super) async fn await_shutdown(&mut self, refusals: u64, silent: bool) -> Result<(), End> {
+    async fn await_shutdown(&mut self, refusals: u64, silent: bool) -> Result<(), End> {
         let node = self.shared.node.clone();
         self.wait_for(flag::AWAITS_REPLY, node.shutdown.refused(refusals)).await?;
         if !silent {
-            let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
-            ReplyWriter::new(replies, self.session.protocol).error(SHUTDOWN_REFUSED);
+            self.reply(|reply| reply.error(SHUTDOWN_REFUSED));
         }
         self.send().await
     }
@@ -188,7 +206,7 @@ impl Connection<'_> {
         if self.shared.io_buffers.borrow().replies.bytes.is_empty() {
             return Ok(());
         }
-        let (wrote, dumped) = (self.session.wrote, self.session.dumped);
+        let Drains { wrote, dumped } = self.session.drains;
         let awaited = match self.shared.with_config(|config| config.appendfsync) {
             _ if disk.cluster.progress.logged() < dumped => Awaited::Logged(dumped.max(wrote)),
             AppendFsync::Always => {

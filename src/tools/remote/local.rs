@@ -62,7 +62,7 @@ impl Local {
         let client = Arc::new(ClientHandle::new(0, client));
         let mut session = Session::new(client, &Access::new(None));
         // This makes blocking commands return immediately.
-        (session.in_exec, session.is_importer) = (true, true);
+        (session.execution.in_exec, session.execution.is_importer) = (true, true);
         Local {
             recorder: node.stats.recorder(),
             node,

@@ -43,12 +43,12 @@ pub const NO_TOUCH: Command = Command {
 fn reply(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match call.args[2].to_ascii_lowercase().as_slice() {
         b"on" => {
-            call.session.reply_mode = ReplyMode::On;
+            call.session.modes.reply = ReplyMode::On;
             call.reply.ok();
         }
-        b"off" => call.session.reply_mode = ReplyMode::Off,
-        b"skip" if call.session.reply_mode == ReplyMode::Off => {}
-        b"skip" => call.session.reply_mode = ReplyMode::SkipNext,
+        b"off" => call.session.modes.reply = ReplyMode::Off,
+        b"skip" if call.session.modes.reply == ReplyMode::Off => {}
+        b"skip" => call.session.modes.reply = ReplyMode::SkipNext,
         _ => return Err(CommandError::SYNTAX),
     }
     Ok(())
@@ -62,8 +62,8 @@ fn no_evict(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn no_touch(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    call.session.no_touch = on_or_off(&call.args[2])?;
-    call.session.client.set_flag(flag::NO_TOUCH, call.session.no_touch);
+    call.session.modes.no_touch = on_or_off(&call.args[2])?;
+    call.session.client.set_flag(flag::NO_TOUCH, call.session.modes.no_touch);
     call.reply.ok();
     Ok(())
 }

@@ -175,12 +175,12 @@ fn tracking(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             if let Some(overlap) = node.tracking.overlap(&client, &words.prefixes) {
                 return Err(refuse_overlap(&overlap));
             }
-            call.session.remember = (!options.is_broadcast).then_some(options.remember);
+            call.session.modes.remember = (!options.is_broadcast).then_some(options.remember);
             let tell = |on| node.keyspace.observed.report_changes(on);
             node.tracking.begin(&client, options, words.prefixes(), tell);
         }
         b"off" => {
-            (call.session.remember, call.session.caching) = (None, false);
+            (call.session.modes.remember, call.session.modes.caching) = (None, false);
             node.stop_tracking(&client);
         }
         _ => return Err(CommandError::SYNTAX),
@@ -196,12 +196,12 @@ fn caching(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         b"no" => false,
         _ => return Err(CommandError::SYNTAX),
     };
-    match (is_yes, call.session.remember) {
+    match (is_yes, call.session.modes.remember) {
         (true, Some(Remember::IfAsked)) | (false, Some(Remember::UnlessAsked)) => {}
         (true, _) => return Err(NOT_OPTIN),
         (false, _) => return Err(NOT_OPTOUT),
     }
-    call.session.caching = true;
+    call.session.modes.caching = true;
     call.reply.ok();
     Ok(())
 }
@@ -225,7 +225,7 @@ fn trackinginfo(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn flags(call: &Call<'_, '_>, options: Option<&TrackingOptions>) -> Vec<&'static str> {
     let Some(options) = options else { return vec!["off"] };
-    let caching = call.session.caching;
+    let caching = call.session.modes.caching;
     let (optin, optout) =
         (options.remember == Remember::IfAsked, options.remember == Remember::UnlessAsked);
     let is_broken = call.session.client.has(flag::TRACKING_BROKEN);

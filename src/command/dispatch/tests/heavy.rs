@@ -7,11 +7,13 @@ const MEMBERS: usize = 6_000;
 /// reply, and whether it came from there.
 fn serve(connected: &mut Connected, line: &str) -> (String, bool) {
     let Connected { node, session } = connected;
-    session.hands_over = true;
+    session.execution.hands_over = true;
     let reply = run(node, session, &[line]);
-    session.hands_over = false;
-    let Some(request) = session.script.take() else { return (reply, false) };
-    assert_eq!((&*reply, session.after), ("", After::AwaitScript { silent: false }), "{line}");
+    session.execution.hands_over = false;
+    let After::AwaitScript { request, silent } = std::mem::take(&mut session.after) else {
+        return (reply, false);
+    };
+    assert_eq!((&*reply, silent), ("", false), "{line}");
     let (recorder, mut config) = (node.stats.recorder(), CachedConfig::default());
     let mut batch = Batch::new(node, &recorder, &mut config, NOW_MS);
     let done = batch.execute_handed_over(*request);
@@ -70,9 +72,9 @@ fn a_large_key_is_dumped_on_the_script_thread() {
     let key = KeyRef::new(0, b"small");
     let held = connected.node.keyspace.open(key, Mode::Exclusive, NOW_MS);
     let mut session = session_of(&connected.node);
-    session.hands_over = true;
+    session.execution.hands_over = true;
     assert_eq!(run(&connected.node, &mut session, &["DUMP small"]), "");
-    assert_eq!(session.after, After::AwaitScript { silent: false });
+    assert!(matches!(session.after, After::AwaitScript { silent: false, .. }));
     drop(held);
 }
 
@@ -84,11 +86,11 @@ fn a_remembered_read_excludes_increments() {
     connected.run(&["SET k 1"]);
     let Connected { node, session } = &mut connected;
     let held = node.keyspace.open(KeyRef::new(0, b"k"), Mode::Shared, NOW_MS);
-    session.hands_over = true;
+    session.execution.hands_over = true;
     assert_eq!(run(node, session, &["GET k"]), "$1|1|");
     assert_eq!(run(node, session, &["HELLO 3", "CLIENT TRACKING ON"]).matches("+OK").count(), 1);
     assert_eq!(run(node, session, &["GET k"]), "");
-    assert_eq!(session.after, After::Repeat);
+    assert!(matches!(session.after, After::Repeat));
     drop(held);
     session.after = After::Nothing;
     assert_eq!(run(node, session, &["GET k"]), "$1|1|");

@@ -10,7 +10,7 @@ fn a_panic_in_a_transaction_fails_alone_and_closes_its_connection() {
         "+OK|+QUEUED|+QUEUED|+QUEUED|*3|:1|-ERR internal error: the command failed. \
          Please report what the server's log says|:2|"
     );
-    assert_eq!(connected.session.after, After::Close);
+    assert!(matches!(connected.session.after, After::Close));
     let mut other = session_of(&connected.node);
     assert_eq!(run(&connected.node, &mut other, &["INCR a", "FLUSHALL"]), ":3|+OK|");
 }
@@ -198,7 +198,7 @@ fn what_is_watched_is_counted_once_and_forgotten() {
     assert!(bytes > 0);
     connected.run(&["WATCH key key"]);
     assert_eq!(connected.session.queued_bytes(), bytes);
-    connected.session.forget(&connected.node.keyspace);
+    connected.session.release(&connected.node.keyspace);
     assert_eq!(connected.session.queued_bytes(), 0);
     let mut other = session_of(&connected.node);
     run(&connected.node, &mut other, &["SET key 1"]);

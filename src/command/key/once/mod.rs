@@ -91,7 +91,7 @@ fn permit(
 fn run(call: &mut Call<'_, '_>, entry: &Entry, out: &mut Vec<u8>) -> Result<(), CommandError> {
     let protocol = call.reply.protocol();
     // As in a transaction, blocking commands reply at once.
-    let in_exec = std::mem::replace(&mut call.session.in_exec, true);
+    let in_exec = std::mem::replace(&mut call.session.execution.in_exec, true);
     let mut nested = Call {
         node: call.node,
         recorder: call.recorder,
@@ -102,7 +102,7 @@ fn run(call: &mut Call<'_, '_>, entry: &Entry, out: &mut Vec<u8>) -> Result<(), 
         reply: ReplyWriter::new(out, protocol),
     };
     let result = (entry.command.run)(&mut nested);
-    call.session.in_exec = in_exec;
+    call.session.execution.in_exec = in_exec;
     result
 }
 

@@ -136,7 +136,7 @@ fn rows(
         call.keys.purge_expired(key);
     }
     let kind = call.keys.kind(key)?;
-    let (is_set, in_script) = (kind == Some(Kind::Set), call.session.in_script);
+    let (is_set, in_script) = (kind == Some(Kind::Set), call.session.execution.in_script);
     // Each node stores a set in an order of its own, which must influence neither what STORE writes
     // nor what a script does. So the members are sorted although BY asks for no order.
     let alone = Options { by: By::Element, alpha: true, ..options.clone() };
