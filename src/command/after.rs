@@ -2,6 +2,7 @@
 
 use crate::ScriptRequest;
 use crate::request::linearizable::PendingRequests;
+use crate::server::info::InfoReport;
 use headcount_node::{Confirmation, Met};
 use headcount_paxos::router::MembershipChangeError;
 use headcount_store::Waiter;
@@ -43,6 +44,8 @@ pub enum After {
     AwaitMeeting { outcome: oneshot::Receiver<Met>, silent: bool },
     /// Have the script thread run the request, and send its reply.
     AwaitScript { request: Box<ScriptRequest>, silent: bool },
+    /// Take the values of INFO, which has replied OK. Only a caller within this process gets them.
+    TakeInfo(InfoReport),
     /// Stop the server without a reply (SHUTDOWN).
     Shutdown,
     /// Save the data, then stop the server (SHUTDOWN). If saving fails, the server keeps

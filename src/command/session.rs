@@ -62,6 +62,8 @@ pub struct Execution {
     /// Whether a connection executes the requests, which can hand scripts over to the script thread
     /// ([`After::AwaitScript`]).
     pub hands_over: bool,
+    /// Whether the caller takes the values of INFO instead of their text ([`After::TakeInfo`]).
+    pub takes_info_values: bool,
 }
 
 /// The state of MULTI and WATCH.

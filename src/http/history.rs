@@ -66,7 +66,7 @@ pub async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    commands.link.call(&[b"INFO", b"server"]).await?;
+    commands.permit_info().await?;
     let (now, mut samples) = app.history.since(&app, 0);
     samples.push(now);
     Ok(ok(&Value::Array(samples.iter().map(Load::to_json).collect())))

@@ -3,7 +3,6 @@
 
 use super::access::Credentials;
 use super::error::Failure;
-use super::json::text;
 use axum::http::StatusCode;
 use headcount_client::{Limits, Reply, read_reply};
 use headcount_node::InternalConnector;
@@ -80,14 +79,6 @@ impl Link {
                 Reply::Error(text) => return Err(Failure::of_reply(&text)),
                 reply => return Ok(reply),
             }
-        }
-    }
-
-    /// Returns sections of INFO.
-    pub async fn info(&mut self, sections: &[&[u8]]) -> Result<String, Failure> {
-        match self.call(&[&[&b"INFO"[..]], sections].concat()).await? {
-            Reply::Bulk(info) | Reply::Verbatim(info) => Ok(text(&info)),
-            other => Err(unexpected(&other)),
         }
     }
 

@@ -2,43 +2,53 @@
 
 use super::error::Failure;
 use super::json::ok;
-use super::routes::Commands;
+use super::routes::{App, Commands};
+use axum::extract::State;
 use axum::response::Response;
-use headcount_resp::info_text::{field, fields, numbered};
-use serde_json::{Map, Value, json};
+use headcount_command::server::info::{InfoValue, group_value, peer_value};
+use headcount_node::Node;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// Returns this node and its peers, with the state of each connection.
-pub async fn list(mut commands: Commands) -> Result<Response, Failure> {
-    let info = commands.link.info(&[b"server", b"replication"]).await?;
-    Ok(ok(&describe(&info)))
+pub async fn list(
+    State(app): State<Arc<App>>,
+    mut commands: Commands,
+) -> Result<Response, Failure> {
+    commands.permit_info().await?;
+    Ok(ok(&spawn_blocking(move || describe(&app.node)).await?))
 }
 
-/// Describes the nodes by the sections `server` and `replication` of INFO.
-pub fn describe(info: &str) -> Value {
-    let field = |name| field(info, name);
-    let peers: Vec<Value> = numbered(info, "peer").map(parts).collect();
-    let groups: Vec<Value> = numbered(info, "group").map(parts).collect();
+/// Describes the nodes by the values that INFO has for them. It may wait for the engine.
+pub fn describe(node: &Node) -> Value {
+    let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
+    let id = status.as_ref().map(|status| format!("{:08x}", status.node));
+    let groups = status.iter().flat_map(|status| status.groups());
+    let groups: Vec<Value> = groups.map(|group| to_json(&group_value(&group))).collect();
+    let view_agreed = status.as_ref().is_none_or(|status| status.view_agreed);
+    let status = status.unwrap_or_default();
+    let peers: Vec<Value> = status.peers.iter().map(|peer| to_json(&peer_value(peer))).collect();
     json!({
-        "node": field("node_id"),
-        "address": field("node_address"),
-        "version": field("headcount_version"),
-        "view_agreed": field("view_agreed") != "0",
-        "group": field("group"),
+        "node": id.unwrap_or_default(),
+        "address": status.address,
+        "version": env!("CARGO_PKG_VERSION"),
+        "view_agreed": view_agreed,
+        "group": status.group,
         "groups": groups,
-        "slots_moving": field("slots_moving").parse().unwrap_or(0u32),
-        "moves_wait_for": field("moves_wait_for"),
+        "slots_moving": status.slots_moving(),
+        "moves_wait_for": status.moves_wait_for.join(", "),
         "peers": peers,
     })
 }
 
-/// The parts of a line `peer0:…` or `group0:…` as an object.
-fn parts(line: &str) -> Value {
-    let value = |text: &str| text.parse::<i64>().map_or_else(|_| Value::from(text), Value::from);
-    let field = |(name, text): (&str, &str)| match (name, text) {
-        // An id or the name of a group may consist of digits only.
-        ("node" | "addr" | "name" | "group" | "ranges", text) => (name.to_owned(), text.into()),
-        (name, "never" | "unknown") => (name.to_owned(), Value::Null),
-        (name, text) => (name.to_owned(), value(text)),
-    };
-    Value::Object(fields(line).map(field).collect::<Map<_, _>>())
+fn to_json(value: &InfoValue) -> Value {
+    match value {
+        InfoValue::Integer(number) => i64::try_from(*number).ok().into(),
+        InfoValue::Missing(_) => Value::Null,
+        InfoValue::Parts(parts) => {
+            parts.iter().map(|(name, part)| (*name, to_json(part))).collect()
+        }
+        other => other.to_string().into(),
+    }
 }

@@ -8,37 +8,41 @@ use super::routes::{App, Commands};
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
+use headcount_command::server::info::durability;
 use headcount_node::clock::unix_ms;
 use headcount_node::health::free_bytes;
-use headcount_resp::info_text::field;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use tokio::task::spawn_blocking;
 
 #[derive(Deserialize)]
-pub struct After {
+pub struct SamplesAfter {
     /// The time of the last sample that the page has.
     #[serde(default)]
     after_ms: u64,
 }
 
-/// Returns the problems, the nodes, and the load. A user needs the right to use INFO.
+/// Returns the problems, the nodes, and the load. A user needs the permission to use INFO.
 pub async fn show(
     State(app): State<Arc<App>>,
-    query: Result<Query<After>, QueryRejection>,
+    query: Result<Query<SamplesAfter>, QueryRejection>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let Query(After { after_ms }) =
+    let Query(SamplesAfter { after_ms }) =
         query.map_err(|error| Failure::bad_request(error.body_text()))?;
-    let info = commands.link.info(&[b"server", b"persistence", b"replication", b"health"]).await?;
+    commands.permit_info().await?;
+    let node = app.node.clone();
+    // Both may wait for the replication engine or for a script, which the HTTP thread must not.
+    let read = move || (json!(node.health.overview(&node)), describe(&node));
+    let (mut cluster, nodes) = spawn_blocking(read).await?;
     let (now, samples) = app.history.since(&app, after_ms);
-    let mut cluster: Value = serde_json::from_str(field(&info, "health")).unwrap_or_default();
     let mut overview = json!({});
     for name in ["status", "since_ms", "problems"] {
         overview[name] = cluster.as_object_mut().and_then(|it| it.remove(name)).into();
     }
-    if let (Some(overview), Value::Object(more)) = (overview.as_object_mut(), describe(&info)) {
+    if let (Some(overview), Value::Object(more)) = (overview.as_object_mut(), nodes) {
         overview.extend(more);
         let peers = overview.get_mut("peers").and_then(Value::as_array_mut);
         add_loads(&cluster, peers.into_iter().flatten());
@@ -47,7 +51,7 @@ pub async fn show(
         overview.insert("keys".to_owned(), own_keys(&cluster));
         overview.insert("cluster".to_owned(), cluster);
         overview.insert("limits".to_owned(), limits(&app));
-        overview.insert("disk".to_owned(), disk(&app, &info));
+        overview.insert("disk".to_owned(), disk(&app));
         overview.insert("errors".to_owned(), app.node.health.errors().into());
         overview.insert("load".to_owned(), now.to_json());
         overview.insert("history".to_owned(), samples.iter().map(Load::to_json).collect());
@@ -86,12 +90,12 @@ fn limits(app: &App) -> Value {
     })
 }
 
-fn disk(app: &App, info: &str) -> Value {
+fn disk(app: &App) -> Value {
     let config = app.node.config();
     let disk = app.node.disk();
     let snapshot = disk.map(|disk| disk.snapshots.get());
     json!({
-        "durability": field(info, "headcount_durability"),
+        "durability": durability(&app.node),
         "log_bytes": disk.map(|disk| disk.figures.log_bytes.load(Relaxed)),
         "snapshot_bytes": snapshot.map(|last| last.bytes),
         "snapshot_ms": snapshot.filter(|last| last.saved > 0).map(|last| last.saved_s * 1000),

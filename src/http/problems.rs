@@ -13,6 +13,6 @@ pub async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    commands.link.call(&[b"INFO", b"server"]).await?;
+    commands.permit_info().await?;
     Ok(ok(&json!(app.node.health.problems())))
 }

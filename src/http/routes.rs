@@ -70,6 +70,14 @@ pub struct Commands {
     pub place: Place,
 }
 
+impl Commands {
+    /// Fails unless the user may run INFO now. Routes call this before they read the node's
+    /// statistics directly.
+    pub async fn permit_info(&mut self) -> Result<(), Failure> {
+        self.link.call(&[b"INFO", b"server"]).await.map(drop)
+    }
+}
+
 impl FromRequestParts<Arc<App>> for Commands {
     type Rejection = Failure;
 

@@ -5,7 +5,7 @@ pub mod command;
 mod config;
 mod debug;
 mod hotkeys;
-mod info;
+pub mod info;
 mod latency;
 mod lolwut;
 mod module;

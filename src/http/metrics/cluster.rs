@@ -1,75 +1,80 @@
 //! Metrics about the members of a cluster and their groups. The metrics that end with `_info` carry
 //! names as labels, so that rules can join them to the other metrics.
 
+use super::label;
 use super::table::{Kind, PEER_METRICS};
 use super::text::Exposition;
-use headcount_resp::info_text::{field, numbered, part};
+use headcount_command::server::info::{InfoReport, InfoValue};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
-pub fn write(text: &mut Exposition, info: &str) {
-    let own_group = field(info, "group");
+pub fn write(text: &mut Exposition, info: &InfoReport) {
+    let [node, address, group] = ["node_id", "node_address", "group"].map(|it| label(info.get(it)));
     let name = "headcount_node_info";
     text.family(name, Kind::Gauge, "The id, the address and the group of this node.");
-    if !own_group.is_empty() {
-        let (node, address) = (field(info, "node_id"), field(info, "node_address"));
-        text.sample(name, &[("node_id", node), ("address", address), ("group", own_group)], 1.0);
+    if !group.is_empty() {
+        text.sample(name, &[("node_id", &node), ("address", &address), ("group", &group)], 1.0);
     }
     write_peers(text, info);
-    write_groups(text, info);
+    write_groups(text, info, &group);
 }
 
-fn write_peers(text: &mut Exposition, info: &str) {
+fn write_peers(text: &mut Exposition, info: &InfoReport) {
+    let labels = |peer: &InfoValue| ["node", "addr", "group"].map(|it| label(peer.part(it)));
+    let peers: Vec<_> = info.family("peer").map(|(_, peer)| (peer, labels(peer))).collect();
     let name = "headcount_peer_info";
     text.family(name, Kind::Gauge, "The group of the peer.");
-    for peer in numbered(info, "peer") {
-        let (node, address, group) = (part(peer, "node"), part(peer, "addr"), part(peer, "group"));
+    for (_, [node, address, group]) in &peers {
         text.sample(name, &[("peer", node), ("address", address), ("group", group)], 1.0);
     }
     for metric in PEER_METRICS {
         text.family(metric.name, metric.kind, metric.help);
-        for peer in numbered(info, "peer") {
-            let labels = [("peer", part(peer, "node")), ("address", part(peer, "addr"))];
-            if let Some(number) = metric.number(part(peer, metric.field)) {
-                text.sample(metric.name, &labels, number);
+        for (peer, [node, address, _]) in &peers {
+            if let Some(number) = metric.number(peer.part(metric.field)) {
+                text.sample(metric.name, &[("peer", node), ("address", address)], number);
             }
         }
     }
 }
 
-fn write_groups(text: &mut Exposition, info: &str) {
-    for (name, source, help) in [
+fn write_groups(text: &mut Exposition, info: &InfoReport, own_group: &str) {
+    let groups: Vec<_> = info.family("group").map(|(_, it)| (it, label(it.part("name")))).collect();
+    for (name, part, help) in [
         ("headcount_group_nodes", "nodes", "Members of each group."),
         ("headcount_group_slots", "slots", "Key slots that each group has."),
         ("headcount_group_slots_arriving", "arriving", "Key slots that are moving to each group."),
     ] {
         text.family(name, Kind::Gauge, help);
-        for group in numbered(info, "group") {
-            if let Ok(number) = part(group, source).parse() {
-                text.sample(name, &[("group", part(group, "name"))], number);
+        for (value, group) in &groups {
+            if let Some(number) = value.part(part).and_then(InfoValue::number) {
+                text.sample(name, &[("group", group)], number);
             }
         }
     }
     let name = "headcount_group_nodes_reachable";
     text.family(name, Kind::Gauge, "Members of each group that this node reaches, itself too.");
-    let is_reached = |peer: &&str| part(peer, "link") == "up" && part(peer, "health") == "alive";
-    for group in numbered(info, "group").map(|group| part(group, "name")) {
-        let members = numbered(info, "peer").filter(|peer| part(peer, "group") == group);
-        let count = members.filter(is_reached).count() + usize::from(group == field(info, "group"));
-        text.sample(name, &[("group", group)], count as f64);
+    for (_, group) in &groups {
+        let is_reached_member = |(_, peer): &(&str, &InfoValue)| {
+            let is_set = |it| matches!(peer.part(it), Some(InfoValue::Flag { is_set: true, .. }));
+            label(peer.part("group")) == *group && is_set("link") && is_set("health")
+        };
+        let reached = info.family("peer").filter(is_reached_member).count();
+        text.sample(name, &[("group", group)], (reached + usize::from(group == own_group)) as f64);
     }
     let name = "headcount_group_data_lost";
     text.family(name, Kind::Gauge, "1 when the group has started again without its data.");
-    for group in numbered(info, "group").map(|group| part(group, "name")) {
-        let is_lost = field(info, "data_lost_in").split(',').any(|lost| lost == group);
-        text.sample(name, &[("group", group)], f64::from(u8::from(is_lost)));
+    let Some(InfoValue::List(lost)) = info.get("data_lost_in") else { return };
+    for (_, group) in &groups {
+        text.sample(name, &[("group", group)], u8::from(lost.contains(group)).into());
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_command::server::info::group_value;
+    use headcount_replication::GroupStatus;
 
-    fn samples(info: &str) -> Vec<String> {
+    fn samples(info: &InfoReport) -> Vec<String> {
         let mut text = Exposition::default();
         write(&mut text, info);
         text.finish().lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
@@ -77,14 +82,33 @@ mod tests {
 
     #[test]
     fn a_group_counts_the_nodes_that_are_reached() {
-        let samples = samples(
-            "node_id:01\r\nnode_address:a:1\r\ngroup:main\r\ndata_lost_in:a,b\r\ngroups:2\r\n\
-             peer0:node=02,addr=b:1,health=alive,link=up,group=main\r\n\
-             peer1:node=03,addr=c:1,health=alive,link=down,group=b\r\n\
-             peer2:node=04,addr=d:1,health=suspect,link=up,group=b\r\n\
-             group0:name=main,nodes=2,slots=16384,arriving=0,ranges=0-16383\r\n\
-             group1:name=b,nodes=2,slots=0,arriving=7,ranges=\r\n",
-        );
+        let peer = |node: &'static str,
+                    address: &'static str,
+                    group: &'static str,
+                    [is_alive, is_up]: [bool; 2]| {
+            InfoValue::Parts(vec![
+                ("node", node.into()),
+                ("addr", address.into()),
+                ("health", InfoValue::Flag { is_set: is_alive, word: "" }),
+                ("link", InfoValue::Flag { is_set: is_up, word: "" }),
+                ("group", group.into()),
+            ])
+        };
+        let group = |name, slots, arriving| {
+            group_value(&GroupStatus { name, nodes: 2, slots, arriving, ranges: Vec::new() })
+        };
+        let mut info = InfoReport::default();
+        info.field("node_id", "01");
+        info.field("node_address", "a:1");
+        info.field("group", "main");
+        info.field("data_lost_in", InfoValue::List(vec!["a".to_owned(), "b".to_owned()]));
+        info.field("groups", 2);
+        info.field("peer0", peer("02", "b:1", "main", [true, true]));
+        info.field("peer1", peer("03", "c:1", "b", [true, false]));
+        info.field("peer2", peer("04", "d:1", "b", [false, true]));
+        info.field("group0", group("main", 16384, 0));
+        info.field("group1", group("b", 0, 7));
+        let samples = samples(&info);
         for expected in [
             r#"headcount_node_info{node_id="01",address="a:1",group="main"} 1"#,
             r#"headcount_peer_info{peer="03",address="c:1",group="b"} 1"#,
@@ -103,6 +127,6 @@ mod tests {
 
     #[test]
     fn a_server_without_a_cluster_has_no_group() {
-        assert_eq!(samples("role:master\r\nconnected_slaves:0\r\n"), [""; 0]);
+        assert_eq!(samples(&InfoReport::default()), [""; 0]);
     }
 }

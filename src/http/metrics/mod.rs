@@ -18,14 +18,14 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use headcount_base::Latencies;
 use headcount_client::Reply;
-use headcount_command::Session;
-use headcount_resp::info_text::fields;
+use headcount_command::server::info::{InfoReport, InfoValue};
+use headcount_command::{After, Session};
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use table::{Kind, Metric, TABLE};
+use table::{Kind, TABLE};
 use text::Exposition;
 
 /// The buckets of LATENCY HISTOGRAM that are shown, from a microsecond to a second. They are the
@@ -80,18 +80,18 @@ fn read(
 }
 
 fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<String, Failure> {
-    let info = match monitor.call(session, &[b"INFO", b"everything"])? {
-        Reply::Bulk(info) | Reply::Verbatim(info) => json::text(&info),
-        other => return Err(unexpected(&other)),
+    // The command runs as the user, so that permissions apply and a running script is respected.
+    session.execution.takes_info_values = true;
+    let reply = monitor.call(session, &[b"INFO", b"everything"])?;
+    let After::TakeInfo(info) = std::mem::take(&mut session.after) else {
+        return Err(unexpected(&reply));
     };
     let histograms = monitor.call(session, &[b"LATENCY", b"HISTOGRAM"])?;
     let mut text = Exposition::default();
-    let values: HashMap<&str, &str> =
-        info.lines().filter_map(|line| line.split_once(':')).collect();
-    let version = values.get("headcount_version").copied().unwrap_or_default();
+    let version = label(info.get("headcount_version"));
     text.family("headcount_build_info", Kind::Gauge, "Version of the server.");
-    text.sample("headcount_build_info", &[("version", version)], 1.0);
-    write_table(&mut text, TABLE, |field| values.get(field).copied());
+    text.sample("headcount_build_info", &[("version", &version)], 1.0);
+    write_table(&mut text, &info);
     write_databases(&mut text, &info);
     cluster::write(&mut text, &info);
     write_commands(&mut text, &info, &histograms);
@@ -103,17 +103,16 @@ fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<St
     Ok(text.finish())
 }
 
+/// Returns a value as the text of a label, which is empty if there is no value.
+fn label(value: Option<&InfoValue>) -> String {
+    value.map(InfoValue::to_string).unwrap_or_default()
+}
+
 /// Writes the metrics whose fields INFO has. The table lists metrics of the same name together.
-fn write_table<'a>(
-    text: &mut Exposition,
-    table: &[Metric],
-    value: impl Fn(&str) -> Option<&'a str>,
-) {
+fn write_table(text: &mut Exposition, info: &InfoReport) {
     let mut last = "";
-    for metric in table {
-        let Some(number) = value(metric.field).and_then(|value| metric.number(value)) else {
-            continue;
-        };
+    for metric in TABLE {
+        let Some(number) = metric.number(info.get(metric.field)) else { continue };
         if metric.name != last {
             text.family(metric.name, metric.kind, metric.help);
             last = metric.name;
@@ -122,20 +121,14 @@ fn write_table<'a>(
     }
 }
 
-fn write_databases(text: &mut Exposition, info: &str) {
-    let databases = info.lines().filter_map(|line| {
-        let (number, line) = line.strip_prefix("db")?.split_once(':')?;
-        number.parse::<u32>().ok().map(|_| (number, line))
-    });
-    let databases: Vec<_> = databases.collect();
+fn write_databases(text: &mut Exposition, info: &InfoReport) {
     for (name, field, help) in [
         ("headcount_keys", "keys", "Keys in each database."),
         ("headcount_keys_expiring", "expires", "Keys with a deadline in each database."),
     ] {
         text.family(name, Kind::Gauge, help);
-        for (number, line) in &databases {
-            let value = fields(line).find(|(known, _)| *known == field);
-            if let Some(value) = value.and_then(|(_, value)| value.parse().ok()) {
+        for (number, database) in info.family("db") {
+            if let Some(value) = database.part(field).and_then(InfoValue::number) {
                 text.sample(name, &[("db", number)], value);
             }
         }
@@ -159,13 +152,9 @@ fn common_buckets(steps: &[(Reply, Reply)]) -> Vec<(f64, i64)> {
 }
 
 /// Writes the duration of each command as a histogram. Rejected and failed calls are not in it.
-fn write_commands(text: &mut Exposition, info: &str, histograms: &Reply) {
-    let stats = info.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(':'));
-    let stats: HashMap<&str, HashMap<&str, &str>> =
-        stats.map(|(command, line)| (command, fields(line).collect())).collect();
-    let number = |command: &str, field: &str| {
-        stats.get(command).and_then(|stats| stats.get(field)?.parse::<f64>().ok())
-    };
+fn write_commands(text: &mut Exposition, info: &InfoReport, histograms: &Reply) {
+    let stats: BTreeMap<&str, &InfoValue> = info.family("cmdstat_").collect();
+    let number = |command: &str, field: &str| stats.get(command)?.part(field)?.number();
     let name = "headcount_command_duration_seconds";
     text.family(name, Kind::Histogram, "Time that commands took to execute.");
     let Reply::Map(commands) = histograms else { return };
@@ -196,9 +185,7 @@ fn write_commands(text: &mut Exposition, info: &str, histograms: &Reply) {
         ("headcount_command_failed_total", "failed_calls", "Calls that returned an error."),
     ] {
         text.family(name, Kind::Counter, help);
-        let mut all: Vec<&str> = stats.keys().copied().collect();
-        all.sort_unstable();
-        for command in all {
+        for command in stats.keys() {
             if let Some(calls) = number(command, field) {
                 text.sample(name, &[("command", command)], calls);
             }

@@ -1,5 +1,7 @@
 //! The metrics that are made of fields of INFO.
 
+use headcount_command::server::info::InfoValue;
+
 /// A metric, and the field that has its value.
 pub struct Metric {
     pub field: &'static str,
@@ -18,14 +20,10 @@ pub enum Kind {
 }
 
 impl Metric {
-    /// Converts the value of the field. Some are words, of which the good ones become 1.
-    pub fn number(&self, value: &str) -> Option<f64> {
-        match value {
-            "ok" | "up" | "alive" | "yes" => Some(1.0),
-            "err" | "in" | "out" | "down" | "suspect" | "no" => Some(0.0),
-            value if self.is_milliseconds => Some(value.parse::<f64>().ok()? / 1e3),
-            value => value.parse().ok(),
-        }
+    /// Converts the value of the field to the metric's unit; `None` if there is no number.
+    pub fn number(&self, value: Option<&InfoValue>) -> Option<f64> {
+        let number = value?.number()?;
+        Some(if self.is_milliseconds { number / 1e3 } else { number })
     }
 
     const fn milliseconds(mut self) -> Metric {

@@ -29,6 +29,8 @@ impl Connection<'_> {
         match std::mem::take(&mut self.session.after) {
             // `forward_round` has run already, and needs nothing more.
             After::Nothing | After::Repeat | After::AwaitRound => Ok(()),
+            // Connections do not ask for the values of INFO.
+            After::TakeInfo(_) => Ok(()),
             After::Close | After::Shutdown => Err(self.close().await),
             // `sleep` has run already, before the reply was sent.
             After::SleepMs(_) => Ok(()),

@@ -1,7 +1,7 @@
 //! The section of INFO on linearizable keys.
 
 use super::commands::percentiles_text;
-use super::report::Report;
+use super::report::{InfoReport, InfoValue};
 use headcount_base::KEY_SLOTS;
 use headcount_node::{ConsensusFigures, Node};
 use headcount_paxos::router::{ProposerLocation, RangeProposer};
@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section, which only says so if linearizable keys are disabled. All counts are since
 /// the start of the process.
-pub fn linearizable(node: &Node, report: &mut Report) {
+pub fn linearizable(node: &Node, report: &mut InfoReport) {
     let Some(consensus) = &node.consensus else { return report.field("linearizable_enabled", 0) };
     report.field("linearizable_enabled", 1);
     let figures = consensus.figures();
@@ -23,15 +23,15 @@ pub fn linearizable(node: &Node, report: &mut Report) {
     {
         if latencies.count() > 0 {
             let name = format!("linearizable_{name}_percentiles_usec");
-            report.field(&name, percentiles_text(latencies, percentiles));
+            report.field(name, percentiles_text(latencies, percentiles));
         }
     }
     report.field("linearizable_letters_dropped", consensus.envelopes_dropped.load(Relaxed));
     proposers(&figures, report);
 }
 
-fn fields(figures: &ConsensusFigures, report: &mut Report) {
-    report.field("linearizable_node", format_args!("{:016x}", figures.node));
+fn fields(figures: &ConsensusFigures, report: &mut InfoReport) {
+    report.field("linearizable_node", format!("{:016x}", figures.node));
     report.field("linearizable_configuration", figures.configuration);
     report.field("linearizable_voters", figures.voters);
     report.field("linearizable_read_quorum", figures.read_quorum);
@@ -68,7 +68,7 @@ fn fields(figures: &ConsensusFigures, report: &mut Report) {
 
 /// Writes a line for each proposer with its key slots. Adjacent ranges with the same ballot are
 /// combined.
-fn proposers(figures: &ConsensusFigures, report: &mut Report) {
+fn proposers(figures: &ConsensusFigures, report: &mut InfoReport) {
     let mut proposers: BTreeMap<NodeId, (ProposerLocation, usize, String)> = BTreeMap::new();
     let mut first = 0;
     for run in figures.proposers.chunk_by(|one, next| one == next) {
@@ -88,11 +88,11 @@ fn proposers(figures: &ConsensusFigures, report: &mut Report) {
             ProposerLocation::Peer(peer) => format!("{:08x}", peer.0),
             ProposerLocation::Unreachable => "silent".to_owned(),
         };
-        let text = format_args!("node={:016x},peer={peer},ranges={ranges},slots={slots}", node.0);
-        report.field(&format!("linearizable_owner{index}"), text);
+        let text = format!("node={:016x},peer={peer},ranges={ranges},slots={slots}", node.0);
+        report.field(format!("linearizable_owner{index}"), text);
     }
 }
 
-fn yes_no(is_so: bool) -> &'static str {
-    if is_so { "yes" } else { "no" }
+fn yes_no(is_so: bool) -> InfoValue {
+    InfoValue::flag(is_so, ["yes", "no"])
 }

@@ -1,10 +1,10 @@
 //! The memory section of INFO.
 
-use super::report::{Report, human};
+use super::report::{InfoReport, human};
 use headcount_node::{Node, system};
 use std::sync::atomic::Ordering::Relaxed;
 
-pub fn memory(node: &Node, report: &mut Report) {
+pub fn memory(node: &Node, report: &mut InfoReport) {
     let config = node.config();
     let figures = node.memory();
     let dataset = figures.used_bytes.saturating_sub(figures.startup_bytes + figures.clients_bytes);
@@ -53,7 +53,7 @@ pub fn memory(node: &Node, report: &mut Report) {
 
 /// Writes the fields on scripts and functions. Both run in the same Lua states, one for each
 /// thread.
-fn scripts(node: &Node, report: &mut Report) {
+fn scripts(node: &Node, report: &mut InfoReport) {
     let lua_bytes = node.scripts.lua_bytes.load(Relaxed) as u64;
     let scripts_bytes = node.scripts.known_bytes() as u64;
     report.field("used_memory_lua", lua_bytes);

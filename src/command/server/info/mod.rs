@@ -9,11 +9,14 @@ mod report;
 mod sections;
 mod stats;
 
+pub use persistence::durability;
+pub use replication::{group_value, peer_value};
+pub use report::{InfoReport, InfoValue};
+
 use super::{ALWAYS, BASE};
 use crate::table::{Command, Flags, Reach};
-use crate::{Args, Call, CommandError};
+use crate::{After, Args, Call, CommandError};
 use headcount_node::Node;
-use report::Report;
 
 pub const INFO: Command = Command {
     name: "info",
@@ -36,14 +39,14 @@ struct Section {
     title: &'static str,
     /// Whether INFO without arguments includes the section.
     default: bool,
-    write: fn(&Node, &mut Report),
+    write: fn(&Node, &mut InfoReport),
 }
 
 const fn section(
     name: &'static str,
     title: &'static str,
     default: bool,
-    write: fn(&Node, &mut Report),
+    write: fn(&Node, &mut InfoReport),
 ) -> Section {
     Section { name, title, default, write }
 }
@@ -68,7 +71,7 @@ const SECTIONS: &[Section] = &[
 
 fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let names = call.args.from(1);
-    let mut report = Report::default();
+    let mut report = InfoReport::default();
     for section in SECTIONS.iter().filter(|section| wanted(section, names)) {
         report.begin(section.title);
         (section.write)(call.node, &mut report);
@@ -80,7 +83,12 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         // Serialising plain structures into memory cannot fail.
         report.field("health", overview.unwrap_or_default());
     }
-    call.reply.verbatim("txt", report.text().as_bytes());
+    if call.session.execution.takes_info_values {
+        call.session.after = After::TakeInfo(report);
+        call.reply.ok();
+    } else {
+        call.reply.verbatim("txt", report.to_string().as_bytes());
+    }
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! The section of INFO on replication: Redis's fields of a master, then the state of each peer.
 
-use super::report::Report;
+use super::report::{InfoReport, InfoValue};
 use crate::shared::cluster_members::ranges_text;
 use headcount_node::Node;
 use headcount_replication::{GroupStatus, Health, PeerStatus, Status};
@@ -8,11 +8,11 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section. Redis clients see every node as a master. Peers are not listed as its
 /// replicas, because they accept writes and their addresses are for nodes only.
-pub fn replication(node: &Node, report: &mut Report) {
+pub fn replication(node: &Node, report: &mut InfoReport) {
     report.field("role", "master");
     report.field("connected_slaves", 0);
     report.field("master_failover_state", "no-failover");
-    report.field("master_replid", &node.run_id);
+    report.field("master_replid", node.run_id.clone());
     report.field("master_replid2", "0".repeat(40));
     report.field("master_repl_offset", 0);
     report.field("second_repl_offset", -1);
@@ -36,21 +36,21 @@ pub fn replication(node: &Node, report: &mut Report) {
     }
 }
 
-fn write(status: &Status, clock_warning_ms: u64, report: &mut Report) {
-    report.field("node_id", format_args!("{:08x}", status.node));
-    report.field("node_epoch", format_args!("{:08x}", status.epoch));
-    report.field("node_incarnation", format_args!("{:016x}", status.incarnation));
-    report.field("node_address", &status.address);
+fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
+    report.field("node_id", format!("{:08x}", status.node));
+    report.field("node_epoch", format!("{:08x}", status.epoch));
+    report.field("node_incarnation", format!("{:016x}", status.incarnation));
+    report.field("node_address", status.address.clone());
     report.field("peers", status.peers.len());
     for (number, peer) in status.peers.iter().enumerate() {
-        report.field(&format!("peer{number}"), line(peer));
+        report.field(format!("peer{number}"), peer_value(peer));
     }
     write_groups(status, report);
     let skewed = |peer: &&PeerStatus| peer.clocks_differ_ms > clock_warning_ms;
     report.field("clocks_off", status.peers.iter().filter(skewed).count());
     let awaited: Vec<String> = status.awaited.iter().map(|node| format!("{node:08x}")).collect();
     report.field("rejoin_waits_for", awaited.join(","));
-    report.field("view_agreed", u8::from(status.view_agreed));
+    report.field("view_agreed", status.view_agreed);
     report.field("stream_batches", status.stream_batches);
     report.field("window_bytes", status.window_bytes);
     report.field("keys_waiting", status.keys_waiting);
@@ -64,65 +64,71 @@ fn write(status: &Status, clock_warning_ms: u64, report: &mut Report) {
 }
 
 /// Writes which group has which key slots, and what their moves wait for.
-fn write_groups(status: &Status, report: &mut Report) {
+fn write_groups(status: &Status, report: &mut InfoReport) {
     let groups = status.groups();
     let mine = groups.iter().find(|group| group.name == status.group);
-    report.field("group", &status.group);
+    report.field("group", status.group.clone());
     report.field("slots", mine.map_or(0, |group| group.slots));
     report.field("slots_down", status.groups_down().iter().map(|it| it.slots).sum::<usize>());
     report.field("slots_moving", status.slots_moving());
     report.field("moves_wait_for", status.moves_wait_for.join(", "));
-    let lost: Vec<&str> = status.groups_lost().iter().map(|group| group.name).collect();
-    report.field("data_lost_in", lost.join(","));
+    let lost = status.groups_lost().iter().map(|group| group.name.to_owned()).collect();
+    report.field("data_lost_in", InfoValue::List(lost));
     report.field("groups", groups.len());
     for (number, group) in groups.iter().enumerate() {
-        let GroupStatus { name, nodes, slots, arriving, ranges } = group;
-        let ranges = ranges_text(ranges);
-        let line =
-            format!("name={name},nodes={nodes},slots={slots},arriving={arriving},ranges={ranges}");
-        report.field(&format!("group{number}"), line);
+        report.field(format!("group{number}"), group_value(group));
     }
 }
 
-fn line(peer: &PeerStatus) -> String {
-    let last_contact_ms = peer.last_contact_ms.map(|ago_ms| ago_ms.to_string());
-    let clock_offset_ms = peer.clock_offset_ms.map(|offset_ms| offset_ms.to_string());
-    format!(
-        "node={:08x},addr={},health={},link={},last_contact_ms={},unconfirmed_batches={},\
-         unconfirmed_deltas={},lag_ms={},clock_offset_ms={},bytes_in={},bytes_out={},syncing={},group={}",
-        peer.node,
-        peer.address,
-        health(peer.health),
-        link(peer),
-        last_contact_ms.as_deref().unwrap_or("never"),
-        peer.unconfirmed_batches,
-        peer.unconfirmed_deltas,
-        peer.lag_ms,
-        clock_offset_ms.as_deref().unwrap_or("unknown"),
-        peer.bytes_in,
-        peer.bytes_out,
-        u8::from(peer.syncing),
-        peer.group,
-    )
+/// Returns the value of a field such as `group0`.
+pub fn group_value(group: &GroupStatus<'_>) -> InfoValue {
+    InfoValue::Parts(vec![
+        ("name", group.name.to_owned().into()),
+        ("nodes", group.nodes.into()),
+        ("slots", group.slots.into()),
+        ("arriving", group.arriving.into()),
+        ("ranges", ranges_text(&group.ranges).into()),
+    ])
 }
 
-fn health(health: Health) -> &'static str {
-    match health {
+/// Returns the value of a field such as `peer0`.
+pub fn peer_value(peer: &PeerStatus) -> InfoValue {
+    InfoValue::Parts(vec![
+        ("node", format!("{:08x}", peer.node).into()),
+        ("addr", peer.address.clone().into()),
+        ("health", health(peer.health)),
+        ("link", link(peer)),
+        ("last_contact_ms", peer.last_contact_ms.map_or(InfoValue::Missing("never"), Into::into)),
+        ("unconfirmed_batches", peer.unconfirmed_batches.into()),
+        ("unconfirmed_deltas", peer.unconfirmed_deltas.into()),
+        ("lag_ms", peer.lag_ms.into()),
+        ("clock_offset_ms", peer.clock_offset_ms.map_or(InfoValue::Missing("unknown"), Into::into)),
+        ("bytes_in", peer.bytes_in.into()),
+        ("bytes_out", peer.bytes_out.into()),
+        ("syncing", peer.syncing.into()),
+        ("group", peer.group.clone().into()),
+    ])
+}
+
+fn health(health: Health) -> InfoValue {
+    let word = match health {
         Health::Alive => "alive",
         Health::Suspect => "suspect",
         Health::Down => "down",
-    }
+    };
+    InfoValue::Flag { is_set: health == Health::Alive, word }
 }
 
 /// Returns which of the two connections are up: the one from the peer (`in`) and the one to it
-/// (`out`).
-fn link(peer: &PeerStatus) -> &'static str {
-    match (peer.in_up(), peer.out_up()) {
+/// (`out`). The flag is set if both are.
+fn link(peer: &PeerStatus) -> InfoValue {
+    let word = match (peer.in_up(), peer.out_up()) {
         (true, true) => "up",
         (true, false) => "in",
         (false, true) => "out",
         (false, false) => "down",
-    }
+    };
+    InfoValue::Flag { is_set: peer.in_up() && peer.out_up(), word }
 }
 
 #[cfg(test)]
@@ -156,7 +162,7 @@ mod tests {
     #[test]
     fn a_peer_is_a_line() {
         assert_eq!(
-            line(&peer(0xb)),
+            peer_value(&peer(0xb)).to_string(),
             "node=0000000b,addr=b:7000,health=alive,link=up,last_contact_ms=12,\
              unconfirmed_batches=1,unconfirmed_deltas=20,lag_ms=3,clock_offset_ms=-501,bytes_in=4,\
              bytes_out=5,syncing=1,group=main"
@@ -169,7 +175,7 @@ mod tests {
             clocks_differ_ms: 0,
             ..peer(1)
         };
-        let line = line(&met);
+        let line = peer_value(&met).to_string();
         for part in
             ["health=suspect,link=out,", "last_contact_ms=never,", "clock_offset_ms=unknown,"]
         {
@@ -181,10 +187,10 @@ mod tests {
     fn clocks_are_off_beyond_the_warning() {
         let status = Status { peers: vec![peer(1), peer(2)], ..Status::default() };
         for (warning_ms, off) in [(500, "clocks_off:2\r\n"), (501, "clocks_off:0\r\n")] {
-            let mut report = Report::default();
+            let mut report = InfoReport::default();
             write(&status, warning_ms, &mut report);
-            assert!(report.text().contains(off), "{off} in {}", report.text());
-            assert!(report.text().contains("peers:2\r\npeer0:node=00000001,"));
+            assert!(report.to_string().contains(off), "{off} in {}", report.to_string());
+            assert!(report.to_string().contains("peers:2\r\npeer0:node=00000001,"));
         }
     }
 }

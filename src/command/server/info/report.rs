@@ -1,45 +1,157 @@
-//! Builds the reply of INFO.
+//! The values of INFO. The command formats them as text; `/metrics` and the dashboard read them as
+//! they are.
 
 use headcount_base::OneLine;
-use std::fmt::{Display, Write};
+use std::borrow::Cow;
+use std::fmt::{self, Display, Write};
 
-/// The text of a report: sections of `name:value` lines.
+/// The fields of INFO by section. [`Display`] gives the reply: sections of `name:value` lines.
 #[derive(Default)]
-pub struct Report {
-    text: String,
+pub struct InfoReport {
+    lines: Vec<Line>,
 }
 
-impl Report {
+enum Line {
+    Title(&'static str),
+    Field(Cow<'static, str>, InfoValue),
+}
+
+/// The value of a field of INFO, or of a part of one.
+pub enum InfoValue {
+    Integer(i128),
+    /// A number that INFO shows with so many decimal places.
+    Decimal {
+        number: f64,
+        places: usize,
+    },
+    /// A yes or no, which INFO shows as a word, such as `ok` or `err`.
+    Flag {
+        is_set: bool,
+        word: &'static str,
+    },
+    /// A number that is not known, which INFO shows as this word.
+    Missing(&'static str),
+    Text(Cow<'static, str>),
+    /// Names, which INFO separates by commas.
+    List(Vec<String>),
+    /// Named parts, which INFO shows as `name=value,name=value`.
+    Parts(Vec<(&'static str, InfoValue)>),
+}
+
+impl InfoReport {
     /// Starts a section.
-    pub fn begin(&mut self, title: &str) {
-        if !self.text.is_empty() {
-            self.text.push_str("\r\n");
-        }
-        // Writing to a `String` cannot fail.
-        let _ = write!(self.text, "# {title}\r\n");
+    pub(super) fn begin(&mut self, title: &'static str) {
+        self.lines.push(Line::Title(title));
     }
 
-    /// Adds a line.
-    pub fn field(&mut self, name: &str, value: impl Display) {
-        // Writing to a `String` cannot fail.
-        let _ = write!(OneLine(&mut self.text), "{name}:{value}");
-        self.text.push_str("\r\n");
+    /// Adds a field.
+    pub fn field(&mut self, name: impl Into<Cow<'static, str>>, value: impl Into<InfoValue>) {
+        self.lines.push(Line::Field(name.into(), value.into()));
     }
 
-    /// Adds a line with the same value for each name, for fields of Redis that have no meaning
-    /// here.
-    pub fn constant(&mut self, value: impl Display, names: &[&str]) {
-        names.iter().for_each(|name| self.field(name, &value));
+    /// Adds the same value for each name, for fields of Redis that have no meaning here.
+    pub(super) fn constant(&mut self, value: impl Into<InfoValue> + Copy, names: &[&'static str]) {
+        names.iter().for_each(|name| self.field(*name, value));
     }
 
     /// Adds a number of bytes, both exactly and in human-readable form.
-    pub fn bytes(&mut self, name: &str, bytes: u64) {
+    pub(super) fn bytes(&mut self, name: &'static str, bytes: u64) {
         self.field(name, bytes);
-        self.field(&format!("{name}_human"), human(bytes));
+        self.field(format!("{name}_human"), human(bytes));
     }
 
-    pub fn text(&self) -> &str {
-        &self.text
+    /// Returns the value of the field with this name.
+    pub fn get(&self, name: &str) -> Option<&InfoValue> {
+        self.fields().find(|(known, _)| *known == name).map(|(_, value)| value)
+    }
+
+    /// Returns a family of fields with parts, such as `db0` and `db1`, each with the rest of its
+    /// name after `prefix`.
+    pub fn family(&self, prefix: &str) -> impl Iterator<Item = (&str, &InfoValue)> {
+        let with_parts = self.fields().filter(|(_, value)| matches!(value, InfoValue::Parts(_)));
+        with_parts.filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value)))
+    }
+
+    fn fields(&self) -> impl Iterator<Item = (&str, &InfoValue)> {
+        self.lines.iter().filter_map(|line| match line {
+            Line::Title(_) => None,
+            Line::Field(name, value) => Some((&**name, value)),
+        })
+    }
+}
+
+impl Display for InfoReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, line) in self.lines.iter().enumerate() {
+            match line {
+                Line::Title(title) if index == 0 => write!(f, "# {title}")?,
+                Line::Title(title) => write!(f, "\r\n# {title}")?,
+                Line::Field(name, value) => write!(OneLine(&mut *f), "{name}:{value}")?,
+            }
+            f.write_str("\r\n")?;
+        }
+        Ok(())
+    }
+}
+
+impl InfoValue {
+    /// Creates a flag that INFO shows as the first word if it is set, and otherwise as the second.
+    pub(super) fn flag(is_set: bool, [yes, no]: [&'static str; 2]) -> InfoValue {
+        InfoValue::Flag { is_set, word: if is_set { yes } else { no } }
+    }
+
+    /// Returns the value as a number, if it is one. A flag is 1 or 0.
+    pub fn number(&self) -> Option<f64> {
+        match self {
+            InfoValue::Integer(number) => Some(*number as f64),
+            InfoValue::Decimal { number, .. } => Some(*number),
+            InfoValue::Flag { is_set, .. } => Some(u8::from(*is_set).into()),
+            _ => None,
+        }
+    }
+
+    /// Returns the part with this name, if the value has parts.
+    pub fn part(&self, name: &str) -> Option<&InfoValue> {
+        let InfoValue::Parts(parts) = self else { return None };
+        parts.iter().find(|(known, _)| *known == name).map(|(_, value)| value)
+    }
+}
+
+impl Display for InfoValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            InfoValue::Integer(number) => number.fmt(f),
+            InfoValue::Decimal { number, places } => write!(f, "{number:.places$}"),
+            InfoValue::Flag { word, .. } | InfoValue::Missing(word) => f.write_str(word),
+            InfoValue::Text(text) => f.write_str(text),
+            InfoValue::List(names) => f.write_str(&names.join(",")),
+            InfoValue::Parts(parts) => parts.iter().enumerate().try_for_each(|(index, part)| {
+                write!(f, "{}{}={}", if index == 0 { "" } else { "," }, part.0, part.1)
+            }),
+        }
+    }
+}
+
+macro_rules! from_integers {
+    ($($integer:ty)*) => {$(
+        impl From<$integer> for InfoValue {
+            fn from(number: $integer) -> InfoValue {
+                InfoValue::Integer(i128::try_from(number).unwrap_or(i128::MAX))
+            }
+        }
+    )*};
+}
+from_integers!(bool u8 u16 u32 u64 u128 usize i32 i64 i128);
+
+impl From<&'static str> for InfoValue {
+    fn from(text: &'static str) -> InfoValue {
+        InfoValue::Text(text.into())
+    }
+}
+
+impl From<String> for InfoValue {
+    fn from(text: String) -> InfoValue {
+        InfoValue::Text(text.into())
     }
 }
 
@@ -71,13 +183,13 @@ mod tests {
 
     #[test]
     fn sections_are_set_apart() {
-        let mut report = Report::default();
+        let mut report = InfoReport::default();
         report.begin("Server");
         report.field("a", 1);
         report.begin("Cluster");
         report.constant(0, &["b", "c"]);
         report.field("d", "1\r\ne:2");
         let cluster = "# Cluster\r\nb:0\r\nc:0\r\nd:1\\r\\ne:2\r\n";
-        assert_eq!(report.text(), format!("# Server\r\na:1\r\n\r\n{cluster}"));
+        assert_eq!(report.to_string(), format!("# Server\r\na:1\r\n\r\n{cluster}"));
     }
 }

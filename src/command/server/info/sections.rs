@@ -1,6 +1,6 @@
 //! The short sections of INFO.
 
-use super::report::Report;
+use super::report::{InfoReport, InfoValue};
 use headcount_config::Config;
 use headcount_node::clients::flag;
 use headcount_node::{Node, REDIS_VERSION, clock, system};
@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 
-pub fn server(node: &Node, report: &mut Report) {
+pub fn server(node: &Node, report: &mut InfoReport) {
     let config = node.config();
     let uptime_s = node.uptime_seconds();
     let now = clock::since_epoch();
@@ -24,7 +24,7 @@ pub fn server(node: &Node, report: &mut Report) {
     report.field("multiplexing_api", "tokio");
     report.field("process_id", std::process::id());
     report.field("process_supervised", "no");
-    report.field("run_id", &node.run_id);
+    report.field("run_id", node.run_id.clone());
     let port = if config.port == 0 { config.tls.port } else { config.port };
     report.field("tcp_port", port);
     report.field("server_time_usec", now.as_micros());
@@ -35,9 +35,9 @@ pub fn server(node: &Node, report: &mut Report) {
     report.field("lru_clock", now.as_secs() & 0xff_ffff);
     report.field("executable", path_text(std::env::current_exe().ok()));
     report.field("config_file", path_text(node.config_file.clone()));
-    report.field("io_threads_active", u8::from(config.io_threads != 1));
-    for (number, listener) in listeners(&config).iter().enumerate() {
-        report.field(&format!("listener{number}"), listener);
+    report.field("io_threads_active", config.io_threads != 1);
+    for (number, listener) in listeners(&config).into_iter().enumerate() {
+        report.field(format!("listener{number}"), listener);
     }
 }
 
@@ -60,7 +60,7 @@ fn path_text(path: Option<std::path::PathBuf>) -> String {
     path.map(|path| path.display().to_string()).unwrap_or_default()
 }
 
-pub fn clients(node: &Node, report: &mut Report) {
+pub fn clients(node: &Node, report: &mut InfoReport) {
     let clients = node.clients.all();
     let most = |bytes: fn(&headcount_node::ClientHandle) -> usize| {
         clients.iter().map(|client| bytes(client)).max().unwrap_or(0)
@@ -86,27 +86,26 @@ pub fn clients(node: &Node, report: &mut Report) {
     );
 }
 
-pub fn cpu(_node: &Node, report: &mut Report) {
+pub fn cpu(_node: &Node, report: &mut InfoReport) {
     let times = system::cpu_times();
-    report.field("used_cpu_sys", format!("{:.6}", times.system_s));
-    report.field("used_cpu_user", format!("{:.6}", times.user_s));
+    report.field("used_cpu_sys", InfoValue::Decimal { number: times.system_s, places: 6 });
+    report.field("used_cpu_user", InfoValue::Decimal { number: times.user_s, places: 6 });
     report.constant("0.000000", &["used_cpu_sys_children", "used_cpu_user_children"]);
 }
 
 /// Cluster mode is enabled if the node redirects clients. A `cluster-port` alone does not enable
 /// it.
-pub fn cluster(node: &Node, report: &mut Report) {
-    report.field("cluster_enabled", u8::from(node.config().cluster_member.redirects));
+pub fn cluster(node: &Node, report: &mut InfoReport) {
+    report.field("cluster_enabled", node.config().cluster_member.redirects);
 }
 
-pub fn keyspace(node: &Node, report: &mut Report) {
+pub fn keyspace(node: &Node, report: &mut InfoReport) {
     for database in &node.keyspace.stats(clock::unix_ms()).databases {
-        report.field(
-            &format!("db{}", database.db),
-            format_args!(
-                "keys={},expires={},avg_ttl={}",
-                database.keys, database.with_deadline, database.average_ttl_ms
-            ),
-        );
+        let parts = vec![
+            ("keys", database.keys.into()),
+            ("expires", database.with_deadline.into()),
+            ("avg_ttl", database.average_ttl_ms.into()),
+        ];
+        report.field(format!("db{}", database.db), InfoValue::Parts(parts));
     }
 }

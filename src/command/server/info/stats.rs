@@ -1,11 +1,11 @@
 //! The section of INFO with counters since the start.
 
-use super::report::Report;
+use super::report::InfoReport;
 use headcount_acl::Reason;
 use headcount_node::{Node, Space, clock};
 use std::time::Instant;
 
-pub fn stats(node: &Node, report: &mut Report) {
+pub fn stats(node: &Node, report: &mut InfoReport) {
     traffic(node, report);
     keys(node, report);
     report.field("pubsub_channels", node.pubsub.count(Space::Channels));
@@ -37,7 +37,7 @@ pub fn stats(node: &Node, report: &mut Report) {
     report.field("headcount_limits_refused", totals.limits_refused);
 }
 
-fn traffic(node: &Node, report: &mut Report) {
+fn traffic(node: &Node, report: &mut InfoReport) {
     let totals = node.stats.totals();
     let rates = node.stats.rates();
     let kilobytes = |bytes: u64| format!("{:.2}", bytes as f64 / 1024.0);
@@ -54,7 +54,7 @@ fn traffic(node: &Node, report: &mut Report) {
     report.constant(0, &["sync_full", "sync_partial_ok", "sync_partial_err"]);
 }
 
-fn keys(node: &Node, report: &mut Report) {
+fn keys(node: &Node, report: &mut InfoReport) {
     let totals = node.stats.totals();
     let keyspace = node.keyspace.stats(clock::unix_ms());
     let background = node.background.figures(Instant::now());
@@ -73,7 +73,7 @@ fn keys(node: &Node, report: &mut Report) {
     report.field("keyspace_misses", totals.misses);
 }
 
-fn errors_and_sockets(node: &Node, report: &mut Report) {
+fn errors_and_sockets(node: &Node, report: &mut InfoReport) {
     let totals = node.stats.totals();
     let (errors, _) = node.stats.errors();
     report.field("total_error_replies", errors);
