@@ -7,7 +7,7 @@ use super::access::Credentials;
 use super::counts::{self, Reader, Reading};
 use super::error::Failure;
 use super::parameters::Query;
-use super::places::ViewerPlace;
+use super::permits::ViewerPlace;
 use super::routes::{App, Commands, client_address};
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;

@@ -26,11 +26,11 @@ mod online;
 mod overview;
 mod pages;
 mod parameters;
-mod places;
+mod permits;
 mod problems;
 mod routes;
 mod slow_log;
 mod thread;
 
-pub use places::{CONNECTIONS_MAX, PLACES_MAX};
+pub use permits::{CONNECTIONS_MAX, PLACES_MAX};
 pub use thread::{HttpError, HttpThread};

@@ -1,6 +1,6 @@
 //! Accepts HTTP connections and serves their requests.
 
-use super::places::{Activity, Connections};
+use super::permits::{Activity, Connections};
 use super::routes::{App, Peer};
 use super::thread::Listeners;
 use axum::Router;

@@ -8,7 +8,7 @@ use super::link::Link;
 use super::listener::shown;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
-use super::places::{Activity, Place, Places};
+use super::permits::{Activity, Place, Places};
 use super::{
     accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
     overview, pages, problems, slow_log,
