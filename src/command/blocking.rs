@@ -180,7 +180,7 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
         Ok(None) | Err(_) => return Some(Try::Missing),
     }
     match &waiter.operation {
-        BlockedOperation::Read(read) if !stream::has_news(keys, key, read, waiter) => {
+        BlockedOperation::Read(read) if !stream::has_new_entries(keys, key, read, waiter) => {
             Some(Try::Unfit)
         }
         _ => None,
@@ -244,7 +244,7 @@ fn write_error(node: &Node, error: CommandError, protocol: Protocol, reply: &mut
     let text = match error {
         CommandError::Reply(text) => text,
         CommandError::NeedsExclusive
-        | CommandError::Behind
+        | CommandError::Contended
         | CommandError::Heavy
         | CommandError::Script(_) => "ERR internal error: keys are not held".into(),
     };

@@ -18,7 +18,7 @@ pub enum CommandError {
     NeedsExclusive,
     /// The command has not run, because its keys are not available yet. The connection executes it
     /// again after the others of its thread; clients never see this.
-    Behind,
+    Contended,
     /// The command has not run, because it would keep the other clients of its thread waiting. The
     /// script thread runs it instead; clients never see this.
     Heavy,

@@ -54,7 +54,7 @@ pub fn load(node: &Node, files: &Files) -> Result<Loaded, String> {
     }
     let replica_state = load.replay.into_replica_state();
     if files.exist() {
-        let bytes = node.disk().map_or(0, |disk| disk.figures.loading_bytes.load(Relaxed));
+        let bytes = node.disk().map_or(0, |disk| disk.stats.loading_bytes.load(Relaxed));
         tracing::info!(
             "Loaded {bytes} bytes from disk in {:.3} seconds",
             begun.elapsed().as_secs_f64()
@@ -109,9 +109,9 @@ impl Load<'_> {
         let snapshot = files.found.snapshot.iter().map(|snapshot| snapshot.bytes);
         let bytes = snapshot.chain(files.found.segments.iter().map(|segment| segment.bytes)).sum();
         if let Some(disk) = node.disk() {
-            disk.figures.loading_bytes.store(bytes, Relaxed);
+            disk.stats.loading_bytes.store(bytes, Relaxed);
             let log_bytes = files.found.segments.iter().map(|segment| segment.bytes).sum();
-            disk.figures.log_bytes.store(log_bytes, Relaxed);
+            disk.stats.log_bytes.store(log_bytes, Relaxed);
         }
         let progress = Progress { node, last_logged: Instant::now() };
         Load { node, replay: Replay::default(), progress }
@@ -191,11 +191,11 @@ impl Progress<'_> {
             return Err(STOPPED.to_owned());
         }
         let Some(disk) = self.node.disk() else { return Ok(()) };
-        let figures = &disk.figures;
-        let loaded = figures.loaded_bytes.fetch_add(bytes, Relaxed) + bytes;
+        let stats = &disk.stats;
+        let loaded = stats.loaded_bytes.fetch_add(bytes, Relaxed) + bytes;
         if self.last_logged.elapsed() >= LOG_INTERVAL {
             self.last_logged = Instant::now();
-            let (done, all) = (loaded >> 20, figures.loading_bytes.load(Relaxed) >> 20);
+            let (done, all) = (loaded >> 20, stats.loading_bytes.load(Relaxed) >> 20);
             tracing::info!("Loading from disk: {done} of {all} MB");
         }
         Ok(())

@@ -55,7 +55,7 @@ pub fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: Plan) {
         }
         Err(error) => {
             tracing::error!("The snapshot failed: {error}");
-            disk.figures.log_bytes.fetch_add(log_bytes, Relaxed);
+            disk.stats.log_bytes.fetch_add(log_bytes, Relaxed);
         }
     }
     disk.snapshots.report(written.ok());

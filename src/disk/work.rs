@@ -233,7 +233,7 @@ impl LogWriterLoop {
         let unappended_bytes: usize =
             self.unappended.iter().map(|record| record.payload.len()).sum();
         let bytes = (self.writer.capacity_bytes() + unappended_bytes) as u64;
-        self.disk.figures.buffer_bytes.store(bytes, Relaxed);
+        self.disk.stats.buffer_bytes.store(bytes, Relaxed);
     }
 
     /// Appends the remaining records of the last group; returns false if the writer is full.
@@ -243,7 +243,7 @@ impl LogWriterLoop {
             match self.writer.append(kind, &record.payload) {
                 Ok(_) => {
                     let bytes = record.payload.len() as u64;
-                    self.disk.figures.log_bytes.fetch_add(bytes, Relaxed);
+                    self.disk.stats.log_bytes.fetch_add(bytes, Relaxed);
                     self.unappended.pop_front();
                 }
                 Err(Refused::Full { .. }) => return false,
@@ -277,7 +277,7 @@ impl LogWriterLoop {
         if is_due || !self.unappended.is_empty() || self.retry.is_some() {
             self.synced = now;
             if self.writer.buffered_bytes() > 0 || self.retry.is_some() {
-                self.disk.figures.fsyncs.fetch_add(1, Relaxed);
+                self.disk.stats.fsyncs.fetch_add(1, Relaxed);
                 self.writer.commit()?;
             }
         } else {
@@ -322,8 +322,8 @@ impl LogWriterLoop {
             // Peers may now get batches and acknowledgements that had to wait for the disk.
             self.disk.cluster.wake.notify_one();
         }
-        let figures = &self.disk.figures;
-        figures.pending_bytes.store(self.writer.buffered_bytes() as u64, Relaxed);
+        let stats = &self.disk.stats;
+        stats.pending_bytes.store(self.writer.buffered_bytes() as u64, Relaxed);
         self.report_buffers();
         self.disk.note_change();
     }

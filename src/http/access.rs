@@ -9,7 +9,7 @@
 
 use super::error::Failure;
 use super::metrics;
-use super::routes::{App, Peer};
+use super::routes::{App, HttpClient};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
@@ -75,8 +75,10 @@ impl Login {
 pub async fn check(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let config = app.node.config();
     let origin = request.headers().get(header::ORIGIN).cloned();
-    let (host, is_tls) =
-        (host(&request), request.extensions().get::<Peer>().is_some_and(|peer| peer.uses_tls));
+    let (host, is_tls) = (
+        host(&request),
+        request.extensions().get::<HttpClient>().is_some_and(|peer| peer.uses_tls),
+    );
     let is_allowed = |origin: &HeaderValue| {
         let origin = origin.to_str().unwrap_or_default().to_ascii_lowercase();
         let scheme = if is_tls { "https" } else { "http" };
@@ -129,7 +131,7 @@ fn permit(headers: &mut HeaderMap, origin: HeaderValue) {
 }
 
 fn is_protected(app: &App, request: &Request) -> bool {
-    let peer = request.extensions().get::<Peer>();
+    let peer = request.extensions().get::<HttpClient>();
     peer.is_none_or(|peer| app.node.is_protected_from(peer.address))
 }
 

@@ -7,7 +7,7 @@ use super::access::Credentials;
 use super::counts::{self, Reader, Reading};
 use super::error::Failure;
 use super::parameters::Query;
-use super::permits::ViewerPlace;
+use super::permits::ViewerPermit;
 use super::routes::{App, Commands, client_address};
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
@@ -68,13 +68,14 @@ pub async fn stream(
 }
 
 async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<Response, Failure> {
-    let Commands { link, credentials, place } = Commands::from_request_parts(request, &app).await?;
+    let Commands { link, credentials, permit } =
+        Commands::from_request_parts(request, &app).await?;
     if !(1..=KEYS_MAX).contains(&keys.len()) {
         let reason = format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b");
         return Err(Failure::bad_request(reason));
     }
-    let place = app.places.admit_viewer(place);
-    let place = place.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
+    let permit = app.permits.admit_viewer(permit);
+    let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
     let query = counts::Query { app: app.clone(), addr, credentials, keys: keys.clone() };
@@ -82,7 +83,7 @@ async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<
     // The first reading also finds out whether the user may read the keys.
     let readings = reader.read().await?;
     let readings = watch(&app, subject, reader, readings);
-    let events = unfold(Viewer::new(keys, readings, place), |mut viewer| async {
+    let events = unfold(Viewer::new(keys, readings, permit), |mut viewer| async {
         let event = viewer.next().await?;
         Some((Ok::<_, Infallible>(event), viewer))
     });
@@ -145,18 +146,18 @@ struct Viewer {
     /// The last reading that was sent for each key.
     sent: Vec<Reading>,
     waiting: VecDeque<Event>,
-    _place: ViewerPlace,
+    _permit: ViewerPermit,
 }
 
 impl Viewer {
     fn new(
         keys: Vec<String>,
         mut readings: watch::Receiver<Vec<Reading>>,
-        place: ViewerPlace,
+        permit: ViewerPermit,
     ) -> Viewer {
         readings.mark_changed();
         let sent = vec![None; keys.len()];
-        Viewer { keys, readings, sent, waiting: VecDeque::new(), _place: place }
+        Viewer { keys, readings, sent, waiting: VecDeque::new(), _permit: permit }
     }
 
     /// Waits for the next event; `None` when the watch has ended.

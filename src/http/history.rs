@@ -2,7 +2,7 @@
 
 use super::error::Failure;
 use super::json::ok;
-use super::load::{Load, Totals};
+use super::load::{Load, LoadCounters};
 use super::routes::{App, Commands};
 use axum::extract::State;
 use axum::response::Response;
@@ -19,21 +19,21 @@ const SAMPLES_MAX: usize = 360;
 
 /// The last hour.
 #[derive(Default)]
-pub struct History(Mutex<Recorded>);
+pub struct LoadHistory(Mutex<Recorded>);
 
 #[derive(Default)]
 struct Recorded {
     /// The samples, the oldest first.
     samples: VecDeque<Load>,
     /// The totals at the last two samples, the older first.
-    totals: [Totals; 2],
+    totals: [LoadCounters; 2],
 }
 
-impl History {
+impl LoadHistory {
     /// The load since the sample before the last, and the samples after `after_ms` (Unix time).
     pub fn since(&self, app: &App, after_ms: u64) -> (Load, Vec<Load>) {
         let recorded = self.0.lock();
-        let mut now = Load::between(&recorded.totals[0], &Totals::of(&app.node));
+        let mut now = Load::between(&recorded.totals[0], &LoadCounters::of(&app.node));
         now.commands_per_second = app.node.stats.rates().commands_per_second;
         let samples = recorded.samples.iter().filter(|sample| sample.time_ms > after_ms);
         (now, samples.cloned().collect())
@@ -42,14 +42,14 @@ impl History {
 
 /// Takes samples until the task is dropped.
 pub async fn record(app: Arc<App>) {
-    app.history.0.lock().totals = [Totals::of(&app.node), Totals::of(&app.node)];
+    app.history.0.lock().totals = [LoadCounters::of(&app.node), LoadCounters::of(&app.node)];
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // The first tick comes immediately.
     ticks.tick().await;
     loop {
         ticks.tick().await;
-        let totals = Totals::of(&app.node);
+        let totals = LoadCounters::of(&app.node);
         let mut recorded = app.history.0.lock();
         if recorded.samples.len() == SAMPLES_MAX {
             recorded.samples.pop_front();

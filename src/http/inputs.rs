@@ -21,7 +21,7 @@ pub enum Given {
 }
 
 impl Given {
-    pub fn place(&self) -> &'static str {
+    pub fn permit(&self) -> &'static str {
         match self {
             Given::Query(_) => "query",
             Given::Body(_) => "body",

@@ -32,5 +32,5 @@ mod routes;
 mod slow_log;
 mod thread;
 
-pub use permits::{CONNECTIONS_MAX, PLACES_MAX};
+pub use permits::{CONNECTIONS_MAX, PERMITS_MAX};
 pub use thread::{HttpError, HttpThread};

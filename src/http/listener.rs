@@ -1,8 +1,8 @@
 //! Accepts HTTP connections and serves their requests.
 
-use super::permits::{Activity, Connections};
-use super::routes::{App, Peer};
-use super::thread::Listeners;
+use super::permits::{ConnectionActivity, OpenConnections};
+use super::routes::{App, HttpClient};
+use super::thread::HttpListeners;
 use axum::Router;
 use axum::body::Body;
 use headcount_net::{HTTP2, Stream, tcp};
@@ -36,16 +36,16 @@ const STREAMS_MAX: u32 = 100;
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 
 /// Serves all connections until `stop` is notified.
-pub async fn run(app: Arc<App>, listeners: Listeners, stop: &Notify) {
+pub async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) {
     let router = super::routes::router(app.clone());
-    let (mut tasks, mut connections) = (JoinSet::new(), Connections::default());
+    let (mut tasks, mut connections) = (JoinSet::new(), OpenConnections::default());
     tasks.spawn_local(super::history::record(app.clone()));
     loop {
         tokio::select! {
             () = stop.notified() => break,
             accepted = poll_fn(|context| poll_accept(&listeners, context)) => match accepted {
                 Ok((stream, peer)) if connections.make_room() => {
-                    let activity = Arc::new(Activity::default());
+                    let activity = Arc::new(ConnectionActivity::default());
                     let work =
                         serve(app.clone(), router.clone(), stream, peer, activity.clone());
                     connections.add(activity, tasks.spawn_local(work));
@@ -73,14 +73,14 @@ pub async fn run(app: Arc<App>, listeners: Listeners, stop: &Notify) {
 }
 
 fn poll_accept(
-    listeners: &Listeners,
+    listeners: &HttpListeners,
     context: &mut Context<'_>,
-) -> Poll<io::Result<(TcpStream, Peer)>> {
+) -> Poll<io::Result<(TcpStream, HttpClient)>> {
     let plain = listeners.plain.iter().map(|listener| (listener, false));
     for (listener, uses_tls) in plain.chain(listeners.tls.iter().map(|listener| (listener, true))) {
         if let Poll::Ready(accepted) = listener.poll_accept(context) {
             return Poll::Ready(
-                accepted.map(|(stream, address)| (stream, Peer { address, uses_tls })),
+                accepted.map(|(stream, address)| (stream, HttpClient { address, uses_tls })),
             );
         }
     }
@@ -92,8 +92,8 @@ async fn serve(
     app: Arc<App>,
     router: Router,
     stream: TcpStream,
-    peer: Peer,
-    activity: Arc<Activity>,
+    peer: HttpClient,
+    activity: Arc<ConnectionActivity>,
 ) {
     let address = peer.address;
     let stream = match secure(&app, stream, &peer).await {
@@ -149,7 +149,7 @@ fn log_panic<T>(ended: Result<T, JoinError>) {
     }
 }
 
-async fn secure(app: &App, stream: TcpStream, peer: &Peer) -> io::Result<Stream> {
+async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<Stream> {
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_user_timeout(Some(UNREAD_MAX))?;
     let stream = Stream::Tcp(stream);

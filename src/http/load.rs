@@ -9,7 +9,7 @@ use std::time::Instant;
 
 /// Counts since the start of the server. CONFIG RESETSTAT may set them back.
 #[derive(Clone, Default)]
-pub struct Totals {
+pub struct LoadCounters {
     at: Option<Instant>,
     commands: u64,
     errors: u64,
@@ -37,14 +37,14 @@ pub struct Load {
     clients: usize,
 }
 
-impl Totals {
-    pub fn of(node: &Node) -> Totals {
+impl LoadCounters {
+    pub fn of(node: &Node) -> LoadCounters {
         let (totals, cpu) = (node.stats.totals(), system::cpu_times());
         let mut latencies = Latencies::default();
         for command in node.stats.commands() {
             latencies.0.iter_mut().zip(&command.latencies.0).for_each(|(sum, it)| *sum += it);
         }
-        Totals {
+        LoadCounters {
             at: Some(Instant::now()),
             commands: totals.calls,
             errors: node.stats.errors().0,
@@ -59,7 +59,7 @@ impl Totals {
 
 impl Load {
     /// Computes the load from the totals at two moments, of which the second is now.
-    pub fn between(before: &Totals, now: &Totals) -> Load {
+    pub fn between(before: &LoadCounters, now: &LoadCounters) -> Load {
         let elapsed = now.at.zip(before.at).map(|(now, before)| now.duration_since(before));
         let seconds = elapsed.map_or(1.0, |elapsed| elapsed.as_secs_f64().max(0.001));
         let mut latencies = now.latencies;

@@ -96,7 +96,7 @@ fn disk(app: &App) -> Value {
     let snapshot = disk.map(|disk| disk.snapshots.get());
     json!({
         "durability": durability(&app.node),
-        "log_bytes": disk.map(|disk| disk.figures.log_bytes.load(Relaxed)),
+        "log_bytes": disk.map(|disk| disk.stats.log_bytes.load(Relaxed)),
         "snapshot_bytes": snapshot.map(|last| last.bytes),
         "snapshot_ms": snapshot.filter(|last| last.saved > 0).map(|last| last.saved_s * 1000),
         "free_bytes": disk.and_then(|_| free_bytes(&config.dir)),

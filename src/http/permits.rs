@@ -17,57 +17,57 @@ use tokio::task::{AbortHandle, Id};
 /// Maximum number of connections.
 pub const CONNECTIONS_MAX: usize = 1_200;
 /// Maximum number of requests that run commands, viewers included. Further ones wait.
-pub const PLACES_MAX: usize = 1_100;
+pub const PERMITS_MAX: usize = 1_100;
 /// Maximum number of viewers of live counts. They stay for long, so others need places of their
 /// own.
 const VIEWERS_MAX: usize = 1_000;
 
 /// The free places.
-pub struct Places {
+pub struct Permits {
     all: Arc<Semaphore>,
     viewers: Arc<Semaphore>,
 }
 
-impl Default for Places {
-    fn default() -> Places {
-        Places {
-            all: Arc::new(Semaphore::new(PLACES_MAX)),
+impl Default for Permits {
+    fn default() -> Permits {
+        Permits {
+            all: Arc::new(Semaphore::new(PERMITS_MAX)),
             viewers: Arc::new(Semaphore::new(VIEWERS_MAX)),
         }
     }
 }
 
-impl Places {
+impl Permits {
     /// Waits for a place for a request of this connection.
-    pub async fn take(&self, activity: Arc<Activity>) -> Place {
+    pub async fn take(&self, activity: Arc<ConnectionActivity>) -> RequestPermit {
         // This fails only if the semaphore is closed, which never happens.
         let permit = self.all.clone().acquire_owned().await.ok();
-        activity.places.fetch_add(1, Relaxed);
-        Place { activity, _permit: permit }
+        activity.permits.fetch_add(1, Relaxed);
+        RequestPermit { activity, _permit: permit }
     }
 
     /// Turns a request's place into that of a viewer; `None` if there are too many.
-    pub fn admit_viewer(&self, place: Place) -> Option<ViewerPlace> {
+    pub fn admit_viewer(&self, request: RequestPermit) -> Option<ViewerPermit> {
         let permit = self.viewers.clone().try_acquire_owned().ok()?;
-        Some(ViewerPlace { _place: place, _permit: permit })
+        Some(ViewerPermit { _request: request, _permit: permit })
     }
 }
 
 /// What a connection is doing.
-pub struct Activity {
+pub struct ConnectionActivity {
     /// Number of places that its requests hold. HTTP/2 has many requests at a time.
-    places: AtomicUsize,
+    permits: AtomicUsize,
     /// When the last request began or ended.
     last: Mutex<Instant>,
 }
 
-impl Default for Activity {
-    fn default() -> Activity {
-        Activity { places: AtomicUsize::new(0), last: Mutex::new(Instant::now()) }
+impl Default for ConnectionActivity {
+    fn default() -> ConnectionActivity {
+        ConnectionActivity { permits: AtomicUsize::new(0), last: Mutex::new(Instant::now()) }
     }
 }
 
-impl Activity {
+impl ConnectionActivity {
     /// Notes that a request has begun or ended.
     pub fn note(&self) {
         *self.last.lock() = Instant::now();
@@ -75,35 +75,35 @@ impl Activity {
 }
 
 /// The place of a request, until it is dropped.
-pub struct Place {
-    activity: Arc<Activity>,
+pub struct RequestPermit {
+    activity: Arc<ConnectionActivity>,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Drop for Place {
+impl Drop for RequestPermit {
     fn drop(&mut self) {
         self.activity.note();
-        self.activity.places.fetch_sub(1, Relaxed);
+        self.activity.permits.fetch_sub(1, Relaxed);
     }
 }
 
 /// The place of a viewer, until it is dropped.
-pub struct ViewerPlace {
-    _place: Place,
+pub struct ViewerPermit {
+    _request: RequestPermit,
     _permit: OwnedSemaphorePermit,
 }
 
 /// The open connections.
 #[derive(Default)]
-pub struct Connections(HashMap<Id, (Arc<Activity>, AbortHandle)>);
+pub struct OpenConnections(HashMap<Id, (Arc<ConnectionActivity>, AbortHandle)>);
 
-impl Connections {
+impl OpenConnections {
     /// Makes room for one more connection. Returns false if all are busy.
     pub fn make_room(&mut self) -> bool {
         if self.0.len() < CONNECTIONS_MAX {
             return true;
         }
-        let idle = self.0.iter().filter(|(_, (activity, _))| activity.places.load(Relaxed) == 0);
+        let idle = self.0.iter().filter(|(_, (activity, _))| activity.permits.load(Relaxed) == 0);
         let longest = idle.min_by_key(|(_, (activity, _))| *activity.last.lock());
         let Some((_, task)) = longest.map(|(id, _)| *id).and_then(|id| self.0.remove(&id)) else {
             return false;
@@ -112,7 +112,7 @@ impl Connections {
         true
     }
 
-    pub fn add(&mut self, activity: Arc<Activity>, task: AbortHandle) {
+    pub fn add(&mut self, activity: Arc<ConnectionActivity>, task: AbortHandle) {
         self.0.insert(task.id(), (activity, task));
     }
 

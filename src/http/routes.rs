@@ -3,12 +3,12 @@
 use super::access::{Credentials, Login, check};
 use super::error::Failure;
 use super::events::Watches;
-use super::history::History;
+use super::history::LoadHistory;
 use super::link::Link;
 use super::listener::shown;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
-use super::permits::{Activity, Place, Places};
+use super::permits::{ConnectionActivity, Permits, RequestPermit};
 use super::{
     accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
     overview, pages, problems, slow_log,
@@ -36,21 +36,21 @@ pub struct App {
     pub node: Arc<Node>,
     pub connector: InternalConnector,
     pub watches: Watches,
-    pub history: History,
+    pub history: LoadHistory,
     pub last_scrape: LastScrape,
     pub monitoring: Monitoring,
-    pub places: Places,
+    pub permits: Permits,
 }
 
 impl App {
     pub fn new(node: Arc<Node>, connector: InternalConnector) -> App {
         App {
             monitoring: Monitoring::new(node.clone()),
-            places: Places::default(),
+            permits: Permits::default(),
             node,
             connector,
             watches: Watches::default(),
-            history: History::default(),
+            history: LoadHistory::default(),
             last_scrape: LastScrape::default(),
         }
     }
@@ -58,7 +58,7 @@ impl App {
 
 /// The client at the other end of a connection.
 #[derive(Clone, Copy)]
-pub struct Peer {
+pub struct HttpClient {
     pub address: SocketAddr,
     pub uses_tls: bool,
 }
@@ -67,7 +67,7 @@ pub struct Peer {
 pub struct Commands {
     pub link: Link,
     pub credentials: Credentials,
-    pub place: Place,
+    pub permit: RequestPermit,
 }
 
 impl Commands {
@@ -83,18 +83,19 @@ impl FromRequestParts<Arc<App>> for Commands {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Commands, Failure> {
         let Login(credentials) = Login::from_request_parts(parts, app).await?;
-        let activity = parts.extensions.get::<Arc<Activity>>().cloned().unwrap_or_default();
-        let place = app.places.take(activity).await;
+        let activity =
+            parts.extensions.get::<Arc<ConnectionActivity>>().cloned().unwrap_or_default();
+        let permit = app.permits.take(activity).await;
         let monitoring = pages::is_polling(parts).then(|| app.connector.for_monitoring());
         let connector = monitoring.as_ref().unwrap_or(&app.connector);
         let link = Link::open(connector, client_address(parts), &credentials).await?;
-        Ok(Commands { link, credentials, place })
+        Ok(Commands { link, credentials, permit })
     }
 }
 
 /// Returns the address of a request's client, as CLIENT LIST shows it.
 pub fn client_address(request: &Parts) -> String {
-    request.extensions.get::<Peer>().map(|peer| shown(peer.address)).unwrap_or_default()
+    request.extensions.get::<HttpClient>().map(|peer| shown(peer.address)).unwrap_or_default()
 }
 
 /// All paths but those of health checks are subject to [`check`]. A route gets only the

@@ -32,7 +32,7 @@ pub struct HttpThread {
 }
 
 /// The listeners of both ports.
-pub struct Listeners {
+pub struct HttpListeners {
     pub plain: Vec<TcpListener>,
     pub tls: Vec<TcpListener>,
 }
@@ -87,14 +87,14 @@ impl HttpThread {
 }
 
 /// Listens on both ports, in the current runtime.
-fn open(node: &Node) -> Result<Listeners, HttpError> {
+fn open(node: &Node) -> Result<HttpListeners, HttpError> {
     let config = node.config();
     let listen = |port| match port {
         0 => Ok(Vec::new()),
         port => tcp::listen_on_all(&tcp::resolve(&config.http.bind, port)?, config.tcp.backlog),
     };
     let listeners =
-        Listeners { plain: listen(config.http.port)?, tls: listen(config.http.tls_port)? };
+        HttpListeners { plain: listen(config.http.port)?, tls: listen(config.http.tls_port)? };
     for (scheme, listeners) in [("http", &listeners.plain), ("https", &listeners.tls)] {
         for address in listeners.iter().filter_map(|listener| listener.local_addr().ok()) {
             tracing::info!("Serving {scheme}://{address}/");

@@ -28,16 +28,18 @@ pub use clients::internal::{InternalClient, InternalConnector, Origin};
 pub use clients::log_limit::{LogLimit, LogLimits};
 pub use clients::monitors::Monitors;
 pub use clients::pause::{Pause, PauseMode};
-pub use clients::tokens::Tokens;
+pub use clients::tokens::TokenCount;
 pub use clients::{ClientHandle, Clients, NewClient, Unblock};
 pub use cluster::Cluster;
 pub use cluster::confirmed::Confirmation;
-pub use cluster::consensus::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
+pub use cluster::consensus::{
+    Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations,
+};
 pub use cluster::cross_slot::CrossSlotCommands;
-pub use cluster::directory::{Directory, Listing, Listings, Presence};
+pub use cluster::directory::{Listing, Listings, PeerDirectory, Presence};
 pub use cluster::meetings::Met;
-pub use disk::snapshots::{Snapshot, Snapshots};
-pub use disk::{Disk, DiskFigures};
+pub use disk::snapshots::{SnapshotState, Snapshots};
+pub use disk::{Disk, DiskStats};
 pub use lifecycle::config_cell::{CachedConfig, ConfigCell};
 pub use lifecycle::reconfigure::{CannotListen, Reconfigure};
 pub use lifecycle::shutdown::{Shutdown, ShutdownRequest};
@@ -45,10 +47,10 @@ pub use pubsub::{PubSub, Space, Subscriptions};
 pub use scripts::{Kind as ScriptKind, NotKilled, Scripts};
 pub use stats::hot_keys::{Cost, HotKeys, HotKeysOptions, HotKeysReport};
 pub use stats::latency::LatencyMonitor;
-pub use stats::memory::MemoryFigures;
+pub use stats::memory::MemoryStats;
 pub use stats::rates::Rates;
 pub use stats::slowlog::SlowLog;
-pub use stats::timers::{Background, BackgroundFigures};
+pub use stats::timers::{TimerStats, TimerTotals};
 pub use stats::{Recorder, Stats};
 pub use tracking::{Overlap, Remember, Tracking, TrackingOptions};
 
@@ -91,7 +93,7 @@ pub struct Node {
     pub clients: Arc<Clients>,
     pub stats: Stats,
     /// Statistics of the timers.
-    pub background: Background,
+    pub timer_stats: TimerStats,
     /// The problems of the node and its cluster.
     pub health: health::Board,
     pub slowlog: SlowLog,
@@ -112,7 +114,7 @@ pub struct Node {
     pub scripts: Scripts,
     pub shutdown: Shutdown,
     /// The number of idempotency tokens that ONCE has stored.
-    pub tokens: Tokens,
+    pub tokens: TokenCount,
     /// The server around the node, which applies configuration changes to sockets and the log.
     server: OnceLock<Box<dyn Reconfigure>>,
     /// Whether timers remove expired keys (DEBUG SET-ACTIVE-EXPIRE). Reads always hide them.
@@ -169,7 +171,7 @@ impl Node {
             tls: Tls::default(),
             clients,
             stats,
-            background: Background::default(),
+            timer_stats: TimerStats::default(),
             health: health::Board::default(),
             slowlog: SlowLog::default(),
             log_limits: LogLimits::default(),
@@ -181,7 +183,7 @@ impl Node {
             pause: Pause::default(),
             scripts,
             shutdown: Shutdown::default(),
-            tokens: Tokens::default(),
+            tokens: TokenCount::default(),
             server: OnceLock::new(),
             active_expiry: AtomicBool::new(true),
             last_backup_s: AtomicU64::new(0),
@@ -261,7 +263,7 @@ impl Node {
     /// Memory of the records that wait to be written to disk, in bytes.
     pub fn log_buffer_bytes(&self) -> u64 {
         self.disk().map_or(0, |disk| {
-            disk.figures.buffer_bytes.load(Relaxed)
+            disk.stats.buffer_bytes.load(Relaxed)
                 + disk.cluster.progress.buffer_bytes()
                 + self.keyspace.removals.unlogged_bytes()
         })

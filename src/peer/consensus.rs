@@ -11,7 +11,7 @@ use std::future::pending;
 /// Completes when envelopes wait to be sent. Never completes on a node without linearizable keys.
 pub async fn waiting(consensus: Option<&Consensus>) {
     match consensus {
-        Some(consensus) => consensus.news.notified().await,
+        Some(consensus) => consensus.queued.notified().await,
         None => pending().await,
     }
 }

@@ -114,7 +114,7 @@ impl Connections {
             tokio::select! {
                 () = stop.notified() => break,
                 () = self.ticker.due() => self.tick(),
-                () = self.shared.cluster.posts.news.notified() => posts::send(&self.shared),
+                () = self.shared.cluster.posts.queued.notified() => posts::send(&self.shared),
                 () = consensus::waiting(self.shared.node.consensus.as_deref()) => consensus::send(&self.shared),
                 accepted = self.listener.accept() => {
                     self.welcome(accepted);

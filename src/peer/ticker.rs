@@ -78,7 +78,7 @@ impl Ticker {
         let shared = &self.shared;
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
-            shared.cluster.directory.update_if_due(engine, now);
+            shared.cluster.directory.update_if_stale(engine, now);
             (engine.dials(now), engine.take_closings(), Identity::of(engine.settings()))
         });
         closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));

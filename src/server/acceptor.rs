@@ -9,7 +9,7 @@
 
 use super::listeners::Arrival;
 use super::listening::Listening;
-use super::workers::{Accepted, Caller, ClientRegistration, Workers};
+use super::workers::{AcceptedClient, ClientRegistration, ConnectionKind, Workers};
 use headcount_config::Config;
 use headcount_net::{Stream, tcp};
 use headcount_node::clients::flag;
@@ -68,14 +68,14 @@ impl Acceptor {
 
     /// Serves a client that this process has connected itself, or a node that forwards commands.
     async fn accept_internal(&self, InternalClient { socket, origin }: InternalClient) {
-        let client = |registration| Caller::Client { registration, tls: None };
+        let client = |registration| ConnectionKind::Client { registration, tls: None };
         let caller = match origin {
             Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
             Origin::Monitoring(addr) => self
                 .register(addr, String::new(), false)
                 .inspect(|it| it.client.set_flag(headcount_node::client_flag::MONITORING, true))
                 .map(client),
-            Origin::Node(Forwarder { node, is_link: true }) => Some(Caller::Link(node)),
+            Origin::Node(Forwarder { node, is_link: true }) => Some(ConnectionKind::Link(node)),
             Origin::Node(Forwarder { node, is_link: false }) => {
                 let stand_in = self.node.clients.register_forwarded(node);
                 Some(client(ClientRegistration { node: self.node.clone(), client: stand_in }))
@@ -83,7 +83,7 @@ impl Acceptor {
         };
         // Without a registration, the socket is closed.
         if let Some(caller) = caller {
-            self.workers.hand_over(Accepted { socket, caller }).await;
+            self.workers.hand_over(AcceptedClient { socket, caller }).await;
         }
     }
 
@@ -126,8 +126,8 @@ impl Acceptor {
             Ok(socket) => {
                 let contexts = self.node.tls.contexts().filter(|_| uses_tls);
                 let tls = contexts.map(|contexts| contexts.clients.clone());
-                let caller = Caller::Client { registration, tls };
-                self.workers.hand_over(Accepted { socket, caller }).await;
+                let caller = ConnectionKind::Client { registration, tls };
+                self.workers.hand_over(AcceptedClient { socket, caller }).await;
             }
             Err(error) => tracing::debug!("Error accepting a client connection: {error}"),
         }

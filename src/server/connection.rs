@@ -18,7 +18,7 @@ use super::io_buffers::{IoBuffers, READ_BYTES, Replies, WRITE_BYTES, append_inpu
 use super::output::OutputBuffer;
 use super::requests::Requests;
 use super::transport::Transport;
-use super::workers::Shared;
+use super::workers::WorkerState;
 use exchange::Handle;
 use headcount_command::{After, Batch, Session};
 use headcount_config::Config;
@@ -73,7 +73,7 @@ enum Stop {
 }
 
 struct Connection<'c> {
-    shared: &'c Shared,
+    shared: &'c WorkerState,
     stream: Transport,
     session: Session,
     parser: RequestParser,
@@ -95,7 +95,7 @@ struct Connection<'c> {
 }
 
 /// Serves a client until its connection ends.
-pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHandle>) {
+pub async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
     session.execution.hands_over = true;
     let mut connection = Connection {
@@ -116,11 +116,11 @@ pub async fn serve(shared: Rc<Shared>, stream: Transport, client: Arc<ClientHand
     if let Transport::Channel(channel) = &mut connection.stream {
         channel.is_clean = matches!(end, End::Idle);
     }
-    let is_stranger = !connection.session.authenticated;
+    let is_unauthenticated = !connection.session.authenticated;
     match end {
         End::Closed | End::Ended | End::Idle => tracing::debug!("Client {} closed", client.addr),
         End::Io(error) => tracing::debug!("Client {} lost: {error}", client.addr),
-        _ if is_stranger && !shared.node.log_limits.clients.admits("buffer") => {}
+        _ if is_unauthenticated && !shared.node.log_limits.clients.admits("buffer") => {}
         End::QueryBuffer => tracing::warn!(
             "Closing client {} (id {}) that reached max query buffer length",
             client.addr,
@@ -239,7 +239,7 @@ impl Connection<'_> {
         let stop = self.execute(input, requests, replies);
         let rest = input.get(requests.done_bytes()..).unwrap_or_default();
         append_input(&mut self.input, rest, self.parser.bytes_wanted());
-        requests.forget_done();
+        requests.remove_done();
         if !requests.is_empty() || requests.error().is_some() {
             self.requests = std::mem::take(requests);
         }
@@ -276,7 +276,7 @@ impl Connection<'_> {
         let mut requests = std::mem::take(&mut self.requests);
         let stop = self.execute(&mut input, &mut requests, replies);
         input.drain(..requests.done_bytes());
-        requests.forget_done();
+        requests.remove_done();
         if input.is_empty() {
             input.shrink_to(KEPT_INPUT_BYTES);
         }

@@ -72,7 +72,7 @@ pub enum ServeError {
     #[error("Failed to configure TLS: {0}")]
     Tls(#[from] TlsError),
     #[error("Cannot load the data: {0}")]
-    Load(String),
+    LoadGuard(String),
     #[error("The last writes could not be saved; see the server's log")]
     NotWritten,
     #[error("Cannot start: {0}")]

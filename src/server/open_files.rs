@@ -5,7 +5,7 @@
 
 use super::workers::thread_count;
 use headcount_config::Config;
-use headcount_http::{CONNECTIONS_MAX, PLACES_MAX};
+use headcount_http::{CONNECTIONS_MAX, PERMITS_MAX};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors for listeners, the log and snapshots.
@@ -16,7 +16,7 @@ const RESERVED_PER_THREAD: u64 = 4;
 const RESERVED_FOR_PEERS: u64 = 192;
 
 /// Descriptors for HTTP connections, and for the commands that they run.
-const RESERVED_FOR_HTTP: u64 = (CONNECTIONS_MAX + PLACES_MAX) as u64;
+const RESERVED_FOR_HTTP: u64 = (CONNECTIONS_MAX + PERMITS_MAX) as u64;
 
 /// The limit of open files leaves no room for a single client.
 #[derive(Debug, thiserror::Error)]

@@ -57,7 +57,7 @@ impl OutputBuffer {
         self.bytes.capacity()
     }
 
-    /// Sends as much as the socket accepts; ready when everything is sent. `behind_bytes` is output
+    /// Sends as much as the socket accepts; ready when everything is sent. `later_bytes` is output
     /// that will be appended later, such as the client's inbox, and counts for the limit too.
     ///
     /// # Errors
@@ -67,10 +67,10 @@ impl OutputBuffer {
         context: &mut Context<'_>,
         stream: &mut (dyn AsyncWrite + Unpin),
         limit: BufferLimit,
-        behind_bytes: usize,
+        later_bytes: usize,
     ) -> Poll<Result<(), Stuck>> {
         while !self.is_empty() {
-            self.check(context, limit, behind_bytes)?;
+            self.check(context, limit, later_bytes)?;
             let rest = self.bytes.get(self.sent..).unwrap_or_default();
             match ready!(Pin::new(&mut *stream).poll_write(context, rest)) {
                 Ok(0) => return Poll::Ready(Err(Stuck::Io(io::ErrorKind::WriteZero.into()))),
@@ -86,9 +86,9 @@ impl OutputBuffer {
         &mut self,
         context: &mut Context<'_>,
         limit: BufferLimit,
-        behind_bytes: usize,
+        later_bytes: usize,
     ) -> Result<(), Stuck> {
-        let waiting = (self.len() + behind_bytes) as u64;
+        let waiting = (self.len() + later_bytes) as u64;
         if limit.hard_bytes != 0 && waiting > limit.hard_bytes {
             return Err(Stuck::OverLimit);
         }

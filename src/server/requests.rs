@@ -9,7 +9,7 @@ const KEPT_SPANS: usize = 16 * 1024;
 
 /// The parsed requests of one buffer. While requests are left, the buffer may only change in one
 /// way: the caller removes its first [`Requests::done_bytes`] bytes and then calls
-/// [`Requests::forget_done`].
+/// [`Requests::remove_done`].
 #[derive(Default)]
 pub struct Requests {
     /// The arguments of all requests, one after the other.
@@ -97,7 +97,7 @@ impl Requests {
 
     /// Removes the requests that were taken. Before this call, the caller removes their
     /// [`Requests::done_bytes`] bytes from the start of the buffer.
-    pub fn forget_done(&mut self) {
+    pub fn remove_done(&mut self) {
         if self.is_empty() {
             self.spans.clear();
             self.spans.shrink_to(KEPT_SPANS);
@@ -120,7 +120,7 @@ impl Requests {
     }
 
     /// Puts an encoded request before all others in `buffer`. The caller has called
-    /// [`Requests::forget_done`] since it last took a request.
+    /// [`Requests::remove_done`] since it last took a request.
     pub fn prepend(&mut self, buffer: &mut Vec<u8>, mut request: Vec<u8>) {
         let limits = Limits { max_bulk_len: usize::MAX, authenticated: true, ..Limits::default() };
         let mut all = Requests { error: self.error, ..Requests::default() };
@@ -170,13 +170,13 @@ mod tests {
 
         requests.take(1);
         buffer.drain(..requests.done_bytes());
-        requests.forget_done();
+        requests.remove_done();
         assert_eq!(words(&requests, &buffer), ["get a", "set b \\n"]);
 
         requests.take(1);
         requests.take(1);
         buffer.drain(..requests.done_bytes());
-        requests.forget_done();
+        requests.remove_done();
         assert_eq!(buffer, b"*1\r\n$4\r\npi");
 
         buffer.extend_from_slice(b"ng\r\n*1\r\n+\r\n");

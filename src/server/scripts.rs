@@ -29,7 +29,7 @@ const STACK_BYTES: usize = 64 << 20;
 
 /// A handle for running scripts on the thread.
 #[derive(Clone)]
-pub struct Scripts {
+pub struct ScriptRunner {
     inbox: mpsc::Sender<Job>,
 }
 
@@ -61,16 +61,16 @@ impl Turn {
 pub struct ScriptThread(JoinHandle<()>);
 
 impl ScriptThread {
-    /// Starts the thread. It ends when the last [`Scripts`] is dropped.
+    /// Starts the thread. It ends when the last [`ScriptRunner`] is dropped.
     ///
     /// # Errors
     /// Fails if the system refuses a thread.
-    pub fn start(node: &Arc<Node>) -> io::Result<(ScriptThread, Scripts)> {
+    pub fn start(node: &Arc<Node>) -> io::Result<(ScriptThread, ScriptRunner)> {
         let (inbox, jobs) = mpsc::channel(WAITING);
         let node = node.clone();
         let builder = std::thread::Builder::new().name("scripts".to_owned());
         let thread = builder.stack_size(STACK_BYTES).spawn(move || work(&node, jobs))?;
-        Ok((ScriptThread(thread), Scripts { inbox }))
+        Ok((ScriptThread(thread), ScriptRunner { inbox }))
     }
 
     /// Kills the running script unless it has written, and waits for the thread to end. A
@@ -96,7 +96,7 @@ impl ScriptThread {
     }
 }
 
-impl Scripts {
+impl ScriptRunner {
     /// Runs a script on the thread, and waits for its result. Replies with BUSY if another script
     /// exceeds `busy-reply-threshold` before this one begins.
     pub async fn run(&self, request: ScriptRequest, node: &Node) -> ScriptDone {

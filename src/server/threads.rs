@@ -78,7 +78,7 @@ impl Threads {
                 .unwrap_or(false),
         });
         match node.disk().and_then(|disk| disk.loading_error()) {
-            Some(why) => Err(ServeError::Load(why)),
+            Some(why) => Err(ServeError::LoadGuard(why)),
             None if !is_written || !is_agreed => Err(ServeError::NotWritten),
             None => Ok(()),
         }
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_hangs_is_left_behind() {
+    fn a_thread_that_hangs_is_abandoned() {
         let soon = Instant::now() + Duration::from_millis(20);
         assert_eq!(end_by(soon, "a test", || thread::sleep(Duration::from_secs(60))), None);
         assert_eq!(end_by(Instant::now() + PATIENCE, "a test", || 1), Some(1));

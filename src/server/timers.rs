@@ -116,7 +116,7 @@ fn expire_until(node: &Node, end: Instant) {
     while more && Instant::now() < end {
         more = node.keyspace.expire(unix_ms(), STEP_ENTRIES) >= STEP_ENTRIES;
     }
-    node.background.record_expiry_cycle(begun.elapsed(), more);
+    node.timer_stats.record_expiry_cycle(begun.elapsed(), more);
 }
 
 /// Serves clients that wait for keys (BLPOP and its like).
@@ -202,7 +202,7 @@ async fn sample(node: Arc<Node>) {
         let limit_bytes = config.maxmemory_bytes;
         let counted_bytes = allocator::used_bytes().saturating_sub(node.log_buffer_bytes());
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
-        node.background.record_memory_excess(over, std::time::Instant::now());
+        node.timer_stats.record_memory_excess(over, std::time::Instant::now());
     }
 }
 

@@ -4,7 +4,7 @@
 use super::connection;
 use super::io_buffers::IoBuffers;
 use super::link::{Executor, Links, ServedChannel};
-use super::scripts::Scripts;
+use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
@@ -39,13 +39,13 @@ const SURPLUS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 
 /// An accepted client on its way to the thread that will serve it.
-pub struct Accepted {
+pub struct AcceptedClient {
     pub socket: Socket,
-    pub caller: Caller,
+    pub caller: ConnectionKind,
 }
 
 /// Who has opened a connection.
-pub enum Caller {
+pub enum ConnectionKind {
     Client {
         registration: ClientRegistration,
         /// Present if the connection begins with a TLS handshake.
@@ -72,16 +72,16 @@ impl Drop for ClientRegistration {
 }
 
 /// Counts a connection in its thread's load until it is dropped.
-struct Load(Arc<AtomicUsize>);
+struct LoadGuard(Arc<AtomicUsize>);
 
-impl Load {
-    fn on(count: &Arc<AtomicUsize>) -> Load {
+impl LoadGuard {
+    fn on(count: &Arc<AtomicUsize>) -> LoadGuard {
         count.fetch_add(1, Ordering::Relaxed);
-        Load(count.clone())
+        LoadGuard(count.clone())
     }
 }
 
-impl Drop for Load {
+impl Drop for LoadGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -93,7 +93,7 @@ pub struct Workers {
 }
 
 struct Worker {
-    inbox: mpsc::Sender<(Accepted, Load)>,
+    inbox: mpsc::Sender<(AcceptedClient, LoadGuard)>,
     /// Number of connections that the thread serves.
     load: Arc<AtomicUsize>,
     thread: JoinHandle<()>,
@@ -101,22 +101,22 @@ struct Worker {
 
 /// State that the connections of one thread share. They run one at a time, and none holds a
 /// `RefCell` borrow across an `await`.
-pub struct Shared {
+pub struct WorkerState {
     pub node: Arc<Node>,
     pub recorder: Recorder,
     pub config: RefCell<CachedConfig>,
     pub io_buffers: RefCell<IoBuffers>,
-    pub scripts: Scripts,
+    pub scripts: ScriptRunner,
     pub links: Links,
 }
 
-impl Shared {
-    fn new(node: Arc<Node>, scripts: Scripts) -> Rc<Shared> {
+impl WorkerState {
+    fn new(node: Arc<Node>, scripts: ScriptRunner) -> Rc<WorkerState> {
         Rc::new_cyclic(|shared| {
             let (recorder, links) =
                 (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
             let (config, io_buffers) = (RefCell::default(), RefCell::default());
-            Shared { node, recorder, config, io_buffers, scripts, links }
+            WorkerState { node, recorder, config, io_buffers, scripts, links }
         })
     }
 
@@ -127,7 +127,7 @@ impl Shared {
 }
 
 /// Returns the executor that serves a channel of a link like the connection of a client.
-fn executor(shared: &Weak<Shared>) -> Executor {
+fn executor(shared: &Weak<WorkerState>) -> Executor {
     let shared = shared.clone();
     Rc::new(move |channel: ServedChannel| {
         let (shared, client) = (shared.upgrade(), channel.client().clone());
@@ -144,7 +144,7 @@ impl Workers {
     ///
     /// # Errors
     /// Fails if the system refuses a thread or its runtime.
-    pub fn start(node: &Arc<Node>, scripts: &Scripts) -> io::Result<Workers> {
+    pub fn start(node: &Arc<Node>, scripts: &ScriptRunner) -> io::Result<Workers> {
         let count = thread_count(&node.config());
         let start = |number| Worker::start(number, node.clone(), scripts.clone());
         let workers = (0..count).map(start);
@@ -157,13 +157,13 @@ impl Workers {
     }
 
     /// Passes a client to the thread with the fewest connections.
-    pub async fn hand_over(&self, accepted: Accepted) {
+    pub async fn hand_over(&self, accepted: AcceptedClient) {
         let load = |worker: &&Worker| worker.load.load(Ordering::Relaxed);
         // A thread that has panicked, which is logged, has no connections and so has the lowest
         // load.
         let running = self.workers.iter().filter(|worker| !worker.inbox.is_closed());
         if let Some(worker) = running.min_by_key(load) {
-            let load = Load::on(&worker.load);
+            let load = LoadGuard::on(&worker.load);
             // Sending fails if the thread panics meanwhile. The client's connection is then closed.
             let _ = worker.inbox.send((accepted, load)).await;
         }
@@ -192,7 +192,7 @@ pub fn thread_count(config: &Config) -> usize {
 }
 
 impl Worker {
-    fn start(number: usize, node: Arc<Node>, scripts: Scripts) -> io::Result<Worker> {
+    fn start(number: usize, node: Arc<Node>, scripts: ScriptRunner) -> io::Result<Worker> {
         let (sender, receiver) = mpsc::channel(INBOX_MAX);
         let load = Arc::new(AtomicUsize::new(0));
         let (started, has_started) = std::sync::mpsc::sync_channel(1);
@@ -215,8 +215,12 @@ impl Worker {
 }
 
 /// Serves connections until the acceptor is dropped, then waits for them to finish.
-async fn serve(node: Arc<Node>, scripts: Scripts, mut inbox: mpsc::Receiver<(Accepted, Load)>) {
-    let shared = Shared::new(node, scripts);
+async fn serve(
+    node: Arc<Node>,
+    scripts: ScriptRunner,
+    mut inbox: mpsc::Receiver<(AcceptedClient, LoadGuard)>,
+) {
+    let shared = WorkerState::new(node, scripts);
     let mut connections = JoinSet::new();
     let mut surplus = Surplus::default();
     let mut ticks = interval(SURPLUS_CHECK_INTERVAL);
@@ -281,11 +285,11 @@ impl Surplus {
 }
 
 /// Serves a client until its connection ends.
-async fn serve_client(shared: Rc<Shared>, accepted: Accepted, _load: Load) {
-    let Accepted { socket, caller } = accepted;
+async fn serve_client(shared: Rc<WorkerState>, accepted: AcceptedClient, _load: LoadGuard) {
+    let AcceptedClient { socket, caller } = accepted;
     let (registration, tls) = match caller {
-        Caller::Client { registration, tls } => (registration, tls),
-        Caller::Link(origin) => {
+        ConnectionKind::Client { registration, tls } => (registration, tls),
+        ConnectionKind::Link(origin) => {
             return match Stream::adopt(socket) {
                 Ok(stream) => Box::pin(shared.links.serve(origin, stream)).await,
                 Err(error) => tracing::warn!("Cannot serve node {origin:08x}: {error}"),

@@ -8,10 +8,10 @@
 mod differences;
 
 use differences::DIFFERENT;
-use headcount_command::registry::{self, Entry};
+use headcount_command::registry::{self, CommandEntry};
 use headcount_command::server::command::arguments::{Argument, arguments};
 use headcount_command::server::command::facts;
-use headcount_command::table::{KeySpec, Place};
+use headcount_command::table::{KeyPositions, KeySpec};
 use std::collections::{BTreeMap, BTreeSet};
 
 const REDIS: &str = include_str!("../fixtures/redis_docs.txt");
@@ -33,7 +33,7 @@ fn redis() -> BTreeMap<&'static str, BTreeSet<String>> {
     commands
 }
 
-fn ours(entry: &Entry) -> BTreeSet<String> {
+fn ours(entry: &CommandEntry) -> BTreeSet<String> {
     let name = &entry.full_name;
     let keys = entry.command.keys.iter().map(|spec| format!("key {}", show_keys(spec)));
     let arguments = arguments(entry);
@@ -61,14 +61,14 @@ fn show_keys(spec: &KeySpec) -> String {
     let access = spec.access.iter().copied().collect::<BTreeSet<_>>();
     let access = access.into_iter().collect::<Vec<_>>().join(",");
     match spec.place {
-        Place::Range { first, last, step } => {
+        KeyPositions::Range { first, last, step } => {
             let last = if last < 0 { last } else { last - first };
             format!("{access} {first} range {last} {step}")
         }
-        Place::Counted { at, .. } => format!("{access} {at} keynum"),
-        Place::Behind { .. } => format!("{access} keyword range 0 1"),
-        Place::Streams { .. } => format!("{access} keyword range -1 1"),
-        Place::StoreOption | Place::Nested { .. } | Place::Unknown => {
+        KeyPositions::Counted { at, .. } => format!("{access} {at} keynum"),
+        KeyPositions::AfterWord { .. } => format!("{access} keyword range 0 1"),
+        KeyPositions::Streams { .. } => format!("{access} keyword range -1 1"),
+        KeyPositions::StoreOption | KeyPositions::Nested { .. } | KeyPositions::Unknown => {
             format!("{access} unknown unknown")
         }
     }

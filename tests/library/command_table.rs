@@ -4,7 +4,7 @@
 //! Each line of the fixture is a command or subcommand: name, arity, flags, first key, last key,
 //! step, ACL categories, tips.
 
-use headcount_command::registry::{self, Entry};
+use headcount_command::registry::{self, CommandEntry};
 use headcount_command::table::Command;
 use headcount_command::table::categories::categories;
 use headcount_command::table::key_range::key_range;
@@ -48,7 +48,7 @@ fn sorted(names: &str) -> BTreeSet<&str> {
     names.split(',').filter(|name| !["", "-"].contains(name)).collect()
 }
 
-fn differences(entry: &Entry, row: &[&str]) -> Vec<String> {
+fn differences(entry: &CommandEntry, row: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
     let mut compare = |column: &str, ours: String, theirs: String| {
         let intended =

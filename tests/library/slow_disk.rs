@@ -21,7 +21,7 @@ fn who_wrote_waits_while_the_disk_is_far_behind() {
     let disk = disk();
     let taken = Instant::now();
     let is_behind =
-        |wrote, after_ms| disk.is_behind(wrote, || taken + Duration::from_millis(after_ms));
+        |wrote, after_ms| disk.is_lagging(wrote, || taken + Duration::from_millis(after_ms));
     assert!(!is_behind(1, 60_000), "nothing waits to be written");
     disk.set_pending(Some(taken));
     assert!(!is_behind(1, 1_900));

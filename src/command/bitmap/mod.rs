@@ -7,19 +7,25 @@ mod field_type;
 mod ones;
 mod operation;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
 const UPDATED: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
 const FIELDS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update", "variable_flags"])];
 const COMBINED: &[KeySpec] = &[
-    KeySpec { place: Place::Range { first: 2, last: 2, step: 1 }, access: &["OW", "update"] },
-    KeySpec { place: Place::Range { first: 3, last: -1, step: 1 }, access: &["RO", "access"] },
+    KeySpec {
+        place: KeyPositions::Range { first: 2, last: 2, step: 1 },
+        access: &["OW", "update"],
+    },
+    KeySpec {
+        place: KeyPositions::Range { first: 3, last: -1, step: 1 },
+        access: &["RO", "access"],
+    },
 ];
 
 const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
 
-const BASE: Command = Command { group: Group::Bitmap, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::Bitmap, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

@@ -1,7 +1,7 @@
 //! CLUSTER INFO.
 
 use super::{ALWAYS, BASE, status};
-use crate::shared::cluster_members::{Member, members};
+use crate::shared::cluster_members::{ClusterMember, members};
 use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_base::KEY_SLOTS;
@@ -31,7 +31,7 @@ fn text(status: &Status) -> String {
     let size = groups.iter().filter(|group| group.slots > 0).count();
     let is_down = |group: &&GroupStatus<'_>| {
         group.name != status.group
-            && !members(status, uses_tls, group.name).iter().any(Member::is_online)
+            && !members(status, uses_tls, group.name).iter().any(ClusterMember::is_online)
     };
     let failed: usize = groups.iter().filter(is_down).map(|group| group.slots).sum();
     let (state, served) = (if failed == 0 { "ok" } else { "fail" }, KEY_SLOTS - failed);

@@ -2,7 +2,7 @@
 //! is a shard; `cluster_members.rs` explains which of them is shown as its primary.
 
 use super::{ALWAYS, BASE, gets_tls_ports, long_id, status};
-use crate::shared::cluster_members::{Member, MemberState, Shard, shards};
+use crate::shared::cluster_members::{ClusterMember, ClusterShard, MemberState, shards};
 use crate::table::Command;
 use crate::{Call, CommandError};
 
@@ -57,7 +57,7 @@ fn reply_shards(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let status = status(call)?;
     let shards = shards(&status, gets_tls_ports(call));
     call.reply.array(shards.len());
-    for Shard { members, slots, .. } in &shards {
+    for ClusterShard { members, slots, .. } in &shards {
         call.reply.map(2);
         call.reply.bulk(b"slots");
         call.reply.array(2 * slots.len());
@@ -75,7 +75,7 @@ fn reply_shards(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Writes one node of CLUSTER SHARDS. As in Redis, the map names the ports that the node has.
-fn write_member(call: &mut Call<'_, '_>, member: &Member<'_>, role: &[u8]) {
+fn write_member(call: &mut Call<'_, '_>, member: &ClusterMember<'_>, role: &[u8]) {
     let id = long_id(member.node);
     let ports = [("port", member.clients.port), ("tls-port", member.clients.tls_port)];
     let ports: Vec<_> = ports.into_iter().filter(|(_, port)| *port != 0).collect();

@@ -13,7 +13,7 @@ mod slots;
 mod voter;
 
 use super::shared::cluster_members::has_tls_ports;
-use super::table::{Command, Flags, Group, Reach, Route};
+use super::table::{Command, CommandGroup, Flags, Reach, Route};
 use super::{Call, CommandError};
 use headcount_node::Cluster;
 use headcount_replication::Status;
@@ -63,7 +63,7 @@ const CLUSTER: Command = Command {
 const BASE: Command = Command {
     arity: -2,
     reach: Reach::Engine,
-    group: Group::Cluster,
+    group: CommandGroup::Cluster,
     since: "3.0.0",
     ..Command::routed(Route::Local)
 };
@@ -76,7 +76,7 @@ const ALWAYS: Flags = Flags::LOADING.or(Flags::STALE);
 const ADMINISTRATION: Flags = Flags::ADMIN.or(Flags::STALE);
 
 const HELP: Command =
-    Command { since: "5.0.0", group: Group::Cluster, run: help, ..super::table::help::HELP };
+    Command { since: "5.0.0", group: CommandGroup::Cluster, run: help, ..super::table::help::HELP };
 
 fn help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     cluster(call)?;

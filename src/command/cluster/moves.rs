@@ -56,13 +56,13 @@ const INVALID: CommandError = CommandError::fixed("ERR Invalid slot range");
 const NONE: CommandError = CommandError::fixed("ERR No migrations ongoing");
 
 /// The latest move of some slots.
-struct Move<'s> {
+struct SlotMigration<'s> {
     id: String,
     home: &'s Home,
     slots: Vec<(u16, u16)>,
 }
 
-impl Move<'_> {
+impl SlotMigration<'_> {
     fn is_copying(&self) -> bool {
         self.home.phase() == Phase::Copying && self.home.from() != self.home.to()
     }
@@ -90,15 +90,17 @@ impl Move<'_> {
 }
 
 /// The moves that the slot map knows, by the time of their requests.
-fn moves(status: &Status) -> Vec<Move<'_>> {
-    let mut moves: Vec<Move<'_>> = Vec::new();
+fn moves(status: &Status) -> Vec<SlotMigration<'_>> {
+    let mut moves: Vec<SlotMigration<'_>> = Vec::new();
     for run in status.slot_map.runs().filter(|run| run.home.requested().0.0 > 0) {
         let (stamp, by) = run.home.requested();
         let groups = xxh3_64([run.home.from(), run.home.to()].join(" ").as_bytes()) as u32;
         let id = format!("{:016x}{:08x}{:08x}{groups:08x}", stamp.0, by.node, by.epoch);
         match moves.iter_mut().find(|known| known.id == id) {
             Some(known) => known.slots.push((run.first, run.last)),
-            None => moves.push(Move { id, home: run.home, slots: vec![(run.first, run.last)] }),
+            None => {
+                moves.push(SlotMigration { id, home: run.home, slots: vec![(run.first, run.last)] })
+            }
         }
     }
     moves.sort_by_key(|known| known.home.requested());
@@ -211,7 +213,7 @@ fn cancel_all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Cancels the move with this id, or all, as long as they are copying. Returns their number.
 fn cancel(call: &Call<'_, '_>, id: Option<&[u8]>) -> Result<usize, CommandError> {
     let status = status(call)?;
-    let moves = moves(&status).into_iter().filter(Move::is_copying);
+    let moves = moves(&status).into_iter().filter(SlotMigration::is_copying);
     let moves = moves.filter(|known| id.is_none_or(|id| id == known.id.as_bytes()));
     let requests: Vec<(SlotSet, &str)> = moves
         .map(|known| {

@@ -75,11 +75,11 @@ fn line(
     heard_ms: u64,
     link: &str,
 ) -> NodeLine {
-    let (id, [before, behind], is_replica) = (long_id(node), flags, node != role.primary);
+    let (id, [before, after], is_replica) = (long_id(node), flags, node != role.primary);
     let text = match is_replica {
         true => {
             let primary = long_id(role.primary);
-            format!("{id} {place} {before}slave{behind} {primary} 0 {heard_ms} 0 {link}")
+            format!("{id} {place} {before}slave{after} {primary} 0 {heard_ms} 0 {link}")
         }
         false => {
             let slots = role.slots.iter().map(|(first, last)| match first == last {
@@ -87,7 +87,7 @@ fn line(
                 false => format!(" {first}-{last}"),
             });
             let slots: String = slots.collect();
-            format!("{id} {place} {before}master{behind} - 0 {heard_ms} 0 {link}{slots}")
+            format!("{id} {place} {before}master{after} - 0 {heard_ms} 0 {link}{slots}")
         }
     };
     NodeLine { primary: role.primary, is_replica, text }

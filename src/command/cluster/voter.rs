@@ -59,7 +59,7 @@ fn change(args: Args<'_>) -> Result<Option<MembershipChange>, CommandError> {
 }
 
 fn list(call: &mut Call<'_, '_>, consensus: &Consensus) {
-    let voters = consensus.figures().members;
+    let voters = consensus.stats().members;
     call.reply.array(voters.len());
     for Voter { node, address, is_reachable, role } in voters {
         let role = match role {

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn options_stand_in_any_order() {
+    fn options_may_be_in_any_order() {
         let request = "HELLO 3 SetName n AUTH u p";
         with_words(request, |args| {
             let options = HelloOptions {

@@ -4,7 +4,7 @@ mod auth;
 mod client;
 mod hello;
 
-use super::table::{Command, Flags, Group, Route};
+use super::table::{Command, CommandGroup, Flags, Route};
 use super::{After, Call, CommandError};
 use headcount_resp::Protocol;
 
@@ -12,7 +12,7 @@ pub const ROWS: &[Command] = &[auth::AUTH, client::CLIENT, ECHO, hello::HELLO, P
 
 /// Defaults for the rows of this family.
 const BASE: Command =
-    Command { arity: -1, group: Group::Connection, ..Command::routed(Route::Local) };
+    Command { arity: -1, group: CommandGroup::Connection, ..Command::routed(Route::Local) };
 
 /// Flags of the commands that work before authentication.
 const HANDSHAKE_FLAGS: Flags = Flags::NOSCRIPT

@@ -17,7 +17,7 @@ impl Batch<'_, '_> {
         planned: Planned,
         session: &mut Session,
         args: Args<'a>,
-    ) -> Result<ResolvedRequest<'a>, (Option<&'static Entry>, Refusal)> {
+    ) -> Result<ResolvedRequest<'a>, (Option<&'static CommandEntry>, Refusal)> {
         let entry = match planned.entry {
             Some(entry) => entry,
             // The lookup is repeated to find the reason.
@@ -85,7 +85,7 @@ impl Batch<'_, '_> {
 }
 
 /// Returns the flags that apply to a command. EXEC has those of the commands in its transaction.
-fn flags_of(entry: &Entry, session: &Session) -> Flags {
+fn flags_of(entry: &CommandEntry, session: &Session) -> Flags {
     match &session.transaction.queue {
         None => entry.command.flags,
         Some(queue) => queue.flags_of(entry),

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// A request that is to be run directly.
 struct DirectRequest<'a> {
-    entry: &'static Entry,
+    entry: &'static CommandEntry,
     run: RunDirectly,
     args: Args<'a>,
 }
@@ -32,7 +32,7 @@ impl Plan {
 }
 
 impl Planned {
-    fn direct(&self) -> Option<(&'static Entry, RunDirectly)> {
+    fn direct(&self) -> Option<(&'static CommandEntry, RunDirectly)> {
         let entry = self.entry?;
         Some((entry, entry.command.direct?))
     }

@@ -1,7 +1,7 @@
 //! Transactions: queuing commands after MULTI, and running them at EXEC.
 
 use super::*;
-use crate::dispatch::routing_exec::Place;
+use crate::dispatch::routing_exec::ExecDestination;
 use crate::request::queue::{Queue, Queued};
 use headcount_acl::Context;
 use headcount_store::{Keys, Keyspace, Scope, WatchedKey};
@@ -19,7 +19,7 @@ enum NotOpened {
     /// A running script held the transaction's keys for too long.
     HeldUp,
     /// Others get their turn first: see [`Keyspace::try_open_once`].
-    Behind,
+    Contended,
 }
 
 impl<'b> Batch<'b, '_> {
@@ -66,11 +66,11 @@ impl<'b> Batch<'b, '_> {
     /// EXEC ends it with EXECABORT.
     pub(super) fn refuse_after_multi(
         &self,
-        entry: Option<&Entry>,
+        entry: Option<&CommandEntry>,
         session: &mut Session,
         refusal: Refusal,
     ) -> Refusal {
-        let is_exec = entry.is_some_and(Entry::is_exec);
+        let is_exec = entry.is_some_and(CommandEntry::is_exec);
         match refusal {
             Refusal::Error(text) if is_exec => {
                 session.release(&self.node.keyspace);
@@ -88,15 +88,21 @@ impl<'b> Batch<'b, '_> {
         let exec = request.entry;
         let Some(queue) = session.transaction.queue.take() else { return };
         let is_doomed = queue.is_doomed();
-        let place = if is_doomed { Place::Here } else { self.place_of(exec, &queue, session) };
-        match &place {
+        let destination = if is_doomed {
+            ExecDestination::Here
+        } else {
+            self.destination_of_exec(exec, &queue, session)
+        };
+        match &destination {
             _ if is_doomed => self.abort(ABORTED, session, out),
-            Place::Here => self.run_queue(&queue, session, out),
-            Place::Later => session.after = After::Repeat,
-            Place::Group(_) => {}
+            ExecDestination::Here => self.run_queue(&queue, session, out),
+            ExecDestination::Later => session.after = After::Repeat,
+            ExecDestination::Group(_) => {}
             // The client repeats the transaction, as after any change of a watched key.
-            Place::WatchLost => self.reply_in_exec(session, out, |reply| reply.null_array()),
-            Place::Refused(text) => {
+            ExecDestination::WatchLost => {
+                self.reply_in_exec(session, out, |reply| reply.null_array())
+            }
+            ExecDestination::Refused(text) => {
                 let text = text.strip_prefix("ERR ").unwrap_or(text);
                 self.abort(&format!("{ABORTED_BECAUSE}{text}"), session, out);
             }
@@ -105,8 +111,8 @@ impl<'b> Batch<'b, '_> {
             session.transaction.queue = Some(queue);
             return;
         }
-        let spare = match place {
-            Place::Group(group) => {
+        let spare = match destination {
+            ExecDestination::Group(group) => {
                 self.forward_transaction(exec, queue, (group, out.len()), session)
             }
             _ => Some(queue),
@@ -137,7 +143,7 @@ impl<'b> Batch<'b, '_> {
             Err(NotOpened::Changed) => {
                 return self.reply_in_exec(session, out, |reply| reply.null_array());
             }
-            Err(NotOpened::Behind) => {
+            Err(NotOpened::Contended) => {
                 session.after = After::Repeat;
                 return;
             }
@@ -188,7 +194,7 @@ impl<'b> Batch<'b, '_> {
         let Some(mut keys) = opened else {
             watched.into_iter().for_each(|key| session.note_watched(key));
             let is_held_up = keyspace.locks.is_held_up();
-            return Err(if is_held_up { NotOpened::HeldUp } else { NotOpened::Behind });
+            return Err(if is_held_up { NotOpened::HeldUp } else { NotOpened::Contended });
         };
         if watched.is_empty() {
             return Ok(Some(keys));

@@ -6,7 +6,7 @@ impl Batch<'_, '_> {
     /// Writes and counts the error of a command that failed. `error` is `None` if it panicked.
     pub(super) fn reply_failure(
         &self,
-        entry: &Entry,
+        entry: &CommandEntry,
         error: Option<CommandError>,
         session: &mut Session,
         out: &mut Vec<u8>,
@@ -20,7 +20,7 @@ impl Batch<'_, '_> {
                 }
                 return;
             }
-            Some(CommandError::NeedsExclusive | CommandError::Behind | CommandError::Heavy) => {
+            Some(CommandError::NeedsExclusive | CommandError::Contended | CommandError::Heavy) => {
                 tracing::error!(
                     "command '{}' has not locked its own keys. This is a bug: please report it",
                     entry.full_name

@@ -4,7 +4,7 @@
 use super::*;
 use crate::request::key_positions::nested_command;
 use crate::shared::known_types::check_type;
-use crate::table::Group;
+use crate::table::CommandGroup;
 use headcount_store::Kind;
 
 impl Batch<'_, '_> {
@@ -18,7 +18,7 @@ impl Batch<'_, '_> {
     /// because it cannot join them.
     pub fn must_wait(&self, planned: Planned, session: &Session, args: Args<'_>) -> bool {
         let After::AwaitLinearizable(pending) = &session.after else { return false };
-        let joins = |entry: &'static Entry| {
+        let joins = |entry: &'static CommandEntry| {
             pending.is_open() && self.is_linearizable(&ResolvedRequest::new(entry, args))
         };
         !planned.entry.is_some_and(joins)
@@ -39,7 +39,7 @@ impl Batch<'_, '_> {
         // Another node may have to run the command.
         let run = nested_command(entry.command, args).unwrap_or(entry);
         let is_known = match run.command.group {
-            Group::Limit => check_type(self.node, Kind::Limit),
+            CommandGroup::Limit => check_type(self.node, Kind::Limit),
             _ => Ok(()),
         };
         let asked = is_known.and_then(|()| linearizable::ask(session, entry, args, now_ms, silent));

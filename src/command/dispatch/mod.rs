@@ -1,7 +1,7 @@
 //! Executes requests: checks them, locks their keys, runs the command, and records statistics.
 
 use super::blocking;
-use super::registry::{self, Entry};
+use super::registry::{self, CommandEntry};
 use super::request::linearizable;
 use super::request::permission;
 use super::request::refusal::{OUT_OF_MEMORY, Refusal, misconf, resolve};
@@ -29,7 +29,7 @@ pub struct Batch<'b, 'c> {
     config: &'c mut CachedConfig,
     now_ms: u64,
     stopwatch: Stopwatch,
-    last: Option<&'static Entry>,
+    last: Option<&'static CommandEntry>,
 }
 
 /// What [`Batch::plan`] found out about a batch of requests. A plan is reused to avoid allocations.
@@ -57,7 +57,7 @@ impl Plan {
 #[derive(Clone, Copy, Default)]
 pub struct Planned {
     /// The command, or `None` if the request will be refused. Its turn then determines the reason.
-    entry: Option<&'static Entry>,
+    entry: Option<&'static CommandEntry>,
     /// The hash of the request's only key, or of a script's first key.
     hash: Option<u64>,
 }
@@ -191,7 +191,7 @@ impl<'b, 'c> Batch<'b, 'c> {
 
     /// Notes the command for CLIENT LIST.
     #[inline]
-    fn note_last(&mut self, entry: &'static Entry, session: &Session) {
+    fn note_last(&mut self, entry: &'static CommandEntry, session: &Session) {
         if self.last.is_none_or(|last| last.index != entry.index) {
             self.last = Some(entry);
             session.client.activity.set_last_command(entry.index);
@@ -205,7 +205,7 @@ impl<'b, 'c> Batch<'b, 'c> {
 
     fn refuse(
         &self,
-        entry: Option<&Entry>,
+        entry: Option<&CommandEntry>,
         refusal: Refusal,
         session: &mut Session,
         out: &mut Vec<u8>,
@@ -263,7 +263,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         let attempt = || self.lock_and_run(request, session, out, held);
         let failed = match catch_unwind(AssertUnwindSafe(attempt)) {
             Ok(Ok(())) => false,
-            Ok(Err(CommandError::Behind)) => {
+            Ok(Err(CommandError::Contended)) => {
                 session.after = After::Repeat;
                 return;
             }
@@ -335,7 +335,7 @@ impl<'b, 'c> Batch<'b, 'c> {
             };
             let Some(mut keys) = keys.filter(|keys| !keys.is_behind()) else {
                 return Err(match can_repeat && !keyspace.locks.is_held_up() {
-                    true => CommandError::Behind,
+                    true => CommandError::Contended,
                     false => CommandError::fixed(busy(self.node)),
                 });
             };
@@ -343,7 +343,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                 return Err(if session.execution.in_exec {
                     MOVED_AWAY
                 } else {
-                    CommandError::Behind
+                    CommandError::Contended
                 });
             }
             match self.run_locked(request, only_key, session, out, &mut keys) {

@@ -4,13 +4,13 @@ use super::*;
 
 /// Ends the effect of CLIENT CACHING, which covers the next command or the next transaction.
 pub(super) fn end_caching(session: &mut Session, planned: Planned) {
-    let is_client = |entry: &Entry| entry.full_name.starts_with("client|");
+    let is_client = |entry: &CommandEntry| entry.full_name.starts_with("client|");
     session.modes.caching &=
         session.transaction.queue.is_some() || planned.entry.is_some_and(is_client);
 }
 
 /// Whether a RESP2 client may run the command while it is subscribed.
-pub(super) fn allowed_to_subscribers(entry: &Entry) -> bool {
+pub(super) fn allowed_to_subscribers(entry: &CommandEntry) -> bool {
     let flags = entry.command.flags;
     flags.has(Flags::PUSHES) || flags.has(Flags::FOR_SUBSCRIBERS)
 }
@@ -18,7 +18,7 @@ pub(super) fn allowed_to_subscribers(entry: &Entry) -> bool {
 /// Removes a reply that CLIENT REPLY suppresses. `before` is the reply mode from before the
 /// command.
 pub(super) fn silence(
-    entry: &Entry,
+    entry: &CommandEntry,
     before: ReplyMode,
     session: &mut Session,
     out: &mut Vec<u8>,

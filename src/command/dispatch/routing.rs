@@ -7,7 +7,7 @@ use crate::request::round::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, m
 use crate::shared::cluster_members::client_address_of;
 use crate::shared::lua::script_to_forward;
 use crate::shared::stream_keys;
-use crate::table::{Group, Needs, Route, ScriptName, Split};
+use crate::table::{CommandGroup, Needs, Route, ScriptName, Split};
 use headcount_base::key_slot;
 use headcount_replication::{Owner, Owners, Phase, SlotTable};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl<'b> Batch<'b, '_> {
     }
 
     /// Counts a request that needs one group to have all keys.
-    pub(super) fn count_cross_slot(&self, entry: &Entry) {
+    pub(super) fn count_cross_slot(&self, entry: &CommandEntry) {
         self.node.cluster.iter().for_each(|cluster| cluster.cross_slot.count(entry.command.name));
     }
 
@@ -195,7 +195,7 @@ impl<'b> Batch<'b, '_> {
         self.note_script(entry, args, part);
         if may_block(request) {
             (round.last, session.after) = (Last::Blocking, After::AwaitRound);
-        } else if entry.command.group == Group::Transactions {
+        } else if entry.command.group == CommandGroup::Transactions {
             (round.last, session.after) = (Last::Watch, After::AwaitRound);
             let slot = only_slot(request)?;
             let first = RemoteWatch { slot, other_slot: None, holder: Holder::Pending };
@@ -207,7 +207,7 @@ impl<'b> Batch<'b, '_> {
 
     /// Notes the script or function that the other node needs for a request, if there is one.
     #[inline]
-    pub(super) fn note_script(&self, entry: &Entry, args: Args<'_>, part: &mut Part) {
+    pub(super) fn note_script(&self, entry: &CommandEntry, args: Args<'_>, part: &mut Part) {
         let Some(name) = entry.command.script else { return };
         part.calls_functions |= name == ScriptName::Function;
         let script = args.get(1).and_then(|word| script_to_forward(self.node, name, word));
@@ -242,7 +242,7 @@ fn only_slot(request: &ResolvedRequest<'_>) -> Option<u16> {
 }
 
 /// The error for a command that needs one group to have all keys.
-pub(super) fn refusal_with_groups(entry: &Entry, reason: &str) -> String {
+pub(super) fn refusal_with_groups(entry: &CommandEntry, reason: &str) -> String {
     let name = entry.command.name.to_ascii_uppercase();
     format!("ERR {name} is not allowed while several groups of nodes divide the keys: {reason}")
 }
@@ -251,7 +251,8 @@ pub(super) fn refusal_with_groups(entry: &Entry, reason: &str) -> String {
 fn may_block(request: &ResolvedRequest<'_>) -> bool {
     let command = request.entry.command;
     command.flags.has(Flags::BLOCKING)
-        && (command.group != Group::Stream || stream_keys::timeouts(request.args).next().is_some())
+        && (command.group != CommandGroup::Stream
+            || stream_keys::timeouts(request.args).next().is_some())
 }
 
 /// Finds the group of each key of a request.

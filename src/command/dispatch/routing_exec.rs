@@ -13,7 +13,7 @@ use headcount_resp::items;
 use headcount_store::WatchedKey;
 
 /// Where a transaction has to run.
-pub(super) enum Place {
+pub(super) enum ExecDestination {
     Here,
     /// That is decided after the session's round, which the transaction must not overtake.
     Later,
@@ -27,34 +27,43 @@ pub(super) enum Place {
 
 impl Batch<'_, '_> {
     /// Decides where a transaction has to run.
-    pub(super) fn place_of(&self, exec: &Entry, queue: &Queue, session: &mut Session) -> Place {
+    pub(super) fn destination_of_exec(
+        &self,
+        exec: &CommandEntry,
+        queue: &Queue,
+        session: &mut Session,
+    ) -> ExecDestination {
         if self.node.cluster.is_none() {
-            return Place::Here;
+            return ExecDestination::Here;
         }
         let (slot, refusal) = self.slot_of(exec, queue, session);
         let is_remote_watch = session.forwarding.watch.is_some();
         let Some(table) = self.slot_table(session) else {
-            return if is_remote_watch { Place::WatchLost } else { Place::Here };
+            return if is_remote_watch {
+                ExecDestination::WatchLost
+            } else {
+                ExecDestination::Here
+            };
         };
         // Only commands on keys can run while earlier ones are under way.
         let is_alone = is_remote_watch || queue.requests().iter().any(Queued::stays_local);
         if is_alone && session.forwarding.round.as_ref().is_some_and(|it| !it.requests.is_empty()) {
-            return Place::Later;
+            return ExecDestination::Later;
         }
         match (refusal, slot.map_or(Destination::Here, |slot| locate(slot, table, session))) {
-            (Some(text), _) => Place::Refused(text),
-            (_, Destination::Here) if is_remote_watch => Place::WatchLost,
-            (_, Destination::Here) => Place::Here,
-            (_, Destination::Group(_)) if session.watches() => Place::WatchLost,
-            (_, Destination::Group(group)) => place_in(group, queue, session),
-            _ => Place::Later,
+            (Some(text), _) => ExecDestination::Refused(text),
+            (_, Destination::Here) if is_remote_watch => ExecDestination::WatchLost,
+            (_, Destination::Here) => ExecDestination::Here,
+            (_, Destination::Group(_)) if session.watches() => ExecDestination::WatchLost,
+            (_, Destination::Group(group)) => destination_in(group, queue, session),
+            _ => ExecDestination::Later,
         }
     }
 
     /// Returns the slot of a transaction's keys, and why it is refused if there are several groups.
     fn slot_of(
         &self,
-        exec: &Entry,
+        exec: &CommandEntry,
         queue: &Queue,
         session: &Session,
     ) -> (Option<u16>, Option<String>) {
@@ -95,7 +104,7 @@ impl Batch<'_, '_> {
     /// Returns the queue unless the round needs it.
     pub(super) fn forward_transaction(
         &self,
-        exec: &'static Entry,
+        exec: &'static CommandEntry,
         queue: Box<Queue>,
         (group, position): (usize, usize),
         session: &mut Session,
@@ -149,17 +158,17 @@ impl Batch<'_, '_> {
 }
 
 /// Checks whether a transaction can run in another group.
-fn place_in(group: usize, queue: &Queue, session: &Session) -> Place {
+fn destination_in(group: usize, queue: &Queue, session: &Session) -> ExecDestination {
     // The commands on keys run first, and so would not see the new user or protocol.
     let logs_in = |request: &&Queued| request.entry.command.flags.has(Flags::NO_AUTH);
     if let Some(request) = queue.requests().iter().find(logs_in) {
         let name = request.entry.command.name.to_ascii_uppercase();
-        return Place::Refused(format!(
+        return ExecDestination::Refused(format!(
             "{name} cannot be part of a transaction on keys of another group. Send it before MULTI"
         ));
     }
     match session.forwarding.watch.map(|watch| watch.holder) {
-        None | Some(Holder::Channel(_)) => Place::Group(group),
-        Some(Holder::Pending | Holder::Lost) => Place::WatchLost,
+        None | Some(Holder::Channel(_)) => ExecDestination::Group(group),
+        Some(Holder::Pending | Holder::Lost) => ExecDestination::WatchLost,
     }
 }

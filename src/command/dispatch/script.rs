@@ -5,7 +5,7 @@ use super::*;
 use crate::call::MANY;
 use crate::shared::lua::{is_brief, log, with_engine};
 use crate::shared::script_refusals as refusals;
-use crate::table::Group;
+use crate::table::CommandGroup;
 use crate::{ScriptDone, ScriptRequest};
 use headcount_acl::Context;
 use headcount_base::key_slot;
@@ -235,14 +235,14 @@ impl Calls<'_, '_, '_> {
 
     /// DEBUG SET-DISABLE-DENY-SCRIPTS admits commands that scripts normally cannot call, but never
     /// blocking ones, transactions, subscriptions or scripts.
-    fn admits_by_debug(&self, entry: &Entry) -> bool {
+    fn admits_by_debug(&self, entry: &CommandEntry) -> bool {
         let command = entry.command;
         let waits = command.flags.has(Flags::BLOCKING) || command.reach == Reach::Script;
-        let is_single = !matches!(command.group, Group::Transactions | Group::PubSub);
+        let is_single = !matches!(command.group, CommandGroup::Transactions | CommandGroup::PubSub);
         self.scripts.allows_noscript.load(Ordering::Relaxed) && is_single && !waits
     }
 
-    fn refused(&self, entry: Option<&Entry>, text: &str) -> String {
+    fn refused(&self, entry: Option<&CommandEntry>, text: &str) -> String {
         if let Some(entry) = entry {
             self.batch.recorder.rejected(entry.index);
         }

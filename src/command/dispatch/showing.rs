@@ -11,7 +11,7 @@ const CRLF: usize = 2;
 impl Batch<'_, '_> {
     pub(super) fn note_if_slow(
         &mut self,
-        entry: &Entry,
+        entry: &CommandEntry,
         session: &Session,
         args: Args<'_>,
         elapsed: Duration,
@@ -50,14 +50,14 @@ impl Batch<'_, '_> {
     }
 
     /// Sends a script to MONITOR before it runs, so that it precedes the commands that it calls.
-    pub(super) fn show_script(&self, entry: &Entry, session: &Session, args: Args<'_>) {
+    pub(super) fn show_script(&self, entry: &CommandEntry, session: &Session, args: Args<'_>) {
         let is_script = entry.command.reach == Reach::Script;
         if is_script && hidden_from_monitors(entry) && self.node.monitors.any() {
             self.feed_monitors(entry, session, args);
         }
     }
 
-    pub(super) fn feed_monitors(&self, entry: &Entry, session: &Session, args: Args<'_>) {
+    pub(super) fn feed_monitors(&self, entry: &CommandEntry, session: &Session, args: Args<'_>) {
         if session.forwarding.is_own_part() {
             return;
         }
@@ -70,7 +70,7 @@ impl Batch<'_, '_> {
 
 /// Whether MONITOR hides the command. Redis considers administrative commands too dangerous to
 /// show.
-pub(super) fn hidden_from_monitors(entry: &Entry) -> bool {
+pub(super) fn hidden_from_monitors(entry: &CommandEntry) -> bool {
     let flags = entry.command.flags;
     flags.has(Flags::SKIP_MONITOR) || flags.has(Flags::ADMIN)
 }

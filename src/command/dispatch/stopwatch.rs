@@ -1,7 +1,7 @@
 //! Measures the execution times of commands with few clock readings.
 
 use crate::Args;
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::table::Flags;
 use headcount_config::Config;
 use headcount_node::Recorder;
@@ -43,7 +43,7 @@ impl Stopwatch {
     }
 
     /// Must be called before each command. Records the current run if this command cannot join it.
-    pub fn before(&mut self, entry: &Entry, alone: bool, recorder: &Recorder) {
+    pub fn before(&mut self, entry: &CommandEntry, alone: bool, recorder: &Recorder) {
         if self.run.is_some_and(|run| alone || run.index != entry.index) {
             self.settle(recorder);
         }
@@ -52,7 +52,7 @@ impl Stopwatch {
     /// Must be called after each command. Returns its duration if it was measured individually.
     pub fn after(
         &mut self,
-        entry: &Entry,
+        entry: &CommandEntry,
         alone: bool,
         failed: bool,
         recorder: &Recorder,
@@ -84,7 +84,7 @@ impl Stopwatch {
 }
 
 /// Whether this request must be measured individually; see [`Stopwatch`].
-pub fn alone(entry: &Entry, args: Args<'_>, config: &Config) -> bool {
+pub fn alone(entry: &CommandEntry, args: Args<'_>, config: &Config) -> bool {
     let short = entry.command.flags.has(Flags::FAST) && args.len() <= SHORT_MAX_ARGUMENTS;
     !short || is_precise(config)
 }

@@ -10,7 +10,7 @@ mod read;
 mod scan;
 
 use super::shared::member_deadline::removed;
-use super::table::{Command, Flags, Group, KeySpec, Route};
+use super::table::{Command, CommandGroup, Flags, KeySpec, Route};
 use super::{Call, CommandError};
 use headcount_store::{EventClasses, KeyRef};
 
@@ -27,7 +27,7 @@ const READ: Command = Command {
     arity: 2,
     flags: Flags::READONLY,
     keys: READS,
-    group: Group::Hash,
+    group: CommandGroup::Hash,
     since: "2.0.0",
     syntax: "key",
     ..Command::routed(Route::ByKey)

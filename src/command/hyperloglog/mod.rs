@@ -4,20 +4,27 @@ mod add;
 mod count;
 mod debug;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 const ADDED: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
 /// PFCOUNT needs write access because it caches the cardinality in the string.
-const COUNTED: &[KeySpec] =
-    &[KeySpec { place: Place::Range { first: 1, last: -1, step: 1 }, access: &["RW", "access"] }];
+const COUNTED: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Range { first: 1, last: -1, step: 1 },
+    access: &["RW", "access"],
+}];
 const MERGED: &[KeySpec] = &[
     KeySpec::first(&["RW", "access", "insert"]),
-    KeySpec { place: Place::Range { first: 2, last: -1, step: 1 }, access: &["RO", "access"] },
+    KeySpec {
+        place: KeyPositions::Range { first: 2, last: -1, step: 1 },
+        access: &["RO", "access"],
+    },
 ];
-const LOOKED_AT: &[KeySpec] =
-    &[KeySpec { place: Place::Range { first: 2, last: 2, step: 1 }, access: &["RW", "access"] }];
+const LOOKED_AT: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Range { first: 2, last: 2, step: 1 },
+    access: &["RW", "access"],
+}];
 
-const BASE: Command = Command { group: Group::HyperLogLog, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::HyperLogLog, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

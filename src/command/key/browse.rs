@@ -1,7 +1,7 @@
 //! KEYS, SCAN, RANDOMKEY and DBSIZE.
 
 use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
-use crate::table::{Command, Flags, Group, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, Reach, Route};
 use crate::{Call, CommandError};
 use headcount_base::glob;
 
@@ -50,7 +50,7 @@ pub const DBSIZE: Command = Command {
     arity: 1,
     flags: Flags::READONLY.or(Flags::FAST),
     reach: Reach::Browse,
-    group: Group::Server,
+    group: CommandGroup::Server,
     since: "1.0.0",
     summary: "Counts the keys of the selected database.",
     tips: &["request_policy:all_shards", "response_policy:agg_sum"],

@@ -1,14 +1,14 @@
 //! SELECT, SWAPDB, FLUSHDB and FLUSHALL.
 
 use super::index::{database, database_count, every_database, existing, number};
-use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{After, Args, Call, CommandError};
 
 pub const SELECT: Command = Command {
     name: "select",
     arity: 2,
     flags: Flags::LOADING.or(Flags::STALE).or(Flags::FAST).or(Flags::SELECTS),
-    group: Group::Connection,
+    group: CommandGroup::Connection,
     since: "1.0.0",
     summary: "Chooses the database that this connection uses.",
     syntax: "index",
@@ -21,7 +21,7 @@ pub const SWAPDB: Command = Command {
     arity: 3,
     flags: Flags::WRITE.or(Flags::FAST).or(Flags::DANGEROUS),
     reach: Reach::Whole,
-    group: Group::Server,
+    group: CommandGroup::Server,
     since: "4.0.0",
     summary: "Exchanges the contents of two databases.",
     complexity: "O(N) for N keys in the two databases",
@@ -35,7 +35,7 @@ pub const FLUSHDB: Command = Command {
     arity: -1,
     flags: Flags::WRITE.or(Flags::DANGEROUS),
     reach: Reach::Whole,
-    group: Group::Server,
+    group: CommandGroup::Server,
     since: "1.0.0",
     summary: "Empties the selected database.",
     complexity: "O(N) for N keys in the database",
@@ -50,7 +50,7 @@ pub const FLUSHALL: Command = Command {
     arity: -1,
     flags: Flags::WRITE.or(Flags::DANGEROUS),
     reach: Reach::Whole,
-    group: Group::Server,
+    group: CommandGroup::Server,
     since: "1.0.0",
     summary: "Empties every database.",
     complexity: "O(N) for N keys on the node",

@@ -4,34 +4,34 @@ use super::expire::{EXPIRE, PEXPIRE};
 use super::expire_condition::Condition;
 use crate::CommandError;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, Translated,
+    LinearizableCommand, LinearizableRequest, ReplyShape, Translated,
 };
 use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
 use headcount_base::number::parse_i64;
 use headcount_paxos::operation::Operation;
 
 pub fn exists(request: &LinearizableRequest<'_>) -> Translated {
-    Ok(LinearizableCommand::each(request.args, &Operation::Exists, Shape::Sum))
+    Ok(LinearizableCommand::each(request.args, &Operation::Exists, ReplyShape::Sum))
 }
 
 pub fn del(request: &LinearizableRequest<'_>) -> Translated {
-    Ok(LinearizableCommand::each(request.args, &Operation::Del, Shape::Sum))
+    Ok(LinearizableCommand::each(request.args, &Operation::Del, ReplyShape::Sum))
 }
 
 pub fn kind(request: &LinearizableRequest<'_>) -> Translated {
-    without_member(request, Operation::Exists, Shape::Type)
+    without_member(request, Operation::Exists, ReplyShape::Type)
 }
 
 pub fn ttl(request: &LinearizableRequest<'_>) -> Translated {
-    without_member(request, Operation::Ttl, Shape::Time(TimeUnit::Seconds))
+    without_member(request, Operation::Ttl, ReplyShape::Time(TimeUnit::Seconds))
 }
 
 pub fn pttl(request: &LinearizableRequest<'_>) -> Translated {
-    without_member(request, Operation::Ttl, Shape::Time(TimeUnit::Milliseconds))
+    without_member(request, Operation::Ttl, ReplyShape::Time(TimeUnit::Milliseconds))
 }
 
 pub fn persist(request: &LinearizableRequest<'_>) -> Translated {
-    without_member(request, Operation::Persist, Shape::Plain)
+    without_member(request, Operation::Persist, ReplyShape::Plain)
 }
 
 pub fn expire(request: &LinearizableRequest<'_>) -> Translated {
@@ -47,7 +47,7 @@ pub fn pexpire(request: &LinearizableRequest<'_>) -> Translated {
 fn without_member(
     request: &LinearizableRequest<'_>,
     operation: Operation,
-    shape: Shape,
+    shape: ReplyShape,
 ) -> Translated {
     match request.args.len() {
         2 => Ok(LinearizableCommand::one(request.args, operation, shape)),
@@ -64,5 +64,5 @@ fn set_deadline(request: &LinearizableRequest<'_>, name: &str, unit: TimeUnit) -
         unit.deadline_ms(amount, request.now_ms).ok_or_else(|| invalid_expire_time(name))?;
     // Deadlines before 1970 are stored as 0, which has passed too.
     let at_ms = u64::try_from(at_ms).unwrap_or(0);
-    Ok(LinearizableCommand::one(args, Operation::Expire { at_ms, condition }, Shape::Plain))
+    Ok(LinearizableCommand::one(args, Operation::Expire { at_ms, condition }, ReplyShape::Plain))
 }

@@ -4,7 +4,7 @@ use super::index::every_database;
 use super::memory_report::{self, Value};
 use super::{SECOND, memory_doctor};
 use crate::table::help;
-use crate::table::{Command, Flags, Group, KeySpec, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError};
 
 pub const MEMORY: Command = Command {
@@ -24,7 +24,7 @@ const DOCTOR: Command = Command {
     ..LOOKS_AT_SERVER
 };
 
-const HELP: Command = Command { since: "4.0.0", group: Group::Server, ..help::HELP };
+const HELP: Command = Command { since: "4.0.0", group: CommandGroup::Server, ..help::HELP };
 
 const MALLOC_STATS: Command = Command {
     name: "malloc-stats",
@@ -66,8 +66,12 @@ const USAGE: Command = Command {
 };
 
 /// Defaults for the rows of subcommands on the server.
-const LOOKS_AT_SERVER: Command =
-    Command { arity: 2, group: Group::Server, since: "4.0.0", ..Command::routed(Route::Local) };
+const LOOKS_AT_SERVER: Command = Command {
+    arity: 2,
+    group: CommandGroup::Server,
+    since: "4.0.0",
+    ..Command::routed(Route::Local)
+};
 
 fn usage(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_samples(call.args.from(3))?;

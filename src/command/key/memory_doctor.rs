@@ -1,7 +1,7 @@
 //! MEMORY DOCTOR: Redis's heuristics for memory problems.
 
 use super::memory_report::{difference, ratio};
-use headcount_node::MemoryFigures;
+use headcount_node::MemoryStats;
 
 const MB: u64 = 1 << 20;
 
@@ -30,7 +30,7 @@ const CLIENTS: &str = " * Big client buffers: clients use more than 200 kB each 
     shows which.\n\n";
 
 /// Returns the report for a server with this number of `clients`.
-pub fn diagnosis(memory: &MemoryFigures, clients: usize) -> String {
+pub fn diagnosis(memory: &MemoryStats, clients: usize) -> String {
     if memory.used_bytes < SMALL_BYTES {
         return EMPTY.to_owned();
     }
@@ -45,7 +45,7 @@ pub fn diagnosis(memory: &MemoryFigures, clients: usize) -> String {
     )
 }
 
-fn findings(memory: &MemoryFigures, clients: usize) -> Vec<&'static str> {
+fn findings(memory: &MemoryStats, clients: usize) -> Vec<&'static str> {
     let peak = ratio(memory.peak_bytes, memory.used_bytes) > PEAK_RATIO;
     let fragmented = ratio(memory.resident_bytes, memory.used_bytes) > FRAGMENTATION_RATIO
         && difference(memory.resident_bytes, memory.used_bytes) > FRAGMENTATION_BYTES;
@@ -61,7 +61,7 @@ fn findings(memory: &MemoryFigures, clients: usize) -> Vec<&'static str> {
 mod tests {
     use super::*;
 
-    const WELL: MemoryFigures = MemoryFigures {
+    const WELL: MemoryStats = MemoryStats {
         used_bytes: 100 * MB,
         peak_bytes: 110 * MB,
         startup_bytes: MB,
@@ -72,13 +72,13 @@ mod tests {
     #[test]
     fn finds_what_exceeds_the_thresholds_of_redis() {
         assert!(findings(&WELL, 10).is_empty());
-        assert_eq!(findings(&MemoryFigures { peak_bytes: 151 * MB, ..WELL }, 10), [PEAK]);
-        assert!(findings(&MemoryFigures { peak_bytes: 150 * MB, ..WELL }, 10).is_empty());
-        let swollen = MemoryFigures { resident_bytes: 141 * MB, ..WELL };
+        assert_eq!(findings(&MemoryStats { peak_bytes: 151 * MB, ..WELL }, 10), [PEAK]);
+        assert!(findings(&MemoryStats { peak_bytes: 150 * MB, ..WELL }, 10).is_empty());
+        let swollen = MemoryStats { resident_bytes: 141 * MB, ..WELL };
         assert_eq!(findings(&swollen, 10), [FRAGMENTATION]);
-        let small = MemoryFigures { used_bytes: 6 * MB, peak_bytes: 6 * MB, ..WELL };
-        assert!(findings(&MemoryFigures { resident_bytes: 16 * MB, ..small }, 10).is_empty());
-        let slow = MemoryFigures { clients_bytes: 10 * MB, ..WELL };
+        let small = MemoryStats { used_bytes: 6 * MB, peak_bytes: 6 * MB, ..WELL };
+        assert!(findings(&MemoryStats { resident_bytes: 16 * MB, ..small }, 10).is_empty());
+        let slow = MemoryStats { clients_bytes: 10 * MB, ..WELL };
         assert_eq!(findings(&slow, 10), [CLIENTS]);
         assert!(findings(&slow, 100).is_empty());
         assert!(findings(&slow, 0).is_empty());
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn says_so_when_there_is_little_to_look_at() {
-        let empty = MemoryFigures { used_bytes: 5 * MB - 1, ..WELL };
+        let empty = MemoryStats { used_bytes: 5 * MB - 1, ..WELL };
         assert_eq!(diagnosis(&empty, 1), EMPTY);
         assert_eq!(diagnosis(&WELL, 10), HEALTHY);
     }

@@ -1,6 +1,6 @@
 //! The statistics of MEMORY STATS.
 
-use headcount_node::MemoryFigures;
+use headcount_node::MemoryStats;
 
 /// The value of a statistic, in one of the types of the reply.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -15,7 +15,7 @@ pub enum Value {
 ///
 /// Statistics that do not apply to this server, such as a replication backlog, are 0. Allocator
 /// statistics are derived from the memory of the whole process, as in a Redis without jemalloc.
-pub fn report(memory: &MemoryFigures, keys: u64) -> Vec<(&'static str, Value)> {
+pub fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Value)> {
     use Value::{Count, Difference, Ratio};
     let overhead_bytes = memory.startup_bytes.saturating_add(memory.clients_bytes);
     let dataset_bytes = memory.used_bytes.saturating_sub(overhead_bytes);
@@ -79,7 +79,7 @@ mod tests {
     /// The formulas are those of Redis's `getMemoryOverheadData`.
     #[test]
     fn statistics_follow_the_formulas_of_redis() {
-        let memory = MemoryFigures {
+        let memory = MemoryStats {
             used_bytes: 3_000,
             peak_bytes: 6_000,
             startup_bytes: 1_000,
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn ratios_are_zero_without_measurements() {
-        let report = report(&MemoryFigures::default(), 0);
+        let report = report(&MemoryStats::default(), 0);
         assert_eq!(value(&report, "keys.bytes-per-key"), Some(Value::Count(0)));
         assert_eq!(value(&report, "peak.percentage"), Some(Value::Ratio(0.0)));
         assert_eq!(value(&report, "fragmentation"), Some(Value::Ratio(0.0)));

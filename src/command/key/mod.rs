@@ -22,7 +22,7 @@ mod sort;
 mod ttl;
 mod wait;
 
-use super::table::{Command, Place};
+use super::table::{Command, KeyPositions};
 
 pub const ROWS: &[Command] = &[
     presence::DEL,
@@ -65,6 +65,6 @@ pub const ROWS: &[Command] = &[
 ];
 
 /// Positions of the keys in requests of this family.
-const FIRST: Place = Place::Range { first: 1, last: 1, step: 1 };
-const SECOND: Place = Place::Range { first: 2, last: 2, step: 1 };
-const EVERY: Place = Place::Range { first: 1, last: -1, step: 1 };
+const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
+const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
+const EVERY: KeyPositions = KeyPositions::Range { first: 1, last: -1, step: 1 };

@@ -3,7 +3,7 @@
 use super::SECOND;
 use crate::shared::encoding;
 use crate::table::help;
-use crate::table::{Command, Flags, Group, KeySpec, Route};
+use crate::table::{Command, CommandGroup, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_config::{Config, MaxmemoryPolicy};
@@ -52,7 +52,7 @@ const REFCOUNT: Command = Command {
     ..LOOKS_AT_KEY
 };
 
-const HELP: Command = Command { since: "6.2.0", group: Group::Generic, ..help::HELP };
+const HELP: Command = Command { since: "6.2.0", group: CommandGroup::Generic, ..help::HELP };
 
 /// Defaults for the rows of the subcommands.
 const LOOKS_AT_KEY: Command = Command {

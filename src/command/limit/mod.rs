@@ -4,14 +4,14 @@ mod options;
 mod take;
 mod throttle;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 /// These commands check the memory themselves, so that clients can ask, and give back what they
 /// hold, even if none is left.
 const WRITE: Flags = Flags::WRITE;
 
 const BASE: Command =
-    Command { group: Group::Limit, since: "headcount 0.1", ..Command::routed(Route::ByKey) };
+    Command { group: CommandGroup::Limit, since: "headcount 0.1", ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {
@@ -32,7 +32,7 @@ pub const ROWS: &[Command] = &[
         arity: -6,
         flags: WRITE.or(Flags::FAST).or(Flags::MOVABLEKEYS),
         keys: &[KeySpec {
-            place: Place::Counted { at: 1, step: 4 },
+            place: KeyPositions::Counted { at: 1, step: 4 },
             access: &["RW", "access", "update"],
         }],
         summary: "Takes amounts from several limits, or from none of them.",

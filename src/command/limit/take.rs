@@ -4,7 +4,7 @@ use super::options::{Options, parse_limits};
 use crate::request::refusal::OUT_OF_MEMORY;
 use crate::shared::known_types::check_type;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, Translated, value,
+    LinearizableCommand, LinearizableRequest, ReplyShape, Translated, value,
 };
 use crate::{Call, CommandError};
 use headcount_base::Name;
@@ -41,7 +41,7 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
         request: options.request(request.args, 2, "limit")?,
         name: options.name.map(value),
     };
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Integers))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Integers))
 }
 
 /// Implements `MLIMIT numkeys key maximum seconds amount … [ID name] [FORCE]`.
@@ -83,7 +83,7 @@ pub fn linearizable_mlimit(request: &LinearizableRequest<'_>) -> Translated {
         (Name::from_slice(&args[at]), Operation::Reserve { request, name: name.clone() })
     };
     let operations = requests.into_iter().map(reserve).collect();
-    Ok(LinearizableCommand { operations, shape: Shape::Limits, token: None })
+    Ok(LinearizableCommand { operations, shape: ReplyShape::Limits, token: None })
 }
 
 /// Whether a request that may pass changes anything. Without a name, an amount of 0 only asks.

@@ -6,7 +6,7 @@
 
 use crate::request::refusal::OUT_OF_MEMORY;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, Translated,
+    LinearizableCommand, LinearizableRequest, ReplyShape, Translated,
 };
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
@@ -41,7 +41,7 @@ pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// CL.THROTTLE on linearizable keys.
 pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
     let operation = Operation::Throttle(parse(request.args)?);
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Integers))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Integers))
 }
 
 /// Stores the time at which the bucket is full. `known` is the time that the key holds now.

@@ -9,7 +9,7 @@ mod read;
 mod transfer;
 mod transfer_many;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 use super::{Call, CommandError};
 use headcount_store::{End, Missing};
 
@@ -22,8 +22,8 @@ const POP_MANY: Flags = Flags::WRITE.or(Flags::MOVABLEKEYS);
 const BLOCKING_POP: Flags = Flags::WRITE.or(Flags::BLOCKING);
 const BLOCKING_MOVE: Flags = GROW.or(Flags::BLOCKING);
 
-const FIRST: Place = Place::Range { first: 1, last: 1, step: 1 };
-const SECOND: Place = Place::Range { first: 2, last: 2, step: 1 };
+const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
+const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
 
 /// Key access of commands that return metadata of the list but none of its content.
 const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
@@ -36,17 +36,21 @@ const MOVES: &[KeySpec] = &[
     KeySpec { place: FIRST, access: &["RW", "access", "delete"] },
     KeySpec { place: SECOND, access: &["RW", "insert"] },
 ];
-const POPS_COUNTED: &[KeySpec] =
-    &[KeySpec { place: Place::Counted { at: 1, step: 1 }, access: &["RW", "access", "delete"] }];
-
-const POPS_ALL: &[KeySpec] = &[KeySpec {
-    place: Place::Range { first: 1, last: -2, step: 1 },
+const POPS_COUNTED: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Counted { at: 1, step: 1 },
     access: &["RW", "access", "delete"],
 }];
-const POPS_COUNTED_SECOND: &[KeySpec] =
-    &[KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RW", "access", "delete"] }];
 
-const BASE: Command = Command { group: Group::List, ..Command::routed(Route::ByKey) };
+const POPS_ALL: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Range { first: 1, last: -2, step: 1 },
+    access: &["RW", "access", "delete"],
+}];
+const POPS_COUNTED_SECOND: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Counted { at: 2, step: 1 },
+    access: &["RW", "access", "delete"],
+}];
+
+const BASE: Command = Command { group: CommandGroup::List, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

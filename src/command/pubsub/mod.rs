@@ -4,7 +4,7 @@ mod publish;
 mod report;
 mod subscribe;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 pub const ROWS: &[Command] = &[
     subscribe::PSUBSCRIBE,
@@ -22,14 +22,14 @@ pub const ROWS: &[Command] = &[
 const BASE: Command = Command {
     arity: 2,
     flags: ALWAYS,
-    group: Group::PubSub,
+    group: CommandGroup::PubSub,
     since: "2.0.0",
     ..Command::routed(Route::Local)
 };
 
 const ALWAYS: Flags = Flags::PUBSUB.or(Flags::LOADING).or(Flags::STALE);
 
-const EVERY: Place = Place::Range { first: 1, last: -1, step: 1 };
+const EVERY: KeyPositions = KeyPositions::Range { first: 1, last: -1, step: 1 };
 
 /// Shard channels are at the position of a key so that cluster clients can route the request, but
 /// they are not keys.

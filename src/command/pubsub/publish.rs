@@ -1,7 +1,7 @@
 //! PUBLISH and SPUBLISH.
 
 use super::{ALWAYS, BASE, SHARD_CHANNEL};
-use crate::table::{Channels, Command, Flags, Place};
+use crate::table::{ChannelSpec, Command, Flags, KeyPositions};
 use crate::{Call, CommandError};
 use headcount_node::Space;
 
@@ -12,7 +12,7 @@ pub const PUBLISH: Command = Command {
     summary: "Sends a message to the subscribers of a channel.",
     complexity: "O(N+M) for N subscribers of the channel and M subscribed patterns",
     syntax: "channel message",
-    channels: Some(Channels { place: Place::FIRST, are_patterns: false }),
+    channels: Some(ChannelSpec { place: KeyPositions::FIRST, are_patterns: false }),
     run: |call| publish(call, Space::Channels),
     ..BASE
 };
@@ -26,7 +26,7 @@ pub const SPUBLISH: Command = Command {
     summary: "Sends a message to the subscribers of a shard channel.",
     complexity: "O(N) for N subscribers of the channel",
     syntax: "shardchannel message",
-    channels: Some(Channels { place: Place::FIRST, are_patterns: false }),
+    channels: Some(ChannelSpec { place: KeyPositions::FIRST, are_patterns: false }),
     run: |call| publish(call, Space::ShardChannels),
     ..BASE
 };

@@ -2,7 +2,7 @@
 
 use super::{ALWAYS, BASE};
 use crate::table::help;
-use crate::table::{Command, Flags, Group};
+use crate::table::{Command, CommandGroup, Flags};
 use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::glob;
 use headcount_node::Space;
@@ -69,7 +69,7 @@ const NUMPAT: Command = Command {
     ..BASE
 };
 
-const HELP: Command = Command { since: "6.2.0", group: Group::PubSub, ..help::HELP };
+const HELP: Command = Command { since: "6.2.0", group: CommandGroup::PubSub, ..help::HELP };
 
 fn channels(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
     if call.args.len() > 3 {

@@ -4,7 +4,7 @@
 //! replies.
 
 use super::{ALWAYS, BASE, EVERY, SHARD_CHANNELS};
-use crate::table::{Channels, Command, Flags};
+use crate::table::{ChannelSpec, Command, Flags};
 use crate::{Call, CommandError};
 use headcount_node::Space;
 
@@ -18,7 +18,7 @@ pub const SUBSCRIBE: Command = Command {
     summary: "Makes this connection receive the messages of channels.",
     complexity: OF_N,
     syntax: "channel [channel ...]",
-    channels: Some(Channels { place: EVERY, are_patterns: false }),
+    channels: Some(ChannelSpec { place: EVERY, are_patterns: false }),
     run: |call| subscribe(call, Space::Channels),
     ..BASE
 };
@@ -29,7 +29,7 @@ pub const PSUBSCRIBE: Command = Command {
               patterns.",
     complexity: "O(N) for N given patterns",
     syntax: "pattern [pattern ...]",
-    channels: Some(Channels { place: EVERY, are_patterns: true }),
+    channels: Some(ChannelSpec { place: EVERY, are_patterns: true }),
     run: |call| subscribe(call, Space::Patterns),
     ..SUBSCRIBE
 };

@@ -1,8 +1,8 @@
 //! Finds the arguments of a request that are keys, by the [`KeySpec`]s of the command's row.
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::request::refusal::resolve;
-use crate::table::{Command, KeySpec, Place};
+use crate::table::{Command, KeyPositions, KeySpec};
 use crate::{Args, shared::sort_options, shared::stream_keys};
 use headcount_base::number::parse_i64;
 use smallvec::SmallVec;
@@ -37,7 +37,7 @@ impl Deref for KeyArguments {
 
 /// Returns the arguments of a request that are keys. An invalid request (`SINTERCARD zero`) has
 /// none, and its command reports the error.
-pub fn find_keys(entry: &'static Entry, args: Args<'_>) -> KeyArguments {
+pub fn find_keys(entry: &'static CommandEntry, args: Args<'_>) -> KeyArguments {
     if let Some(fixed) = &entry.fixed_keys {
         return KeyArguments::Fixed(fixed);
     }
@@ -53,7 +53,7 @@ pub fn find_keys(entry: &'static Entry, args: Args<'_>) -> KeyArguments {
 /// Returns the key arguments of a command if they are at the same positions in all its requests.
 pub fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
     let fixed = |spec: &'static KeySpec| match spec.place {
-        Place::Range { first, last, .. } if first == last => {
+        KeyPositions::Range { first, last, .. } if first == last => {
             Some(KeyArgument { at: usize::try_from(first).ok()?, spec })
         }
         _ => None,
@@ -62,49 +62,55 @@ pub fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
 }
 
 /// Returns the command that a request of ONCE runs, or `None` for any other command.
-pub fn nested_command(row: &Command, args: Args<'_>) -> Option<&'static Entry> {
+pub fn nested_command(row: &Command, args: Args<'_>) -> Option<&'static CommandEntry> {
     resolve(nested_request(row, args)?, None).ok()
 }
 
 /// Returns the request within a request of ONCE, or `None` for any other command.
 pub fn nested_request<'a>(row: &Command, args: Args<'a>) -> Option<Args<'a>> {
     row.keys.iter().find_map(|spec| match spec.place {
-        Place::Nested { at } => Some(args.from(usize::from(at.unsigned_abs()))),
+        KeyPositions::Nested { at } => Some(args.from(usize::from(at.unsigned_abs()))),
         _ => None,
     })
 }
 
 /// Returns the indexes of the arguments at `place`.
-pub fn positions(place: Place, args: Args<'_>) -> impl Iterator<Item = usize> + Clone + use<> {
+pub fn positions(
+    place: KeyPositions,
+    args: Args<'_>,
+) -> impl Iterator<Item = usize> + Clone + use<> {
     row(place, args).chain(scattered(place, args))
 }
 
 /// Returns the indexes of a place that consists of evenly spaced arguments.
-fn row(place: Place, args: Args<'_>) -> impl Iterator<Item = usize> + Clone + use<> {
+fn row(place: KeyPositions, args: Args<'_>) -> impl Iterator<Item = usize> + Clone + use<> {
     let (first, last, step) = match place {
-        Place::Range { first, last, step } => (from_end(first, args), from_end(last, args), step),
-        Place::Counted { at, step } => {
+        KeyPositions::Range { first, last, step } => {
+            (from_end(first, args), from_end(last, args), step)
+        }
+        KeyPositions::Counted { at, step } => {
             let at = from_end(at, args);
             (at + 1, at + counted(at, step, args), step)
         }
-        Place::StoreOption => {
+        KeyPositions::StoreOption => {
             let at = sort_options::destination(args).map_or(0, |at| at as isize);
             (at.max(1), at, 1)
         }
-        Place::Behind { .. } | Place::Streams { .. } | Place::Nested { .. } | Place::Unknown => {
-            (1, 0, 1)
-        }
+        KeyPositions::AfterWord { .. }
+        | KeyPositions::Streams { .. }
+        | KeyPositions::Nested { .. }
+        | KeyPositions::Unknown => (1, 0, 1),
     };
     let last = last.min(args.len() as isize - 1);
     (first.max(1)..=last).step_by(usize::from(step.unsigned_abs().max(1))).map(isize::unsigned_abs)
 }
 
 /// Returns the indexes of a place that depends on the other arguments.
-fn scattered(place: Place, args: Args<'_>) -> SmallVec<[usize; 4]> {
+fn scattered(place: KeyPositions, args: Args<'_>) -> SmallVec<[usize; 4]> {
     match place {
-        Place::Nested { at } => nested(usize::from(at.unsigned_abs()), args),
-        Place::Streams { .. } => stream_keys::positions(args).collect(),
-        Place::Behind { word, first } => {
+        KeyPositions::Nested { at } => nested(usize::from(at.unsigned_abs()), args),
+        KeyPositions::Streams { .. } => stream_keys::positions(args).collect(),
+        KeyPositions::AfterWord { word, first } => {
             let is_word = |at: &usize| args[at - 1].eq_ignore_ascii_case(word.as_bytes());
             (usize::from(first.unsigned_abs()) + 1..args.len()).filter(is_word).collect()
         }
@@ -117,7 +123,7 @@ fn scattered(place: Place, args: Args<'_>) -> SmallVec<[usize; 4]> {
 fn nested(at: usize, args: Args<'_>) -> SmallVec<[usize; 4]> {
     let request = args.from(at);
     let Ok(entry) = resolve(request, None) else { return SmallVec::new() };
-    let plain = |spec: &&KeySpec| !matches!(spec.place, Place::Nested { .. });
+    let plain = |spec: &&KeySpec| !matches!(spec.place, KeyPositions::Nested { .. });
     let specs = entry.command.keys.iter().filter(plain);
     specs.flat_map(|spec| positions(spec.place, request)).map(|position| at + position).collect()
 }
@@ -157,7 +163,7 @@ mod tests {
 
     // The expected keys are those of COMMAND GETKEYS in Redis 7.0.15.
     #[test]
-    fn keys_stand_where_the_row_says() {
+    fn keys_are_where_the_row_says() {
         assert_eq!(keys("get a"), ["a"]);
         assert_eq!(keys("mget a b a"), ["a", "b", "a"]);
         assert_eq!(keys("mset a 1 b 2"), ["a", "b"]);

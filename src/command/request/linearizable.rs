@@ -1,12 +1,12 @@
 //! Commands on linearizable keys: which ones are allowed, and how they become requests to the
 //! consensus thread.
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::request::key_positions::nested_command;
 use crate::request::reservations::{self, Reservations};
 use crate::session::Session;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, integers,
+    LinearizableCommand, LinearizableRequest, ReplyShape, integers,
 };
 use crate::{After, Args, CommandError, ResolvedRequest};
 use headcount_base::Name;
@@ -21,15 +21,15 @@ const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
 #[derive(Default)]
 pub struct PendingRequests {
     pub requests: Vec<(Name, Request)>,
-    replies: Vec<Awaited>,
+    replies: Vec<PendingReply>,
     /// The last of the requests, if they are those of MLIMIT.
     reservations: Option<Reservations>,
 }
 
-enum Awaited {
+enum PendingReply {
     /// The reply depends on the outcomes of the next `count` requests. `silent` is set if CLIENT
     /// REPLY has turned the reply off. `refusal_at` is as [`refusal_at`] returns it.
-    Outcomes { count: usize, shape: Shape, silent: bool, refusal_at: Option<usize> },
+    Outcomes { count: usize, shape: ReplyShape, silent: bool, refusal_at: Option<usize> },
     /// The reply is already complete.
     Said(Vec<u8>),
 }
@@ -38,7 +38,7 @@ impl PendingRequests {
     /// Adds a complete reply between those that are still awaited.
     pub fn say(&mut self, reply: Vec<u8>) {
         if !reply.is_empty() {
-            self.replies.push(Awaited::Said(reply));
+            self.replies.push(PendingReply::Said(reply));
         }
     }
 
@@ -66,9 +66,14 @@ impl PendingRequests {
 
     fn ask(&mut self, asked: LinearizableCommand, silent: bool) {
         let LinearizableCommand { operations, shape, token } = asked;
-        self.reservations = (shape == Shape::Limits).then(|| Reservations(operations.clone()));
+        self.reservations = (shape == ReplyShape::Limits).then(|| Reservations(operations.clone()));
         let refusal_at = operations.iter().find_map(|(_, operation)| refusal_at(operation));
-        self.replies.push(Awaited::Outcomes { count: operations.len(), shape, silent, refusal_at });
+        self.replies.push(PendingReply::Outcomes {
+            count: operations.len(),
+            shape,
+            silent,
+            refusal_at,
+        });
         let requests = operations.into_iter();
         self.requests.extend(
             requests.map(|(key, operation)| (key, Request { operation, token: token.clone() })),
@@ -86,8 +91,8 @@ impl PendingRequests {
         let mut outcomes = outcomes.iter().cloned();
         for awaited in self.replies {
             match awaited {
-                Awaited::Said(said) => reply.written(&said),
-                Awaited::Outcomes { count, shape, silent, refusal_at } => {
+                PendingReply::Said(said) => reply.written(&said),
+                PendingReply::Outcomes { count, shape, silent, refusal_at } => {
                     let next = || outcomes.next().unwrap_or(Outcome::NoQuorum);
                     let mine: Vec<Outcome> = std::iter::repeat_with(next).take(count).collect();
                     if let Some(is_allowed) = refusal_at.and_then(|at| is_allowed(&mine, at)) {
@@ -163,7 +168,7 @@ pub fn refusal(
 /// deadlines are added. `silent` is set if CLIENT REPLY has turned the reply off.
 pub fn ask(
     session: &mut Session,
-    entry: &Entry,
+    entry: &CommandEntry,
     args: Args<'_>,
     now_ms: u64,
     silent: bool,

@@ -1,6 +1,6 @@
 //! The queue of a transaction: requests between MULTI and EXEC, copied into one buffer.
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::table::{Flags, Needs, Reach, Route};
 use crate::{Args, ResolvedRequest};
 use headcount_base::number::parse_i64;
@@ -29,7 +29,7 @@ pub struct Queue {
 /// A queued request.
 #[derive(Clone, Copy)]
 pub struct Queued {
-    pub entry: &'static Entry,
+    pub entry: &'static CommandEntry,
     /// The hash of the request's only key.
     pub hash: Option<u64>,
     /// The number of entries of `databases` in which the request may run.
@@ -155,7 +155,7 @@ impl Queue {
 
     /// Returns the flags that apply to a request after MULTI. EXEC combines the flags of its
     /// commands. Every queued command counts as using memory, because it is stored.
-    pub fn flags_of(&self, entry: &Entry) -> Flags {
+    pub fn flags_of(&self, entry: &CommandEntry) -> Flags {
         let flags = entry.command.flags;
         if !entry.is_exec() {
             let ends = flags.has(Flags::ENDS_TRANSACTION);

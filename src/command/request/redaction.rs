@@ -1,12 +1,12 @@
 //! Hides passwords in requests that MONITOR and SLOWLOG show.
 
 use crate::Args;
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 
 const REDACTED: &[u8] = b"(redacted)";
 
 /// Returns the words of a request as they may be shown, with `(redacted)` in place of passwords.
-pub fn shown<'a>(entry: &Entry, args: Args<'a>) -> Vec<&'a [u8]> {
+pub fn shown<'a>(entry: &CommandEntry, args: Args<'a>) -> Vec<&'a [u8]> {
     let mut shown: Vec<&[u8]> = args.iter().collect();
     if let Some(redact) = entry.command.redact {
         redact(&mut shown);

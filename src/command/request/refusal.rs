@@ -1,7 +1,7 @@
 //! Looks up a request's command, and refuses requests that cannot run.
 
 use crate::Args;
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use headcount_config::Config;
 use headcount_node::{Disk, Node};
 
@@ -31,8 +31,8 @@ pub enum Refusal {
 /// Returns the refusal, and the command if it exists.
 pub fn resolve(
     args: Args<'_>,
-    last: Option<&'static Entry>,
-) -> Result<&'static Entry, (Option<&'static Entry>, Refusal)> {
+    last: Option<&'static CommandEntry>,
+) -> Result<&'static CommandEntry, (Option<&'static CommandEntry>, Refusal)> {
     let name = args.get(0).unwrap_or_default();
     let entry = match last {
         Some(last) if is_named(last, name) => last,
@@ -69,11 +69,14 @@ pub fn misconf(disk: &Disk, config: &Config) -> Option<String> {
 }
 
 /// Whether `name` alone identifies `entry`.
-fn is_named(entry: &Entry, name: &[u8]) -> bool {
+fn is_named(entry: &CommandEntry, name: &[u8]) -> bool {
     entry.has_own_name() && entry.called.as_bytes().eq_ignore_ascii_case(name)
 }
 
-fn find(name: &[u8], args: Args<'_>) -> Result<&'static Entry, (Option<&'static Entry>, Refusal)> {
+fn find(
+    name: &[u8],
+    args: Args<'_>,
+) -> Result<&'static CommandEntry, (Option<&'static CommandEntry>, Refusal)> {
     let Some(entry) = registry::find(name) else {
         return Err((None, unknown_command(name, args)));
     };

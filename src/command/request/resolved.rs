@@ -2,13 +2,13 @@
 //! passed this: permissions, locks, linearizable keys, tracking and HOTKEYS.
 
 use crate::Args;
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::request::key_positions::{KeyArguments, find_keys};
 use headcount_store::KeyRef;
 
 /// A request and its command.
 pub struct ResolvedRequest<'a> {
-    pub entry: &'static Entry,
+    pub entry: &'static CommandEntry,
     pub args: Args<'a>,
     pub key_arguments: KeyArguments,
     /// The hash of the request's only key, if it is known.
@@ -17,13 +17,13 @@ pub struct ResolvedRequest<'a> {
 
 impl<'a> ResolvedRequest<'a> {
     /// Finds the keys of a request for the command of `entry`.
-    pub fn new(entry: &'static Entry, args: Args<'a>) -> ResolvedRequest<'a> {
+    pub fn new(entry: &'static CommandEntry, args: Args<'a>) -> ResolvedRequest<'a> {
         ResolvedRequest::with_hash(entry, args, None)
     }
 
     /// Like [`ResolvedRequest::new`], with the hash of the only key, if there is one.
     pub fn with_hash(
-        entry: &'static Entry,
+        entry: &'static CommandEntry,
         args: Args<'a>,
         hash: Option<u64>,
     ) -> ResolvedRequest<'a> {

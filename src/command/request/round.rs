@@ -4,7 +4,7 @@
 //! place among the replies of those. The connection then sends one part to each group, and merges
 //! the replies into their places.
 
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use crate::request::merge::Merge;
 use crate::request::queue::Queue;
 use crate::table::Flags;
@@ -107,7 +107,7 @@ pub enum Last {
 
 /// One request of a round.
 pub struct Forwarded {
-    pub entry: &'static Entry,
+    pub entry: &'static CommandEntry,
     /// How many bytes of the batch's own replies precede the reply.
     pub position: usize,
     /// Whether CLIENT REPLY suppresses the reply.
@@ -181,7 +181,7 @@ impl Part {
     }
 
     /// Adds the commands of a transaction that are executed where its keys are, as one piece.
-    pub fn push_transaction(&mut self, queue: &Queue, exec: &Entry) {
+    pub fn push_transaction(&mut self, queue: &Queue, exec: &CommandEntry) {
         let (mut commands, mut writes) = (2, false);
         self.write([MULTI.as_bytes()].into_iter());
         for request in queue.requests().iter().filter(|request| request.goes_with_keys()) {
@@ -219,6 +219,6 @@ impl Part {
 }
 
 /// Whether a command may change data.
-pub fn may_write(entry: &Entry) -> bool {
+pub fn may_write(entry: &CommandEntry) -> bool {
     entry.command.flags.has(Flags::WRITE) || entry.command.flags.has(Flags::MAY_WRITE)
 }

@@ -1,13 +1,13 @@
 //! Requests to the script thread, and its results.
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::{Args, Drains, Session};
 use headcount_node::Node;
 use headcount_resp::{Protocol, Words};
 
 /// An EVAL or similar request that is detached from its connection.
 pub struct ScriptRequest {
-    pub entry: &'static Entry,
+    pub entry: &'static CommandEntry,
     /// A copy of the connection's session.
     pub session: Session,
     words: Words,
@@ -16,7 +16,7 @@ pub struct ScriptRequest {
 impl ScriptRequest {
     pub fn new(
         node: &Node,
-        entry: &'static Entry,
+        entry: &'static CommandEntry,
         session: &Session,
         args: Args<'_>,
     ) -> ScriptRequest {

@@ -4,7 +4,7 @@ use super::BASE;
 use super::libraries::{delete, libraries, load, look_at_functions, names, read, replace};
 use super::manage::{is_mode, kill_one};
 use crate::table::help;
-use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{Call, CommandError, busy_with, subcommand_refused};
 use headcount_base::glob;
 use headcount_node::scripts::Kind;
@@ -69,7 +69,7 @@ const FLUSH: Command = Command {
     ..ROW
 };
 
-const HELP: Command = Command { since: "7.0.0", group: Group::Scripting, ..help::HELP };
+const HELP: Command = Command { since: "7.0.0", group: CommandGroup::Scripting, ..help::HELP };
 
 const KILL: Command = Command {
     name: "kill",

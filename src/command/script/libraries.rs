@@ -7,7 +7,7 @@
 use crate::shared::lua::{log, with_engine};
 use crate::{Call, CommandError};
 use headcount_node::Node;
-use headcount_node::scripts::Known;
+use headcount_node::scripts::LoadedLibraries;
 use headcount_script::{Failure, Libraries, Library, LoadedLibrary};
 use headcount_store::{Deadline, FUNCTIONS, KeyRef, Keys, Mode, Scope};
 use std::sync::Arc;
@@ -43,15 +43,15 @@ pub fn libraries(node: &Node, keys: &mut Keys<'_>) -> Result<Arc<Libraries>, Com
     // These lookups are internal and must not count in the keyspace statistics.
     let _ = keys.take_lookups();
     let libraries = Arc::new(libraries);
-    node.scripts.set_libraries(Known { version, libraries: libraries.clone() });
+    node.scripts.set_libraries(LoadedLibraries { version, libraries: libraries.clone() });
     if !known.libraries.is_empty() {
-        forget_others(node, &libraries);
+        unload_others(node, &libraries);
     }
     Ok(libraries)
 }
 
 /// Removes deleted and replaced libraries from this thread's Lua state.
-fn forget_others(node: &Node, libraries: &Libraries) {
+fn unload_others(node: &Node, libraries: &Libraries) {
     // An error means that there is no Lua state, and so nothing to remove.
     let _ = with_engine(node, |engine| {
         engine.keep_libraries(|name, digest| libraries.has(name, digest));
@@ -109,7 +109,7 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
         note_change(call);
     }
     let version = Some(call.node.keyspace.functions_version());
-    call.node.scripts.set_libraries(Known { version, libraries: Arc::new(after) });
+    call.node.scripts.set_libraries(LoadedLibraries { version, libraries: Arc::new(after) });
 }
 
 /// Deletes a library and returns whether it existed.

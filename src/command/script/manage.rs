@@ -4,7 +4,7 @@ use super::BASE;
 use super::eval::known;
 use crate::shared::lua::{digest, load};
 use crate::table::help;
-use crate::table::{Command, Flags, Group, Needs, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{Call, CommandError, busy};
 use headcount_node::NotKilled;
 use headcount_node::scripts::Kind;
@@ -63,7 +63,7 @@ const FLUSH: Command = Command {
     ..ROW
 };
 
-const HELP: Command = Command { since: "5.0.0", group: Group::Scripting, ..help::HELP };
+const HELP: Command = Command { since: "5.0.0", group: CommandGroup::Scripting, ..help::HELP };
 
 const KILL: Command = Command {
     name: "kill",

@@ -6,7 +6,7 @@ mod function;
 mod libraries;
 mod manage;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Reach, Route, ScriptName};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Reach, Route, ScriptName};
 use function::FUNCTION;
 pub use libraries::look_at_functions;
 use manage::SCRIPT;
@@ -25,11 +25,11 @@ const BASE: Command = Command {
     arity: -3,
     flags: FLAGS.or(Flags::MAY_WRITE),
     keys: &[KeySpec {
-        place: Place::Counted { at: 2, step: 1 },
+        place: KeyPositions::Counted { at: 2, step: 1 },
         access: &["RW", "access", "update"],
     }],
     reach: Reach::Script,
-    group: Group::Scripting,
+    group: CommandGroup::Scripting,
     since: "2.6.0",
     complexity: "That of the script",
     ..Command::routed(Route::ByKey)
@@ -55,7 +55,7 @@ const EVALSHA: Command = Command {
 
 const READ_ONLY: Command = Command {
     flags: FLAGS.or(Flags::READONLY),
-    keys: &[KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RO", "access"] }],
+    keys: &[KeySpec { place: KeyPositions::Counted { at: 2, step: 1 }, access: &["RO", "access"] }],
     since: "7.0.0",
     ..BASE
 };

@@ -18,7 +18,7 @@ mod slowlog;
 
 pub use shutdown::SHUTDOWN_REFUSED;
 
-use super::table::{Command, Flags, Group, Route};
+use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
 use headcount_node::clock;
 
@@ -46,7 +46,8 @@ pub const ROWS: &[Command] = &[
 ];
 
 /// Defaults for the rows of this family.
-const BASE: Command = Command { arity: -2, group: Group::Server, ..Command::routed(Route::Local) };
+const BASE: Command =
+    Command { arity: -2, group: CommandGroup::Server, ..Command::routed(Route::Local) };
 
 /// Flags of the commands that work in every state of the server.
 const ALWAYS: Flags = Flags::LOADING.or(Flags::STALE);
@@ -54,7 +55,7 @@ const ALWAYS: Flags = Flags::LOADING.or(Flags::STALE);
 const ADMINISTRATION: Flags = ALWAYS.or(Flags::ADMIN).or(Flags::NOSCRIPT);
 
 /// Defaults for the HELP subcommands.
-const HELP: Command = Command { group: Group::Server, ..super::table::help::HELP };
+const HELP: Command = Command { group: CommandGroup::Server, ..super::table::help::HELP };
 
 const TIME: Command = Command {
     name: "time",

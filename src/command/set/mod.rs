@@ -12,17 +12,17 @@ mod saddex;
 mod scan;
 
 use super::Call;
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
 const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
 const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
 const GROW_FAST: Flags = GROW.or(Flags::FAST);
 
-const FIRST: Place = Place::Range { first: 1, last: 1, step: 1 };
-const SECOND: Place = Place::Range { first: 2, last: 2, step: 1 };
-const FROM_FIRST: Place = Place::Range { first: 1, last: -1, step: 1 };
-const FROM_SECOND: Place = Place::Range { first: 2, last: -1, step: 1 };
+const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
+const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
+const FROM_FIRST: KeyPositions = KeyPositions::Range { first: 1, last: -1, step: 1 };
+const FROM_SECOND: KeyPositions = KeyPositions::Range { first: 2, last: -1, step: 1 };
 
 /// Key access of commands that return metadata of the set but none of its content.
 const LOOKS: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RO"] }];
@@ -37,7 +37,7 @@ const MOVES: &[KeySpec] = &[
 ];
 const READS_ALL: &[KeySpec] = &[KeySpec { place: FROM_FIRST, access: &["RO", "access"] }];
 const READS_COUNTED: &[KeySpec] =
-    &[KeySpec { place: Place::Counted { at: 1, step: 1 }, access: &["RO", "access"] }];
+    &[KeySpec { place: KeyPositions::Counted { at: 1, step: 1 }, access: &["RO", "access"] }];
 const STORES: &[KeySpec] = &[
     KeySpec { place: FIRST, access: &["OW", "update"] },
     KeySpec { place: FROM_SECOND, access: &["RO", "access"] },
@@ -49,7 +49,7 @@ const STORES_RW: &[KeySpec] = &[
     KeySpec { place: FROM_SECOND, access: &["RO", "access"] },
 ];
 
-const BASE: Command = Command { group: Group::Set, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::Set, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

@@ -16,7 +16,7 @@ use headcount_replication::{ClientAddress, PeerStatus, Service, Status};
 
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Member<'s> {
+pub struct ClusterMember<'s> {
     pub node: u32,
     pub clients: &'s ClientAddress,
     pub state: MemberState,
@@ -31,7 +31,7 @@ pub enum MemberState {
     Failed,
 }
 
-impl Member<'_> {
+impl ClusterMember<'_> {
     pub fn is_online(&self) -> bool {
         matches!(self.state, MemberState::Online(_))
     }
@@ -39,20 +39,20 @@ impl Member<'_> {
 
 /// A group of nodes, and the keys that it has.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Shard<'s> {
+pub struct ClusterShard<'s> {
     pub group: &'s str,
     /// The primary, then its replicas.
-    pub members: Vec<Member<'s>>,
+    pub members: Vec<ClusterMember<'s>>,
     /// The first and the last slot of each range.
     pub slots: Vec<(u16, u16)>,
 }
 
 /// Returns all groups, as [`Status::groups`] orders them.
-pub fn shards(status: &Status, uses_tls: bool) -> Vec<Shard<'_>> {
+pub fn shards(status: &Status, uses_tls: bool) -> Vec<ClusterShard<'_>> {
     status
         .groups()
         .into_iter()
-        .map(|group| Shard {
+        .map(|group| ClusterShard {
             group: group.name,
             members: members(status, uses_tls, group.name),
             slots: group.ranges,
@@ -63,13 +63,13 @@ pub fn shards(status: &Status, uses_tls: bool) -> Vec<Shard<'_>> {
 /// Returns the nodes of a group that have a port for clients with TLS, or for those without: the
 /// primary, then its replicas ordered by id. If no node of this node's group is online, this one is
 /// shown as the primary, because client libraries treat a cluster without a primary as an error.
-pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<Member<'s>> {
+pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<ClusterMember<'s>> {
     let myself =
-        Member { node: status.node, clients: &status.clients, state: state(status.service) };
+        ClusterMember { node: status.node, clients: &status.clients, state: state(status.service) };
     let is_shown = |peer: &&PeerStatus| peer.group == group && peer.clients.port_for(uses_tls) != 0;
     let known = status.peers.iter().filter(is_shown).map(of_peer);
     let myself = (status.group == group).then_some(myself);
-    let mut members: Vec<Member<'_>> = known.chain(myself).collect();
+    let mut members: Vec<ClusterMember<'_>> = known.chain(myself).collect();
     let oldest = members.iter().filter_map(|member| match member.state {
         MemberState::Online(since_ms) => Some((since_ms, member.node)),
         MemberState::Loading | MemberState::Failed => None,
@@ -115,8 +115,8 @@ pub fn address_of(status: &Status, group: &str) -> Option<String> {
     online.min().map(|(.., address)| address.clone())
 }
 
-pub fn of_peer(peer: &PeerStatus) -> Member<'_> {
-    Member {
+pub fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
+    ClusterMember {
         node: peer.node,
         clients: &peer.clients,
         state: if peer.is_reached() { state(peer.service) } else { MemberState::Failed },
@@ -167,7 +167,7 @@ pub mod tests {
 
     /// Returns the ids of all members, with a question mark behind those that are offline.
     fn shown(status: &Status) -> String {
-        let name = |member: &Member<'_>| match member.is_online() {
+        let name = |member: &ClusterMember<'_>| match member.is_online() {
             true => member.node.to_string(),
             false => format!("{}?", member.node),
         };

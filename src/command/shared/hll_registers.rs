@@ -30,12 +30,12 @@ pub fn raise(
 ) -> Result<bool, CommandError> {
     match call.keys.replicates_cells() {
         true => raise_cells(call, key, raised),
-        false => raise_text(call, key, raised),
+        false => raise_string(call, key, raised),
     }
 }
 
 /// Raises registers of a string in place.
-fn raise_text(
+fn raise_string(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
     mut raised: Vec<(u16, u8)>,
@@ -74,7 +74,7 @@ fn raise_cells(
     let known = match ranks(call, key) {
         // SETRANGE has damaged the value. As in Redis, adding works until it reaches the damaged
         // part.
-        Err(error) if error == CORRUPTED => return raise_text(call, key, raised),
+        Err(error) if error == CORRUPTED => return raise_string(call, key, raised),
         known => known?,
     };
     if let Some((ranks, _)) = &known {

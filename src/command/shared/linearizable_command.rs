@@ -39,14 +39,14 @@ pub type Translated = Result<LinearizableCommand, CommandError>;
 /// The operations of a command, one per key, and how to combine their replies.
 pub struct LinearizableCommand {
     pub operations: Vec<(Name, Operation)>,
-    pub shape: Shape,
+    pub shape: ReplyShape,
     /// The idempotency token, if ONCE runs the command.
     pub token: Option<Token>,
 }
 
 /// How a command's reply is derived from those of its operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum ReplyShape {
     /// The reply of the only operation, unchanged.
     Plain,
     /// 1 for `OK` and 0 for nil, as SETNX replies.
@@ -72,20 +72,20 @@ pub enum Shape {
 
 impl LinearizableCommand {
     /// A command with a single key.
-    pub fn one(args: Args<'_>, operation: Operation, shape: Shape) -> LinearizableCommand {
+    pub fn one(args: Args<'_>, operation: Operation, shape: ReplyShape) -> LinearizableCommand {
         let operations = vec![(Name::from_slice(&args[1]), operation)];
         LinearizableCommand { operations, shape, token: None }
     }
 
     /// A command whose arguments are all keys, with the same operation on each.
-    pub fn each(args: Args<'_>, operation: &Operation, shape: Shape) -> LinearizableCommand {
+    pub fn each(args: Args<'_>, operation: &Operation, shape: ReplyShape) -> LinearizableCommand {
         let keys = args.iter().skip(1);
         let operations = keys.map(|key| (Name::from_slice(key), operation.clone())).collect();
         LinearizableCommand { operations, shape, token: None }
     }
 }
 
-impl Shape {
+impl ReplyShape {
     /// Writes the reply. If it is an error, returns its text.
     pub fn write(self, outcomes: &[Outcome], reply: &mut ReplyWriter<'_>) -> Option<String> {
         let error = outcomes.iter().find_map(error_of);
@@ -98,13 +98,13 @@ impl Shape {
             _ => None,
         });
         match self {
-            Shape::AllOk => reply.ok(),
-            Shape::Sum => reply.integer(done.map(integer).sum()),
-            Shape::Array => {
+            ReplyShape::AllOk => reply.ok(),
+            ReplyShape::Sum => reply.integer(done.map(integer).sum()),
+            ReplyShape::Array => {
                 reply.array(outcomes.len());
                 done.for_each(|it| plain(it, reply));
             }
-            Shape::Limits => {
+            ReplyShape::Limits => {
                 reply.array(outcomes.len());
                 done.for_each(|it| write_integers(integers(it).take(LIMIT_NUMBERS), reply));
             }
@@ -119,18 +119,18 @@ impl Shape {
 
     fn one(self, done: &Reply, reply: &mut ReplyWriter<'_>) {
         match self {
-            Shape::Flag => reply.integer((*done == Reply::Ok).into()),
-            Shape::Type if integer(done) == 1 => reply.simple("string"),
-            Shape::Type => reply.simple("none"),
-            Shape::Digest => match done {
+            ReplyShape::Flag => reply.integer((*done == Reply::Ok).into()),
+            ReplyShape::Type if integer(done) == 1 => reply.simple("string"),
+            ReplyShape::Type => reply.simple("none"),
+            ReplyShape::Digest => match done {
                 Reply::Text(text) => reply.bulk(digest(text).as_bytes()),
                 other => plain(other, reply),
             },
-            Shape::Time(unit) => {
+            ReplyShape::Time(unit) => {
                 let left_ms = integer(done);
                 reply.integer(u64::try_from(left_ms).map_or(left_ms, |ms| unit.of_ms(ms)));
             }
-            Shape::Integers => write_integers(integers(done), reply),
+            ReplyShape::Integers => write_integers(integers(done), reply),
             _ => plain(done, reply),
         }
     }

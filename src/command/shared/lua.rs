@@ -1,6 +1,6 @@
 //! The Lua state of each thread, and the classification of scripts before they run.
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::shared::script_lookup::{find_by_body, find_by_digest};
 use crate::table::{Flags, ScriptName};
 use crate::{Args, CommandError};
@@ -68,7 +68,7 @@ fn new_state(node: &Node) -> Result<Box<ThreadState>, Failure> {
 /// Whether a request's script is known to be brief, so that the serving thread may run it.
 /// Functions are never brief, because their libraries keep state in Lua variables, which exist only
 /// on the script thread.
-pub fn is_brief(scripts: &Scripts, entry: &Entry, args: Args<'_>) -> bool {
+pub fn is_brief(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
     let is_long = || args.get(1).is_some_and(|word| word.len() > BRIEF_MAX_BYTES);
     if entry.command.script == Some(ScriptName::Text) && is_long() {
         return false;
@@ -77,7 +77,7 @@ pub fn is_brief(scripts: &Scripts, entry: &Entry, args: Args<'_>) -> bool {
 }
 
 /// Whether a request may write, so that CLIENT PAUSE WRITE blocks it.
-pub fn may_write(scripts: &Scripts, entry: &Entry, args: Args<'_>) -> bool {
+pub fn may_write(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
     let flags = entry.command.flags;
     if entry.command.script.is_none() || !flags.has(Flags::MAY_WRITE) {
         return flags.has(Flags::WRITE) || flags.has(Flags::MAY_WRITE);
@@ -114,7 +114,7 @@ pub fn script_to_forward(node: &Node, name: ScriptName, word: &[u8]) -> Option<A
 }
 
 /// Returns the script of a request, or `None` if it is unknown or invalid, or a function.
-fn script_of(scripts: &Scripts, entry: &Entry, args: Args<'_>) -> Option<Arc<Script>> {
+fn script_of(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> Option<Arc<Script>> {
     let word = args.get(1)?;
     match entry.command.script? {
         ScriptName::Text => {

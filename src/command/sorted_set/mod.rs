@@ -13,7 +13,7 @@ mod remove;
 mod reply;
 mod scan;
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 use headcount_store::Edge;
 
 const READ: Flags = Flags::READONLY;
@@ -27,8 +27,8 @@ const GROW_MOVABLE: Flags = GROW.or(Flags::MOVABLEKEYS);
 
 const BLOCKING_POP: Flags = WRITE_FAST.or(Flags::BLOCKING);
 
-const SECOND: Place = Place::Range { first: 2, last: 2, step: 1 };
-const COUNTED: Place = Place::Counted { at: 1, step: 1 };
+const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
+const COUNTED: KeyPositions = KeyPositions::Counted { at: 1, step: 1 };
 
 /// Key access of commands that return metadata of the set but none of its content.
 const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
@@ -39,20 +39,22 @@ const REMOVES: &[KeySpec] = &[KeySpec::first(&["RW", "delete"])];
 const POPS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "delete"])];
 const POPS_COUNTED: &[KeySpec] = &[KeySpec { place: COUNTED, access: &["RW", "access", "delete"] }];
 const POPS_ALL: &[KeySpec] = &[KeySpec {
-    place: Place::Range { first: 1, last: -2, step: 1 },
+    place: KeyPositions::Range { first: 1, last: -2, step: 1 },
     access: &["RW", "access", "delete"],
 }];
-const POPS_COUNTED_SECOND: &[KeySpec] =
-    &[KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RW", "access", "delete"] }];
+const POPS_COUNTED_SECOND: &[KeySpec] = &[KeySpec {
+    place: KeyPositions::Counted { at: 2, step: 1 },
+    access: &["RW", "access", "delete"],
+}];
 const READS_COUNTED: &[KeySpec] = &[KeySpec { place: COUNTED, access: &["RO", "access"] }];
 const STORES: &[KeySpec] =
     &[KeySpec::first(&["OW", "update"]), KeySpec { place: SECOND, access: &["RO", "access"] }];
 const STORES_COUNTED: &[KeySpec] = &[
     KeySpec::first(&["OW", "update"]),
-    KeySpec { place: Place::Counted { at: 2, step: 1 }, access: &["RO", "access"] },
+    KeySpec { place: KeyPositions::Counted { at: 2, step: 1 }, access: &["RO", "access"] },
 ];
 
-const BASE: Command = Command { group: Group::SortedSet, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::SortedSet, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

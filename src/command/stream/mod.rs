@@ -17,9 +17,9 @@ mod tokens;
 mod trim;
 mod xread;
 
-pub use xread::{has_news, serve};
+pub use xread::{has_new_entries, serve};
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Route, help};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, help};
 use super::{Call, CommandError};
 use crate::shared::known_types;
 use headcount_store::{EventClasses, KeyRef, Kind};
@@ -30,7 +30,7 @@ const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
 const GROW_FAST: Flags = GROW.or(Flags::FAST);
 const WAIT: Flags = Flags::BLOCKING.or(Flags::MOVABLEKEYS);
 
-const SECOND: Place = Place::Range { first: 2, last: 2, step: 1 };
+const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
 
 /// Key access of XLEN, which returns none of the content.
 const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
@@ -43,8 +43,8 @@ const UPDATES_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "u
 const INSERTS_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "insert"] }];
 const DELETES_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "delete"] }];
 
-const BASE: Command = Command { group: Group::Stream, ..Command::routed(Route::ByKey) };
-const HELP: Command = Command { since: "5.0.0", group: Group::Stream, ..help::HELP };
+const BASE: Command = Command { group: CommandGroup::Stream, ..Command::routed(Route::ByKey) };
+const HELP: Command = Command { since: "5.0.0", group: CommandGroup::Stream, ..help::HELP };
 
 const RANDOM: &[&str] = &["nondeterministic_output"];
 
@@ -112,7 +112,7 @@ pub const ROWS: &[Command] = &[
         name: "xread",
         arity: -4,
         flags: READ.or(WAIT),
-        keys: &[KeySpec { place: Place::Streams { first: 1 }, access: &["RO", "access"] }],
+        keys: &[KeySpec { place: KeyPositions::Streams { first: 1 }, access: &["RO", "access"] }],
         since: "5.0.0",
         summary: "Reads the entries after an ID from each of several streams, and can wait for new \
                   ones.",
@@ -125,7 +125,7 @@ pub const ROWS: &[Command] = &[
         name: "xreadgroup",
         arity: -7,
         flags: Flags::WRITE.or(WAIT),
-        keys: &[KeySpec { place: Place::Streams { first: 4 }, access: &["RO", "access"] }],
+        keys: &[KeySpec { place: KeyPositions::Streams { first: 4 }, access: &["RO", "access"] }],
         since: "5.0.0",
         summary: "Delivers a group's next entries to a consumer, or repeats its pending ones, and \
                   can wait for new ones.",

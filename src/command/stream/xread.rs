@@ -92,11 +92,11 @@ pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), Comma
         call.reply.raw(&found);
         return Ok(());
     }
-    wait_for_news(call, options, &starts)
+    wait_for_entries(call, options, &starts)
 }
 
 /// Blocks the client if it asked for that.
-fn wait_for_news(
+fn wait_for_entries(
     call: &mut Call<'_, '_>,
     options: Options<'_>,
     starts: &[Start],
@@ -156,7 +156,12 @@ fn read(
 }
 
 /// Whether a blocked client can be served from a key, if only with an error.
-pub fn has_news(keys: &Keys<'_>, key: KeyRef<'_>, read: &BlockedRead, waiter: &Waiter) -> bool {
+pub fn has_new_entries(
+    keys: &Keys<'_>,
+    key: KeyRef<'_>,
+    read: &BlockedRead,
+    waiter: &Waiter,
+) -> bool {
     let Ok(Some(stream)) = keys.stream(key) else { return read.reader.is_some() };
     let Some(reader) = &read.reader else {
         return stream.all().entries_after(seen_of(read, key)).next().is_some();

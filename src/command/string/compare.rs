@@ -3,7 +3,7 @@
 
 use super::condition::{Condition, owned};
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, Translated,
+    LinearizableCommand, LinearizableRequest, ReplyShape, Translated,
 };
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
@@ -75,7 +75,7 @@ fn comparison(args: Args<'_>) -> Result<Comparison<&[u8]>, CommandError> {
 
 pub(super) fn linearizable_delifeq(request: &LinearizableRequest<'_>) -> Translated {
     let operation = Operation::DelIf(owned(equal_to(request.args))?);
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Plain))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Plain))
 }
 
 pub(super) fn linearizable_delex(request: &LinearizableRequest<'_>) -> Translated {
@@ -84,9 +84,9 @@ pub(super) fn linearizable_delex(request: &LinearizableRequest<'_>) -> Translate
         4 => Operation::DelIf(owned(comparison(request.args)?)?),
         _ => return Err(CommandError::arity("delex")),
     };
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Plain))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Plain))
 }
 
 pub(super) fn linearizable_digest(request: &LinearizableRequest<'_>) -> Translated {
-    Ok(LinearizableCommand::one(request.args, Operation::Get, Shape::Digest))
+    Ok(LinearizableCommand::one(request.args, Operation::Get, ReplyShape::Digest))
 }

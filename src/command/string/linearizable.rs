@@ -3,7 +3,7 @@
 use super::counter::DECREMENT_OVERFLOW;
 use super::set::SetOptions;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, Translated, deadline, value,
+    LinearizableCommand, LinearizableRequest, ReplyShape, Translated, deadline, value,
 };
 use crate::{Args, CommandError};
 use headcount_base::Name;
@@ -57,7 +57,7 @@ pub fn set(request: &LinearizableRequest<'_>) -> Translated {
 
 pub fn setnx(request: &LinearizableRequest<'_>) -> Translated {
     let operation = write(&request.args[2], SetIf::Missing, false);
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Flag))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Flag))
 }
 
 pub fn getset(request: &LinearizableRequest<'_>) -> Translated {
@@ -65,7 +65,7 @@ pub fn getset(request: &LinearizableRequest<'_>) -> Translated {
 }
 
 pub fn mget(request: &LinearizableRequest<'_>) -> Translated {
-    Ok(LinearizableCommand::each(request.args, &Operation::Get, Shape::Array))
+    Ok(LinearizableCommand::each(request.args, &Operation::Get, ReplyShape::Array))
 }
 
 /// Translates MSET. Each key is written separately, so another client can see some of the keys
@@ -81,12 +81,12 @@ pub fn mset(request: &LinearizableRequest<'_>) -> Translated {
         .zip(values)
         .map(|(key, text)| (Name::from_slice(key), write(text, SetIf::Always, false)));
     let operations = operations.collect();
-    Ok(LinearizableCommand { operations, shape: Shape::AllOk, token: None })
+    Ok(LinearizableCommand { operations, shape: ReplyShape::AllOk, token: None })
 }
 
 /// Translates a command with one key, whose reply is that of the operation.
 fn plain(request: &LinearizableRequest<'_>, operation: Operation) -> Translated {
-    Ok(LinearizableCommand::one(request.args, operation, Shape::Plain))
+    Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Plain))
 }
 
 fn write(text: &[u8], condition: SetIf, returns_old: bool) -> Operation {

@@ -15,7 +15,7 @@ mod size_limit;
 mod value;
 
 use super::shared::time_unit::TimeOption;
-use super::table::{Command, Flags, Group, KeySpec, Place, Route, Split};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, Split};
 
 const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
 const READ_TWO: &[KeySpec] = &[over(1, 2, &["RO", "access"])];
@@ -33,16 +33,16 @@ const INSERTED_PAIRS: &[KeySpec] = &[over(2, -1, &["OW", "insert"])];
 const OVERWRITTEN: &[KeySpec] = &[KeySpec::first(&["OW", "update"])];
 const OVERWRITTEN_PAIRS: &[KeySpec] = &[over(2, -1, &["OW", "update"])];
 const OVERWRITTEN_COUNTED: &[KeySpec] =
-    &[KeySpec { place: Place::Counted { at: 1, step: 2 }, access: &["OW", "update"] }];
+    &[KeySpec { place: KeyPositions::Counted { at: 1, step: 2 }, access: &["OW", "update"] }];
 
 /// Describes keys at every `step`th argument, from the first one to `last`.
 const fn over(step: i16, last: i16, access: &'static [&'static str]) -> KeySpec {
-    KeySpec { place: Place::Range { first: 1, last, step }, access }
+    KeySpec { place: KeyPositions::Range { first: 1, last, step }, access }
 }
 
 const SUBSTRING_COST: &str = "O(N) for N bytes in the reply";
 
-const BASE: Command = Command { group: Group::String, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::String, ..Command::routed(Route::ByKey) };
 
 pub const ROWS: &[Command] = &[
     Command {

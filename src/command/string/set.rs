@@ -2,7 +2,7 @@
 
 use super::condition::Condition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
-use super::value::reply_text;
+use super::value::reply_string;
 use crate::shared::time_unit::TimeOption;
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
@@ -70,7 +70,7 @@ pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let deadline = options.expiry.deadline("set", call.now_ms())?;
     let key = call.key(1);
     if options.get {
-        reply_text(call, key)?;
+        reply_string(call, key)?;
         call.keys.notify_missed(true);
     }
     let holds = options.condition.holds(call.keys, key)?;

@@ -9,7 +9,7 @@ use headcount_store::{Deadline, EventClasses, KeyRef};
 ///
 /// # Errors
 /// The key has another type. Nothing has been written to the reply then.
-pub(super) fn reply_text(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
+pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
     let text = call.keys.text(key)?;
     match &text {
         Some(text) => call.reply.bulk(text),
@@ -19,7 +19,7 @@ pub(super) fn reply_text(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, C
 }
 
 pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    reply_text(call, call.key(1))?;
+    reply_string(call, call.key(1))?;
     Ok(())
 }
 
@@ -31,7 +31,7 @@ pub(super) fn strlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 pub(super) fn getdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    if reply_text(call, key)? {
+    if reply_string(call, key)? {
         let was_there = call.keys.delete(key);
         call.keys.notify_deleted(was_there, key);
     }
@@ -41,7 +41,7 @@ pub(super) fn getdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 pub(super) fn getset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    reply_text(call, key)?;
+    reply_string(call, key)?;
     call.keys.notify_missed(true);
     call.keys.set_text(key, &call.args[2], Deadline::Clear);
     call.keys.notify(EventClasses::STRING, "set", key);
@@ -56,7 +56,7 @@ pub(super) fn getex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     while let Some(word) = words.next() {
         expiry.take(word, &mut words)?;
     }
-    if !reply_text(call, key)? {
+    if !reply_string(call, key)? {
         call.keys.notify_missed(true);
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! The ACL categories of each command. Most follow from the command's table row.
 
-use crate::registry::{self, Entry};
-use crate::table::{Flags, Group, Reach};
+use crate::registry::{self, CommandEntry};
+use crate::table::{CommandGroup, Flags, Reach};
 
 /// Every category, in the order in which Redis lists the categories of a command.
 pub const CATEGORIES: &[&str] = &[
@@ -29,30 +29,30 @@ pub const CATEGORIES: &[&str] = &[
 ];
 
 /// Returns the categories of a command or subcommand.
-pub fn categories(entry: &Entry) -> Vec<&'static str> {
+pub fn categories(entry: &CommandEntry) -> Vec<&'static str> {
     CATEGORIES.iter().copied().filter(|category| belongs(entry, category)).collect()
 }
 
-fn belongs(entry: &Entry, category: &str) -> bool {
+fn belongs(entry: &CommandEntry, category: &str) -> bool {
     let command = entry.command;
     let has = |flag| command.flags.has(flag);
     let of_group = |group| command.group == group && !is_container(entry);
     let follows = match category {
         "keyspace" => works_on_keyspace(entry),
-        "read" => has(Flags::READONLY) && command.group != Group::Scripting,
+        "read" => has(Flags::READONLY) && command.group != CommandGroup::Scripting,
         "write" => has(Flags::WRITE),
-        "set" => of_group(Group::Set),
-        "hash" => of_group(Group::Hash),
-        "sortedset" => of_group(Group::SortedSet),
-        "list" => of_group(Group::List),
-        "string" => of_group(Group::String),
-        "bitmap" => of_group(Group::Bitmap),
-        "hyperloglog" => of_group(Group::HyperLogLog),
-        "geo" => of_group(Group::Geo),
-        "stream" => of_group(Group::Stream),
-        "connection" => of_group(Group::Connection),
-        "scripting" => of_group(Group::Scripting),
-        "transaction" => of_group(Group::Transactions),
+        "set" => of_group(CommandGroup::Set),
+        "hash" => of_group(CommandGroup::Hash),
+        "sortedset" => of_group(CommandGroup::SortedSet),
+        "list" => of_group(CommandGroup::List),
+        "string" => of_group(CommandGroup::String),
+        "bitmap" => of_group(CommandGroup::Bitmap),
+        "hyperloglog" => of_group(CommandGroup::HyperLogLog),
+        "geo" => of_group(CommandGroup::Geo),
+        "stream" => of_group(CommandGroup::Stream),
+        "connection" => of_group(CommandGroup::Connection),
+        "scripting" => of_group(CommandGroup::Scripting),
+        "transaction" => of_group(CommandGroup::Transactions),
         "pubsub" => has(Flags::PUBSUB),
         "admin" => has(Flags::ADMIN),
         "fast" => has(Flags::FAST),
@@ -68,19 +68,19 @@ fn belongs(entry: &Entry, category: &str) -> bool {
 
 /// Whether a command only contains subcommands. Such a command has no categories except for its
 /// speed.
-fn is_container(entry: &Entry) -> bool {
+fn is_container(entry: &CommandEntry) -> bool {
     !entry.command.subcommands.is_empty()
 }
 
-fn works_on_keyspace(entry: &Entry) -> bool {
+fn works_on_keyspace(entry: &CommandEntry) -> bool {
     let command = entry.command;
     let touches = command.flags.has(Flags::READONLY) || command.flags.has(Flags::WRITE);
     match command.group {
         // Redis assigns SORT to the types that it sorts.
-        Group::Generic if command.reach == Reach::Patterns => false,
-        Group::Generic => touches || entry.parent.is_some(),
+        CommandGroup::Generic if command.reach == Reach::Patterns => false,
+        CommandGroup::Generic => touches || entry.parent.is_some(),
         // This includes DBSIZE but not MEMORY USAGE, as in Redis.
-        Group::Server => {
+        CommandGroup::Server => {
             let browses = command.reach == Reach::Browse && command.flags.has(Flags::READONLY);
             command.flags.has(Flags::WRITE) || browses
         }

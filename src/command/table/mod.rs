@@ -27,7 +27,7 @@ pub struct Command {
     /// How a request accesses its key, if that depends on the request (`variable_flags`).
     pub access: Option<fn(Args<'_>) -> KeyAccess>,
     /// The arguments that are channels, for ACL rules. Commands that need no permission have none.
-    pub channels: Option<Channels>,
+    pub channels: Option<ChannelSpec>,
     /// The parts of the keyspace that `run` accesses beyond these keys.
     pub reach: Reach,
     /// Where requests are executed if several groups divide the keys.
@@ -36,7 +36,7 @@ pub struct Command {
     pub script: Option<ScriptName>,
     /// Translates requests on linearizable keys. `None` if the command does not work on them.
     pub linearizable: Option<Translate>,
-    pub group: Group,
+    pub group: CommandGroup,
     /// The first version of Redis with this command, or of Valkey (`valkey 9.0`) or Headcount
     /// (`headcount 0.1`) if Redis has none.
     pub since: &'static str,
@@ -76,7 +76,7 @@ impl Command {
             route,
             script: None,
             linearizable: None,
-            group: Group::Generic,
+            group: CommandGroup::Generic,
             since: "",
             summary: "",
             complexity: "O(1)",
@@ -173,21 +173,21 @@ pub type KeyAccess = &'static [&'static str];
 /// Describes some of a command's key arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeySpec {
-    pub place: Place,
+    pub place: KeyPositions,
     pub access: KeyAccess,
 }
 
 /// Describes the arguments of a command that are channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Channels {
-    pub place: Place,
+pub struct ChannelSpec {
+    pub place: KeyPositions,
     pub are_patterns: bool,
 }
 
 impl KeySpec {
     /// Describes the first argument as a key.
     pub const fn first(access: KeyAccess) -> KeySpec {
-        KeySpec { place: Place::FIRST, access }
+        KeySpec { place: KeyPositions::FIRST, access }
     }
 
     /// Whether the arguments are keys. Shard channels only look like keys to cluster clients.
@@ -198,14 +198,14 @@ impl KeySpec {
 
 /// The positions of keys among the arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum KeyPositions {
     /// Every `step`th argument from `first` to `last`. Negative indexes count from the end, so -1
     /// is the last argument.
     Range { first: i16, last: i16, step: i16 },
     /// Every `step`th argument behind `at`, whose value is their number (SINTERCARD, MSETEX).
     Counted { at: i16, step: i16 },
     /// What follows a word among the options, which begin at argument `first` (GEORADIUS).
-    Behind { word: &'static str, first: i16 },
+    AfterWord { word: &'static str, first: i16 },
     /// The first half of what follows STREAMS, which is argument `first` or a later one (XREAD).
     Streams { first: i16 },
     /// The argument behind the last STORE (SORT).
@@ -216,9 +216,9 @@ pub enum Place {
     Unknown,
 }
 
-impl Place {
+impl KeyPositions {
     /// The first argument only.
-    pub const FIRST: Place = Place::Range { first: 1, last: 1, step: 1 };
+    pub const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
 }
 
 /// What the first argument of a command that runs scripts is.
@@ -267,7 +267,7 @@ impl Reach {
 
 /// The group under which the documentation lists a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Group {
+pub enum CommandGroup {
     String,
     Generic,
     Set,
@@ -287,27 +287,27 @@ pub enum Group {
     PubSub,
 }
 
-impl Group {
+impl CommandGroup {
     /// Returns the name of the group in COMMAND DOCS and the documentation.
     pub const fn name(self) -> &'static str {
         match self {
-            Group::String => "string",
-            Group::Generic => "generic",
-            Group::Set => "set",
-            Group::Hash => "hash",
-            Group::SortedSet => "sorted-set",
-            Group::Geo => "geo",
-            Group::Stream => "stream",
-            Group::Limit => "limit",
-            Group::List => "list",
-            Group::Connection => "connection",
-            Group::Server => "server",
-            Group::Cluster => "cluster",
-            Group::Transactions => "transactions",
-            Group::Scripting => "scripting",
-            Group::Bitmap => "bitmap",
-            Group::HyperLogLog => "hyperloglog",
-            Group::PubSub => "pubsub",
+            CommandGroup::String => "string",
+            CommandGroup::Generic => "generic",
+            CommandGroup::Set => "set",
+            CommandGroup::Hash => "hash",
+            CommandGroup::SortedSet => "sorted-set",
+            CommandGroup::Geo => "geo",
+            CommandGroup::Stream => "stream",
+            CommandGroup::Limit => "limit",
+            CommandGroup::List => "list",
+            CommandGroup::Connection => "connection",
+            CommandGroup::Server => "server",
+            CommandGroup::Cluster => "cluster",
+            CommandGroup::Transactions => "transactions",
+            CommandGroup::Scripting => "scripting",
+            CommandGroup::Bitmap => "bitmap",
+            CommandGroup::HyperLogLog => "hyperloglog",
+            CommandGroup::PubSub => "pubsub",
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Generates docs/commands.md from the command table.
 
-use crate::registry::{self, Entry};
-use crate::table::{Flags, Group};
+use crate::registry::{self, CommandEntry};
+use crate::table::{CommandGroup, Flags};
 use std::fmt::Write;
 
 const HEAD: &str = "# Commands
@@ -14,24 +14,24 @@ page's content, with the synopsis as a tree of arguments.
 ";
 
 /// The groups in the order of the document.
-const GROUPS: &[(Group, &str)] = &[
-    (Group::String, "Counters and strings"),
-    (Group::Bitmap, "Bitmaps"),
-    (Group::HyperLogLog, "HyperLogLog"),
-    (Group::Generic, "Keys"),
-    (Group::List, "Lists"),
-    (Group::Set, "Sets"),
-    (Group::Hash, "Hashes"),
-    (Group::SortedSet, "Sorted sets"),
-    (Group::Geo, "Geo"),
-    (Group::Stream, "Streams"),
-    (Group::Limit, "Limits"),
-    (Group::Connection, "Connection"),
-    (Group::Server, "Server"),
-    (Group::Cluster, "Cluster"),
-    (Group::Transactions, "Transactions"),
-    (Group::Scripting, "Scripts and functions"),
-    (Group::PubSub, "Pub/Sub"),
+const GROUPS: &[(CommandGroup, &str)] = &[
+    (CommandGroup::String, "Counters and strings"),
+    (CommandGroup::Bitmap, "Bitmaps"),
+    (CommandGroup::HyperLogLog, "HyperLogLog"),
+    (CommandGroup::Generic, "Keys"),
+    (CommandGroup::List, "Lists"),
+    (CommandGroup::Set, "Sets"),
+    (CommandGroup::Hash, "Hashes"),
+    (CommandGroup::SortedSet, "Sorted sets"),
+    (CommandGroup::Geo, "Geo"),
+    (CommandGroup::Stream, "Streams"),
+    (CommandGroup::Limit, "Limits"),
+    (CommandGroup::Connection, "Connection"),
+    (CommandGroup::Server, "Server"),
+    (CommandGroup::Cluster, "Cluster"),
+    (CommandGroup::Transactions, "Transactions"),
+    (CommandGroup::Scripting, "Scripts and functions"),
+    (CommandGroup::PubSub, "Pub/Sub"),
 ];
 
 /// Returns the text of docs/commands.md.
@@ -39,7 +39,7 @@ pub fn markdown() -> String {
     let mut text = HEAD.to_owned();
     for (group, title) in GROUPS {
         text.push_str(&format!("\n## {title}\n"));
-        let mut entries: Vec<&Entry> =
+        let mut entries: Vec<&CommandEntry> =
             registry::commands().filter(|entry| entry.command.group == *group).collect();
         entries.sort_by_key(|entry| entry.command.name);
         for entry in entries {
@@ -51,7 +51,7 @@ pub fn markdown() -> String {
 }
 
 /// Returns the section of one command, which is empty for a container that only has subcommands.
-fn section(entry: &Entry) -> String {
+fn section(entry: &CommandEntry) -> String {
     let command = entry.command;
     if !command.subcommands.is_empty() && command.arity != -1 {
         return String::new();

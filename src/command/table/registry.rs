@@ -1,14 +1,14 @@
 //! The registry: an index of every command and subcommand of the table by name.
 
 use crate::request::key_positions::{KeyArgument, fixed_keys};
-use crate::table::{Command, Place, Reach};
+use crate::table::{Command, KeyPositions, Reach};
 use crate::{Args, FAMILIES};
 use hashbrown::HashMap;
 use headcount_config::RenamedCommand;
 use std::sync::OnceLock;
 
 /// A row of the command table with its position in the registry.
-pub struct Entry {
+pub struct CommandEntry {
     pub command: &'static Command,
     /// The full name, such as `config|get` for a subcommand.
     pub full_name: String,
@@ -31,7 +31,7 @@ pub struct Entry {
 }
 
 struct Registry {
-    entries: Vec<Entry>,
+    entries: Vec<CommandEntry>,
     by_name: HashMap<&'static str, usize, foldhash::fast::FixedState>,
 }
 
@@ -142,7 +142,7 @@ impl Registry {
         let of_script = (command.reach == Reach::Script).then_some(3);
         let prefetched_key = of_script.or(first_key(command));
         let called = command.name;
-        self.entries.push(Entry {
+        self.entries.push(CommandEntry {
             command,
             full_name,
             called,
@@ -160,13 +160,13 @@ impl Registry {
 fn first_key(command: &Command) -> Option<usize> {
     let spec = command.keys.first().filter(|spec| spec.are_keys())?;
     match spec.place {
-        Place::Range { first, .. } => usize::try_from(first).ok(),
+        KeyPositions::Range { first, .. } => usize::try_from(first).ok(),
         _ => None,
     }
 }
 
 /// Returns every command, each followed by its subcommands.
-pub fn all() -> &'static [Entry] {
+pub fn all() -> &'static [CommandEntry] {
     &registry().entries
 }
 
@@ -176,17 +176,17 @@ pub fn called(name: &'static str) -> &'static str {
 }
 
 /// Returns the commands that clients can call, without subcommands.
-pub fn commands() -> impl Iterator<Item = &'static Entry> {
+pub fn commands() -> impl Iterator<Item = &'static CommandEntry> {
     all().iter().filter(|entry| entry.parent.is_none() && entry.is_callable())
 }
 
 /// Returns the command with this name, in any letter case.
-pub fn find(name: &[u8]) -> Option<&'static Entry> {
+pub fn find(name: &[u8]) -> Option<&'static CommandEntry> {
     find_in(&registry().by_name, name)
 }
 
 /// Returns the command or subcommand with a full name such as `config|get`.
-pub fn find_full(name: &[u8]) -> Option<&'static Entry> {
+pub fn find_full(name: &[u8]) -> Option<&'static CommandEntry> {
     match name.iter().position(|byte| *byte == b'|') {
         Some(bar) => find(&name[..bar])?.subcommand(&name[bar + 1..]),
         None => find(name),
@@ -194,7 +194,7 @@ pub fn find_full(name: &[u8]) -> Option<&'static Entry> {
 }
 
 /// Returns the command or subcommand that a request names.
-pub fn named(request: Args<'_>) -> Option<&'static Entry> {
+pub fn named(request: Args<'_>) -> Option<&'static CommandEntry> {
     let entry = find(request.get(0)?)?;
     match request.get(1) {
         Some(word) if !entry.command.subcommands.is_empty() => entry.subcommand(word),
@@ -202,7 +202,7 @@ pub fn named(request: Args<'_>) -> Option<&'static Entry> {
     }
 }
 
-impl Entry {
+impl CommandEntry {
     /// Whether clients can call the command: `rename-command` may have disabled it or its
     /// container.
     pub fn is_callable(&self) -> bool {
@@ -221,12 +221,12 @@ impl Entry {
     }
 
     /// Returns the subcommand with this name, in any letter case.
-    pub fn subcommand(&self, name: &[u8]) -> Option<&'static Entry> {
+    pub fn subcommand(&self, name: &[u8]) -> Option<&'static CommandEntry> {
         find_in(&self.by_subcommand, name)
     }
 
     /// Returns the subcommands of this command.
-    pub fn subcommands(&self) -> impl ExactSizeIterator<Item = &'static Entry> + use<> {
+    pub fn subcommands(&self) -> impl ExactSizeIterator<Item = &'static CommandEntry> + use<> {
         let first = self.index + 1;
         all()[first..first + self.command.subcommands.len()].iter()
     }
@@ -235,7 +235,7 @@ impl Entry {
 fn find_in(
     names: &HashMap<&'static str, usize, foldhash::fast::FixedState>,
     name: &[u8],
-) -> Option<&'static Entry> {
+) -> Option<&'static CommandEntry> {
     let mut lower = [0; MAX_NAME_BYTES];
     let index = match lower.get_mut(..name.len()) {
         Some(lower) => {

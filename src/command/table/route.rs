@@ -1,7 +1,7 @@
 //! The column of the command table that says where a command is executed if several groups of
 //! nodes divide the keys.
 
-use super::{Command, Group};
+use super::{Command, CommandGroup};
 
 /// Where the requests for a command are executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Route {
 pub const fn check_routes(mut rows: &[Command]) {
     while let [row, rest @ ..] = rows {
         // Shard channels only look like keys to cluster clients.
-        let has_keys = !row.keys.is_empty() && !matches!(row.group, Group::PubSub);
+        let has_keys = !row.keys.is_empty() && !matches!(row.group, CommandGroup::PubSub);
         let is_container = !row.subcommands.is_empty();
         assert!(is_container || has_keys == row.route.follows_keys(), "{}", row.name);
         check_routes(row.subcommands);

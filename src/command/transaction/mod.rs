@@ -3,14 +3,18 @@
 //! The dispatcher (`dispatch/exec.rs`) queues the commands after MULTI and runs them at EXEC. The
 //! functions here only handle what these five commands do outside of that.
 
-use super::table::{Command, Flags, Group, KeySpec, Place, Reach, Route};
+use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Reach, Route};
 use super::{Call, CommandError};
 
 pub const ROWS: &[Command] = &[DISCARD, EXEC, MULTI, UNWATCH, WATCH];
 
 /// Defaults for the rows of this family.
-const BASE: Command =
-    Command { arity: 1, flags: FAST, group: Group::Transactions, ..Command::routed(Route::Local) };
+const BASE: Command = Command {
+    arity: 1,
+    flags: FAST,
+    group: CommandGroup::Transactions,
+    ..Command::routed(Route::Local)
+};
 
 const BARE: Flags = Flags::NOSCRIPT.or(Flags::LOADING).or(Flags::STALE);
 const FAST: Flags = BARE.or(Flags::FAST).or(Flags::ALLOW_BUSY);
@@ -49,7 +53,10 @@ const WATCH: Command = Command {
     name: "watch",
     arity: -2,
     flags: FAST.or(Flags::UNQUEUED),
-    keys: &[KeySpec { place: Place::Range { first: 1, last: -1, step: 1 }, access: &["RO"] }],
+    keys: &[KeySpec {
+        place: KeyPositions::Range { first: 1, last: -1, step: 1 },
+        access: &["RO"],
+    }],
     since: "2.2.0",
     summary: "Makes the next EXEC fail if one of the keys changes before it.",
     complexity: "O(1) per key",

@@ -109,7 +109,7 @@ impl LogWriterLoop {
     /// Requests a snapshot if the log has outgrown the last one, or a save point is reached.
     fn want_if_due(&mut self, now: Instant) {
         let last = self.disk.snapshots.get();
-        let is_long = self.disk.figures.log_bytes.load(Relaxed) >= LOG_BYTES_MIN.max(last.bytes);
+        let is_long = self.disk.stats.log_bytes.load(Relaxed) >= LOG_BYTES_MIN.max(last.bytes);
         if is_long && now >= self.next_snapshot && self.disk.snapshots.request().is_some() {
             self.next_snapshot = now + SNAPSHOT_PAUSE;
         }
@@ -154,7 +154,7 @@ impl LogWriterLoop {
             return Err(failure);
         }
         let header = self.writer.snapshot_header().ok_or("nothing was written yet")?;
-        let log_bytes = self.disk.figures.log_bytes.swap(0, Relaxed);
+        let log_bytes = self.disk.stats.log_bytes.swap(0, Relaxed);
         let (node, disk) = (self.node.clone(), self.disk.clone());
         let (directory, plan) = (self.directory.clone(), Plan { header, replica_state, log_bytes });
         let work = move || snapshot::take(&node, &disk, &directory, plan);

@@ -2,7 +2,7 @@
 //! names as labels, so that rules can join them to the other metrics.
 
 use super::label;
-use super::table::{Kind, PEER_METRICS};
+use super::table::{MetricKind, PEER_METRICS};
 use super::text::Exposition;
 use headcount_command::server::info::{InfoReport, InfoValue};
 
@@ -10,7 +10,7 @@ use headcount_command::server::info::{InfoReport, InfoValue};
 pub fn write(text: &mut Exposition, info: &InfoReport) {
     let [node, address, group] = ["node_id", "node_address", "group"].map(|it| label(info.get(it)));
     let name = "headcount_node_info";
-    text.family(name, Kind::Gauge, "The id, the address and the group of this node.");
+    text.family(name, MetricKind::Gauge, "The id, the address and the group of this node.");
     if !group.is_empty() {
         text.sample(name, &[("node_id", &node), ("address", &address), ("group", &group)], 1.0);
     }
@@ -22,7 +22,7 @@ fn write_peers(text: &mut Exposition, info: &InfoReport) {
     let labels = |peer: &InfoValue| ["node", "addr", "group"].map(|it| label(peer.part(it)));
     let peers: Vec<_> = info.family("peer").map(|(_, peer)| (peer, labels(peer))).collect();
     let name = "headcount_peer_info";
-    text.family(name, Kind::Gauge, "The group of the peer.");
+    text.family(name, MetricKind::Gauge, "The group of the peer.");
     for (_, [node, address, group]) in &peers {
         text.sample(name, &[("peer", node), ("address", address), ("group", group)], 1.0);
     }
@@ -43,7 +43,7 @@ fn write_groups(text: &mut Exposition, info: &InfoReport, own_group: &str) {
         ("headcount_group_slots", "slots", "Key slots that each group has."),
         ("headcount_group_slots_arriving", "arriving", "Key slots that are moving to each group."),
     ] {
-        text.family(name, Kind::Gauge, help);
+        text.family(name, MetricKind::Gauge, help);
         for (value, group) in &groups {
             if let Some(number) = value.part(part).and_then(InfoValue::number) {
                 text.sample(name, &[("group", group)], number);
@@ -51,7 +51,11 @@ fn write_groups(text: &mut Exposition, info: &InfoReport, own_group: &str) {
         }
     }
     let name = "headcount_group_nodes_reachable";
-    text.family(name, Kind::Gauge, "Members of each group that this node reaches, itself too.");
+    text.family(
+        name,
+        MetricKind::Gauge,
+        "Members of each group that this node reaches, itself too.",
+    );
     for (_, group) in &groups {
         let is_reached_member = |(_, peer): &(&str, &InfoValue)| {
             let is_set = |it| matches!(peer.part(it), Some(InfoValue::Flag { is_set: true, .. }));
@@ -61,7 +65,7 @@ fn write_groups(text: &mut Exposition, info: &InfoReport, own_group: &str) {
         text.sample(name, &[("group", group)], (reached + usize::from(group == own_group)) as f64);
     }
     let name = "headcount_group_data_lost";
-    text.family(name, Kind::Gauge, "1 when the group has started again without its data.");
+    text.family(name, MetricKind::Gauge, "1 when the group has started again without its data.");
     let Some(InfoValue::List(lost)) = info.get("data_lost_in") else { return };
     for (_, group) in &groups {
         text.sample(name, &[("group", group)], u8::from(lost.contains(group)).into());

@@ -11,7 +11,7 @@ use super::json;
 use super::link::unexpected;
 use super::listener::shown;
 use super::monitor::Monitor;
-use super::routes::{App, Peer};
+use super::routes::{App, HttpClient};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use table::{Kind, TABLE};
+use table::{MetricKind, TABLE};
 use text::Exposition;
 
 /// The buckets of LATENCY HISTOGRAM that are shown, from a microsecond to a second. They are the
@@ -46,7 +46,7 @@ pub struct LastScrape(Mutex<Option<(Credentials, Instant, String)>>);
 
 pub async fn scrape(
     State(app): State<Arc<App>>,
-    Extension(peer): Extension<Peer>,
+    Extension(peer): Extension<HttpClient>,
     Login(credentials): Login,
 ) -> Result<Response, Failure> {
     let shared = app.clone();
@@ -89,7 +89,7 @@ fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<St
     let histograms = monitor.call(session, &[b"LATENCY", b"HISTOGRAM"])?;
     let mut text = Exposition::default();
     let version = label(info.get("headcount_version"));
-    text.family("headcount_build_info", Kind::Gauge, "Version of the server.");
+    text.family("headcount_build_info", MetricKind::Gauge, "Version of the server.");
     text.sample("headcount_build_info", &[("version", &version)], 1.0);
     write_table(&mut text, &info);
     write_databases(&mut text, &info);
@@ -97,7 +97,7 @@ fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<St
     write_commands(&mut text, &info, &histograms);
     if let Some(expires_s) = app.node.tls.contexts().and_then(|contexts| contexts.expires_s) {
         let name = "headcount_tls_certificate_expiry_timestamp_seconds";
-        text.family(name, Kind::Gauge, "When the first of the TLS certificates expires.");
+        text.family(name, MetricKind::Gauge, "When the first of the TLS certificates expires.");
         text.sample(name, &[], expires_s as f64);
     }
     Ok(text.finish())
@@ -126,7 +126,7 @@ fn write_databases(text: &mut Exposition, info: &InfoReport) {
         ("headcount_keys", "keys", "Keys in each database."),
         ("headcount_keys_expiring", "expires", "Keys with a deadline in each database."),
     ] {
-        text.family(name, Kind::Gauge, help);
+        text.family(name, MetricKind::Gauge, help);
         for (number, database) in info.family("db") {
             if let Some(value) = database.part(field).and_then(InfoValue::number) {
                 text.sample(name, &[("db", number)], value);
@@ -156,7 +156,7 @@ fn write_commands(text: &mut Exposition, info: &InfoReport, histograms: &Reply) 
     let stats: BTreeMap<&str, &InfoValue> = info.family("cmdstat_").collect();
     let number = |command: &str, field: &str| stats.get(command)?.part(field)?.number();
     let name = "headcount_command_duration_seconds";
-    text.family(name, Kind::Histogram, "Time that commands took to execute.");
+    text.family(name, MetricKind::Histogram, "Time that commands took to execute.");
     let Reply::Map(commands) = histograms else { return };
     for (command, histogram) in commands {
         let (Reply::Bulk(command) | Reply::Simple(command), Reply::Map(parts)) =
@@ -184,7 +184,7 @@ fn write_commands(text: &mut Exposition, info: &InfoReport, histograms: &Reply) 
         ),
         ("headcount_command_failed_total", "failed_calls", "Calls that returned an error."),
     ] {
-        text.family(name, Kind::Counter, help);
+        text.family(name, MetricKind::Counter, help);
         for command in stats.keys() {
             if let Some(calls) = number(command, field) {
                 text.sample(name, &[("command", command)], calls);

@@ -6,14 +6,14 @@ use headcount_command::server::info::InfoValue;
 pub struct Metric {
     pub field: &'static str,
     pub name: &'static str,
-    pub kind: Kind,
+    pub kind: MetricKind,
     pub help: &'static str,
     pub labels: &'static [(&'static str, &'static str)],
     is_milliseconds: bool,
 }
 
 #[derive(Clone, Copy)]
-pub enum Kind {
+pub enum MetricKind {
     Counter,
     Gauge,
     Histogram,
@@ -38,11 +38,11 @@ impl Metric {
 }
 
 const fn gauge(field: &'static str, name: &'static str, help: &'static str) -> Metric {
-    Metric { field, name, kind: Kind::Gauge, help, labels: &[], is_milliseconds: false }
+    Metric { field, name, kind: MetricKind::Gauge, help, labels: &[], is_milliseconds: false }
 }
 
 const fn counter(field: &'static str, name: &'static str, help: &'static str) -> Metric {
-    Metric { kind: Kind::Counter, ..gauge(field, name, help) }
+    Metric { kind: MetricKind::Counter, ..gauge(field, name, help) }
 }
 
 #[rustfmt::skip]

@@ -1,6 +1,6 @@
 //! The text format of Prometheus.
 
-use super::table::Kind;
+use super::table::MetricKind;
 use std::fmt::Write;
 
 /// A text that is being written.
@@ -9,11 +9,11 @@ pub struct Exposition(String);
 
 impl Exposition {
     /// Begins a metric. All its samples follow.
-    pub fn family(&mut self, name: &str, kind: Kind, help: &str) {
+    pub fn family(&mut self, name: &str, kind: MetricKind, help: &str) {
         let kind = match kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram => "histogram",
+            MetricKind::Counter => "counter",
+            MetricKind::Gauge => "gauge",
+            MetricKind::Histogram => "histogram",
         };
         self.push(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }

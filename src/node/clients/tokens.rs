@@ -6,26 +6,26 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The tokens of a user are counted in at most about this many groups, which expire as a whole.
-const GROUPS: u64 = 64;
+const BUCKETS: u64 = 64;
 
 /// An estimate: the last count of a timer, plus the tokens that this node has added since. For each
 /// user, only the tokens stored on this node are counted.
 #[derive(Debug, Default)]
-pub struct Tokens {
+pub struct TokenCount {
     counted: AtomicU64,
     added: AtomicU64,
-    of_users: Mutex<BTreeMap<Vec<u8>, VecDeque<Group>>>,
+    of_users: Mutex<BTreeMap<Vec<u8>, VecDeque<ExpiryBucket>>>,
 }
 
 /// Tokens that were stored about the same time.
 #[derive(Debug)]
-struct Group {
+struct ExpiryBucket {
     first_ms: u64,
-    ends_ms: u64,
+    expires_at_ms: u64,
     tokens: u64,
 }
 
-impl Tokens {
+impl TokenCount {
     /// Whether a user may store another token if `max` are allowed. Once there are so many, only
     /// those users may who have stored less than half of that number: nobody can take all the room.
     pub fn has_room(&self, max: u64, user: &[u8], now_ms: u64) -> bool {
@@ -38,24 +38,26 @@ impl Tokens {
     }
 
     /// Counts a token that a user has added on this node.
-    pub fn note(&self, user: &[u8], now_ms: u64, ends_ms: u64) {
+    pub fn note(&self, user: &[u8], now_ms: u64, expires_at_ms: u64) {
         self.added.fetch_add(1, Relaxed);
         let mut of_users = self.of_users.lock();
         if !of_users.contains_key(user) {
             // Users are few, but may have been deleted since.
-            of_users.retain(|_, groups| groups.back().is_some_and(|last| last.ends_ms > now_ms));
+            of_users.retain(|_, buckets| {
+                buckets.back().is_some_and(|last| last.expires_at_ms > now_ms)
+            });
             of_users.insert(user.to_vec(), VecDeque::new());
         }
-        let Some(groups) = of_users.get_mut(user) else { return };
-        let span_ms = ends_ms.saturating_sub(now_ms) / GROUPS;
-        match groups.back_mut() {
+        let Some(buckets) = of_users.get_mut(user) else { return };
+        let span_ms = expires_at_ms.saturating_sub(now_ms) / BUCKETS;
+        match buckets.back_mut() {
             Some(last) if now_ms.saturating_sub(last.first_ms) <= span_ms => {
-                last.ends_ms = last.ends_ms.max(ends_ms);
+                last.expires_at_ms = last.expires_at_ms.max(expires_at_ms);
                 last.tokens += 1;
             }
-            _ => groups.push_back(Group { first_ms: now_ms, ends_ms, tokens: 1 }),
+            _ => buckets.push_back(ExpiryBucket { first_ms: now_ms, expires_at_ms, tokens: 1 }),
         }
-        drop_expired(groups, now_ms);
+        drop_expired(buckets, now_ms);
     }
 
     /// Replaces the estimate by an exact count.
@@ -66,15 +68,15 @@ impl Tokens {
 
     fn of_user(&self, user: &[u8], now_ms: u64) -> u64 {
         let mut of_users = self.of_users.lock();
-        let Some(groups) = of_users.get_mut(user) else { return 0 };
-        drop_expired(groups, now_ms);
-        groups.iter().map(|group| group.tokens).sum()
+        let Some(buckets) = of_users.get_mut(user) else { return 0 };
+        drop_expired(buckets, now_ms);
+        buckets.iter().map(|bucket| bucket.tokens).sum()
     }
 }
 
-fn drop_expired(groups: &mut VecDeque<Group>, now_ms: u64) {
-    while groups.front().is_some_and(|first| first.ends_ms <= now_ms) {
-        groups.pop_front();
+fn drop_expired(buckets: &mut VecDeque<ExpiryBucket>, now_ms: u64) {
+    while buckets.front().is_some_and(|first| first.expires_at_ms <= now_ms) {
+        buckets.pop_front();
     }
 }
 
@@ -84,7 +86,7 @@ mod tests {
 
     #[test]
     fn nobody_takes_all_the_room() {
-        let tokens = Tokens::default();
+        let tokens = TokenCount::default();
         let store = |user: &[u8], now_ms: u64, tries| {
             let mut stored = 0;
             for _ in 0..tries {
@@ -103,12 +105,12 @@ mod tests {
 
     #[test]
     fn the_tokens_of_a_user_take_little_memory() {
-        let tokens = Tokens::default();
+        let tokens = TokenCount::default();
         for now_ms in 0..100_000 {
             tokens.note(b"user", now_ms, now_ms + 10_000);
         }
-        let groups = tokens.of_users.lock()[&b"user"[..]].len() as u64;
-        assert!(groups <= GROUPS + 2, "{groups}");
+        let buckets = tokens.of_users.lock()[&b"user"[..]].len() as u64;
+        assert!(buckets <= BUCKETS + 2, "{buckets}");
         assert!((10_000..=10_400).contains(&tokens.of_user(b"user", 100_000)));
     }
 }

@@ -20,7 +20,7 @@ const WAITING_OPERATIONS: usize = 65_536;
 const WAITING_BYTES: usize = 64 << 20;
 
 /// A batch of operations from one connection.
-pub struct Asked {
+pub struct SubmittedOperations {
     pub requests: Vec<(Name, Request)>,
     pub timeout: Duration,
     pub done: oneshot::Sender<Vec<Outcome>>,
@@ -35,8 +35,8 @@ pub struct RequestedMembershipChange {
 
 /// Work that waits for the consensus thread.
 #[derive(Default)]
-pub struct Inbox {
-    pub asked: Vec<Asked>,
+pub struct ConsensusInbox {
+    pub asked: Vec<SubmittedOperations>,
     pub envelopes: Vec<(PeerId, Vec<u8>)>,
     pub changes: Vec<RequestedMembershipChange>,
     operations: usize,
@@ -44,7 +44,7 @@ pub struct Inbox {
     pub is_ending: bool,
 }
 
-impl Inbox {
+impl ConsensusInbox {
     fn has_work(&self) -> bool {
         !self.asked.is_empty() || !self.envelopes.is_empty() || !self.changes.is_empty()
     }
@@ -59,7 +59,7 @@ pub struct Outgoing {
 
 /// Figures for INFO and CLUSTER VOTER LIST.
 #[derive(Clone, Debug, Default)]
-pub struct ConsensusFigures {
+pub struct ConsensusStats {
     pub node: u64,
     /// Number of the configuration; 0 until all voters have met.
     pub configuration: u64,
@@ -97,12 +97,12 @@ pub struct ConsensusFigures {
 #[derive(Default)]
 pub struct Consensus {
     prefixes: Vec<Vec<u8>>,
-    inbox: Mutex<Inbox>,
+    inbox: Mutex<ConsensusInbox>,
     arrived: Condvar,
     outgoing: Mutex<(Vec<Outgoing>, usize)>,
     /// Notified when an envelope waits for the peer thread.
-    pub news: Notify,
-    figures: Mutex<ConsensusFigures>,
+    pub queued: Notify,
+    stats: Mutex<ConsensusStats>,
     pub envelopes_dropped: AtomicU64,
     clock: CheckedClock,
 }
@@ -130,7 +130,7 @@ impl Consensus {
 
     /// Queues operations for the consensus thread. Returns false if the queue is full or the thread
     /// has ended; then the operations are not executed.
-    pub fn ask(&self, asked: Asked) -> bool {
+    pub fn ask(&self, asked: SubmittedOperations) -> bool {
         let mut inbox = self.inbox.lock();
         let operations = inbox.operations + asked.requests.len();
         if operations > WAITING_OPERATIONS || inbox.is_ending {
@@ -165,7 +165,7 @@ impl Consensus {
     }
 
     /// Takes all waiting work. If there is none, blocks until some arrives or the time is `until`.
-    pub fn take(&self, until: Instant) -> Inbox {
+    pub fn take(&self, until: Instant) -> ConsensusInbox {
         let mut inbox = self.inbox.lock();
         while !inbox.has_work() && !inbox.is_ending {
             if self.arrived.wait_until(&mut inbox, until).timed_out() {
@@ -173,7 +173,7 @@ impl Consensus {
             }
         }
         let is_ending = inbox.is_ending;
-        std::mem::replace(&mut *inbox, Inbox { is_ending, ..Inbox::default() })
+        std::mem::replace(&mut *inbox, ConsensusInbox { is_ending, ..ConsensusInbox::default() })
     }
 
     /// Tells the consensus thread to end.
@@ -191,7 +191,7 @@ impl Consensus {
         }
         outgoing.1 += envelope.len();
         outgoing.0.push(Outgoing { to, envelope });
-        self.news.notify_one();
+        self.queued.notify_one();
     }
 
     /// Takes all frames that wait for the peer thread.
@@ -199,11 +199,11 @@ impl Consensus {
         std::mem::take(&mut *self.outgoing.lock()).0
     }
 
-    pub fn set_figures(&self, figures: ConsensusFigures) {
-        *self.figures.lock() = figures;
+    pub fn set_stats(&self, stats: ConsensusStats) {
+        *self.stats.lock() = stats;
     }
 
-    pub fn figures(&self) -> ConsensusFigures {
-        self.figures.lock().clone()
+    pub fn stats(&self) -> ConsensusStats {
+        self.stats.lock().clone()
     }
 }

@@ -11,13 +11,13 @@ const UPDATE_MS: u64 = 20;
 
 /// The other members, while there are several groups.
 #[derive(Default)]
-pub struct Directory {
+pub struct PeerDirectory {
     listings: watch::Sender<Listings>,
     /// When the listings were last updated (monotonic ms).
     updated_ms: AtomicU64,
 }
 
-/// The content of the [`Directory`].
+/// The content of the [`PeerDirectory`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Listings {
     pub members: Vec<Listing>,
@@ -76,7 +76,7 @@ impl Listings {
     }
 }
 
-impl Directory {
+impl PeerDirectory {
     /// Calls `read` with the listings. It must return soon, because updates wait for it.
     pub fn read<R>(&self, read: impl FnOnce(&Listings) -> R) -> R {
         read(&self.listings.borrow())
@@ -89,7 +89,7 @@ impl Directory {
     }
 
     /// Updates the listings unless that has just been done. The peers' thread calls this.
-    pub fn update_if_due(&self, engine: &Engine, now: Now) {
+    pub fn update_if_stale(&self, engine: &Engine, now: Now) {
         if now.mono_ms >= self.updated_ms.load(Relaxed) + UPDATE_MS {
             self.update(engine, now);
         }

@@ -9,7 +9,7 @@ mod posts;
 
 use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;
-use directory::Directory;
+use directory::PeerDirectory;
 use headcount_replication::{
     Collected, Engine, HandingOver, KnownTypes, Now, Progress, Readiness, SlotTable, Status, Vitals,
 };
@@ -45,7 +45,7 @@ pub struct Cluster {
     /// Which keys this node answers for. The dispatcher reads it for every command.
     pub slot_table: Arc<SlotTable>,
     /// The nodes to which requests for other keys are forwarded.
-    pub directory: Directory,
+    pub directory: PeerDirectory,
     /// The drain that has this node's last change of a function library. FCALL is forwarded only to
     /// a node that has confirmed it.
     pub functions_drain: AtomicU64,
@@ -86,7 +86,7 @@ impl Cluster {
             known_types,
             collected,
             slot_table,
-            directory: Directory::default(),
+            directory: PeerDirectory::default(),
             functions_drain: AtomicU64::new(0),
             cross_slot: CrossSlotCommands::default(),
             confirmed: Notify::new(),

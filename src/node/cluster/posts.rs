@@ -12,9 +12,9 @@ const WAITING_BYTES: usize = 8 << 20;
 /// Published messages that wait for the peer thread, and statistics of their delivery.
 #[derive(Default)]
 pub struct Posts {
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<QueuedPosts>,
     /// Notified when the first message is added.
-    pub news: Notify,
+    pub queued: Notify,
     /// Number of messages handed to connections of peers, counted once per peer.
     pub sent: AtomicU64,
     /// Number of messages that were dropped: on a full queue, or for a peer that did not keep up.
@@ -25,7 +25,7 @@ pub struct Posts {
 
 /// Encoded messages, and their number.
 #[derive(Default)]
-pub struct Waiting {
+pub struct QueuedPosts {
     /// The encoded messages, one after the other.
     pub frame: Vec<u8>,
     pub messages: u64,
@@ -42,12 +42,12 @@ impl Posts {
         post.write(&mut waiting.frame);
         waiting.messages += 1;
         if waiting.messages == 1 {
-            self.news.notify_one();
+            self.queued.notify_one();
         }
     }
 
     /// Takes all queued messages.
-    pub fn take(&self) -> Waiting {
+    pub fn take(&self) -> QueuedPosts {
         std::mem::take(&mut *self.waiting.lock())
     }
 }

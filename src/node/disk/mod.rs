@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 /// Age in milliseconds at which changes that are not durable make writers wait (`everysec`).
-const BEHIND_MS: u64 = 2_000;
+const LAG_MAX_MS: u64 = 2_000;
 
 /// The disk of a node that keeps a log, snapshots, or both.
 pub struct Disk {
@@ -28,7 +28,7 @@ pub struct Disk {
     /// Whether the last attempt to write has failed.
     is_failing: AtomicBool,
     failure: Mutex<String>,
-    phase: Mutex<Phase>,
+    phase: Mutex<LoadPhase>,
     is_loaded: AtomicBool,
     /// Whether the disk thread was asked to work. Read before the lock of `requested` is taken.
     is_requested: AtomicBool,
@@ -42,7 +42,7 @@ pub struct Disk {
     /// Whether the node is about to end, so that writes are logged whatever `appendonly` says.
     is_closing: AtomicBool,
     /// Figures for INFO.
-    pub figures: DiskFigures,
+    pub stats: DiskStats,
     /// Requests for snapshots, and the result of the last one.
     pub snapshots: Snapshots,
     /// Time since when there are changes that are not durable, in milliseconds after `started`,
@@ -55,7 +55,7 @@ pub struct Disk {
 
 /// Figures of the disk for INFO.
 #[derive(Default)]
-pub struct DiskFigures {
+pub struct DiskStats {
     /// Size of the data to load at startup.
     pub loading_bytes: AtomicU64,
     /// Bytes of that data that are loaded.
@@ -74,7 +74,7 @@ pub struct DiskFigures {
 
 /// How far loading has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Phase {
+enum LoadPhase {
     Loading,
     Loaded,
     /// The data could not be loaded, for this reason.
@@ -89,7 +89,7 @@ impl Disk {
             changed: Notify::new(),
             is_failing: AtomicBool::new(false),
             failure: Mutex::default(),
-            phase: Mutex::new(Phase::Loading),
+            phase: Mutex::new(LoadPhase::Loading),
             is_loaded: AtomicBool::new(false),
             is_requested: AtomicBool::new(false),
             requested: Mutex::new(false),
@@ -97,7 +97,7 @@ impl Disk {
             is_ending: AtomicBool::new(false),
             is_logging: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
-            figures: DiskFigures::default(),
+            stats: DiskStats::default(),
             snapshots: Snapshots::default(),
             pending_since: AtomicU64::new(0),
             started: Instant::now(),
@@ -108,7 +108,7 @@ impl Disk {
     /// Creates the state for a node that has nothing to load.
     pub fn without_files(cluster: Arc<Cluster>) -> Disk {
         Disk {
-            phase: Mutex::new(Phase::Loaded),
+            phase: Mutex::new(LoadPhase::Loaded),
             is_loaded: AtomicBool::new(true),
             ..Disk::new(cluster)
         }
@@ -124,8 +124,8 @@ impl Disk {
     pub fn end_loading(&self, result: Result<(), String>) {
         self.is_loaded.store(result.is_ok(), Ordering::Relaxed);
         *self.phase.lock() = match result {
-            Ok(()) => Phase::Loaded,
-            Err(why) => Phase::Failed(why),
+            Ok(()) => LoadPhase::Loaded,
+            Err(why) => LoadPhase::Failed(why),
         };
         self.changed.notify_waiters();
     }
@@ -135,8 +135,8 @@ impl Disk {
         loop {
             let changed = self.changed.notified();
             match &*self.phase.lock() {
-                Phase::Loading => {}
-                phase => return *phase == Phase::Loaded,
+                LoadPhase::Loading => {}
+                phase => return *phase == LoadPhase::Loaded,
             }
             changed.await;
         }
@@ -145,7 +145,7 @@ impl Disk {
     /// Why the data on disk could not be loaded, if so.
     pub fn loading_error(&self) -> Option<String> {
         match &*self.phase.lock() {
-            Phase::Failed(why) => Some(why.clone()),
+            LoadPhase::Failed(why) => Some(why.clone()),
             _ => None,
         }
     }
@@ -263,11 +263,11 @@ impl Disk {
     /// Whether a client that has written must wait for its reply with `everysec`, because the
     /// disk is so far behind that a crash could lose more than about two seconds. Redis delays
     /// writers then, too.
-    pub fn is_behind(&self, wrote: u64, now: impl FnOnce() -> Instant) -> bool {
+    pub fn is_lagging(&self, wrote: u64, now: impl FnOnce() -> Instant) -> bool {
         let since_ms = self.pending_since.load(Ordering::Relaxed);
         let is_late = |now: Instant| {
             let now_ms = now.saturating_duration_since(self.started).as_millis() as u64;
-            now_ms >= since_ms.saturating_add(BEHIND_MS)
+            now_ms >= since_ms.saturating_add(LAG_MAX_MS)
         };
         // The clock is read last, because most calls do not need it.
         since_ms != 0
@@ -277,11 +277,11 @@ impl Disk {
             && is_late(now())
     }
 
-    /// Waits until [`Disk::is_behind`] no longer holds for this write.
+    /// Waits until [`Disk::is_lagging`] no longer holds for this write.
     pub async fn caught_up(&self, wrote: u64) {
         loop {
             let changed = self.changed.notified();
-            if !self.is_behind(wrote, Instant::now) {
+            if !self.is_lagging(wrote, Instant::now) {
                 return;
             }
             changed.await;

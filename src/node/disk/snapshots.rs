@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 /// Shared by clients that ask for snapshots and the threads that write them.
 pub struct Snapshots {
-    state: Mutex<Snapshot>,
+    state: Mutex<SnapshotState>,
     /// Whether the last snapshot failed. An atomic copy, because every write command reads it.
     has_failed: AtomicBool,
     /// Notified (all waiters) when a snapshot has ended.
@@ -17,7 +17,7 @@ pub struct Snapshots {
 
 /// The snapshot that is being written, and the last one.
 #[derive(Clone, Copy, Debug)]
-pub struct Snapshot {
+pub struct SnapshotState {
     /// Whether a snapshot is requested that has not begun.
     pub is_requested: bool,
     /// When the snapshot that is being written was begun; `None` if there is none.
@@ -43,7 +43,7 @@ pub struct Snapshot {
     outcome: Option<Option<u64>>,
 }
 
-impl Snapshot {
+impl SnapshotState {
     /// Whether the last snapshot failed.
     pub fn has_last_failed(&self) -> bool {
         self.failures & 1 == 1
@@ -52,7 +52,7 @@ impl Snapshot {
 
 impl Default for Snapshots {
     fn default() -> Snapshots {
-        let state = Snapshot {
+        let state = SnapshotState {
             is_requested: false,
             begun: None,
             ended: 0,
@@ -75,7 +75,7 @@ impl Default for Snapshots {
 
 impl Snapshots {
     /// The current state.
-    pub fn get(&self) -> Snapshot {
+    pub fn get(&self) -> SnapshotState {
         *self.state.lock()
     }
 

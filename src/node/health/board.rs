@@ -53,7 +53,7 @@ impl Board {
         let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
-        let report = self.0.lock().due_report(&facts);
+        let report = self.0.lock().next_report(&facts);
         if let Some((cluster, vitals)) = node.cluster.as_ref().zip(report) {
             cluster.send_vitals(&vitals);
         }
@@ -131,7 +131,7 @@ impl State {
     }
 
     /// Returns this node's report to its peers, if they need one.
-    fn due_report(&mut self, facts: &Facts) -> Option<Vitals> {
+    fn next_report(&mut self, facts: &Facts) -> Option<Vitals> {
         let status = facts.cluster.as_ref()?;
         let mut vitals = facts.vitals.get(&status.node)?.clone();
         let is_own = |it: &&Problem| it.is_own && it.severity > Severity::Hint;
@@ -174,7 +174,7 @@ mod tests {
             peer.out_age_ms = Some(connected_ms);
             let mut facts = Facts { now_ms: now_s * 1000, ..peers::tests::facts(vec![peer]) };
             facts.vitals.insert(0, Vitals { memory_bytes, clients, ..Vitals::default() });
-            state.due_report(&facts).is_some()
+            state.next_report(&facts).is_some()
         };
         let due: Vec<u64> = (10..=20).filter(|now_s| is_due(*now_s, *now_s, 1, 60_000)).collect();
         assert_eq!(due, [10, 15, 20]);

@@ -4,7 +4,7 @@ use super::away::is_away;
 use super::moves::{Move, Stall};
 use super::rises::Event;
 use crate::clock::unix_ms;
-use crate::{ConsensusFigures, Node, ScriptKind, system};
+use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
 use headcount_replication::{Details, KeyCounts, Status, Vitals};
 use headcount_store::allocator;
@@ -95,7 +95,7 @@ pub struct Facts {
     pub stall: Option<Stall>,
     /// Why connections to other nodes were refused, by address.
     pub refusals: BTreeMap<String, String>,
-    pub consensus: Option<ConsensusFigures>,
+    pub consensus: Option<ConsensusStats>,
     /// Number of errors that clients got, by code.
     pub errors: BTreeMap<String, u64>,
     /// The counters of events.
@@ -108,21 +108,20 @@ impl Facts {
         let config = node.config();
         let disk = node.disk();
         let snapshot = disk.map(|disk| disk.snapshots.get());
-        let figures =
-            |read: fn(&crate::DiskFigures) -> u64| disk.map_or(0, |disk| read(&disk.figures));
+        let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
         let errors = node.stats.errors().1;
         let (me, own) =
             (cluster.as_ref().map_or(0, |it| it.node), vitals(node, cluster.as_ref(), measured));
         let mut details = measured.details.clone();
         details.extend(own.details.clone().map(|own| (me, own)));
-        let consensus = node.consensus.as_ref().map(|consensus| consensus.figures());
+        let consensus = node.consensus.as_ref().map(|consensus| consensus.stats());
         Facts {
             now_ms: unix_ms(),
             started_ms: node.started_ms,
             is_loading: node.is_loading(),
             loaded_bytes: (
-                figures(|it| it.loaded_bytes.load(Relaxed)),
-                figures(|it| it.loading_bytes.load(Relaxed)),
+                stats(|it| it.loaded_bytes.load(Relaxed)),
+                stats(|it| it.loading_bytes.load(Relaxed)),
             ),
             busy_script: busy_script(node),
             clients: node.clients.len(),
@@ -137,7 +136,7 @@ impl Facts {
             has_snapshot_failed: snapshot.is_some_and(|last| last.has_last_failed()),
             free_bytes: measured.free_bytes,
             snapshot_bytes: snapshot.map_or(0, |last| last.bytes)
-                + figures(|it| it.log_bytes.load(Relaxed)),
+                + stats(|it| it.log_bytes.load(Relaxed)),
             has_backup_failed: node.has_backup_failed.load(Relaxed),
             last_backup_s: node
                 .last_backup_s
@@ -247,15 +246,15 @@ pub fn free_bytes(folder: &Path) -> Option<u64> {
 
 fn events(
     node: &Node,
-    consensus: Option<&ConsensusFigures>,
+    consensus: Option<&ConsensusStats>,
     errors: &BTreeMap<String, u64>,
 ) -> Vec<(Event, u64)> {
-    let delayed = node.disk().map_or(0, |disk| disk.figures.delayed.load(Relaxed));
+    let delayed = node.disk().map_or(0, |disk| disk.stats.delayed.load(Relaxed));
     vec![
         (Event::OutOfMemory, errors.get("OOM").copied().unwrap_or(0)),
         (Event::Eviction, node.keyspace.evicted_keys()),
         (Event::RefusedClient, node.stats.totals().refused_connections),
         (Event::SlowDisk, delayed),
-        (Event::NoQuorum, consensus.map_or(0, |figures| figures.counts.no_quorum)),
+        (Event::NoQuorum, consensus.map_or(0, |stats| stats.counts.no_quorum)),
     ]
 }

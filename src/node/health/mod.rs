@@ -26,5 +26,5 @@ pub mod text;
 pub use board::Board;
 pub use facts::free_bytes;
 pub use moves::{Move, MovePhase};
-pub use overview::{GroupState, GroupView, NodeState, NodeView, Overview, Totals};
+pub use overview::{ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview};
 pub use problem::{Problem, Problems, Severity, Verdict};

@@ -18,7 +18,7 @@ pub struct Overview {
     pub problems: Problems,
     /// The clock of the node that was asked, in Unix milliseconds.
     pub time_ms: u64,
-    pub totals: Totals,
+    pub totals: ClusterTotals,
     pub groups: Vec<GroupView>,
     /// The nodes, in the order of their groups, and then of their addresses.
     pub nodes: Vec<NodeView>,
@@ -27,7 +27,7 @@ pub struct Overview {
 
 /// The sums of what is known.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Totals {
+pub struct ClusterTotals {
     pub nodes: u64,
     pub nodes_up: u64,
     /// The keys of all groups. Each key counts once, however many nodes hold it.
@@ -136,7 +136,7 @@ impl Overview {
             let length = address.as_ref().map(String::len);
             (groups.iter().position(|group| group.name == node.group), length, address)
         });
-        let totals = Totals::of(&groups, &nodes);
+        let totals = ClusterTotals::of(&groups, &nodes);
         Overview {
             problems,
             time_ms: facts.now_ms,
@@ -260,13 +260,13 @@ impl GroupState {
     }
 }
 
-impl Totals {
+impl ClusterTotals {
     /// Adds up what is known of the groups and nodes.
-    pub fn of(groups: &[GroupView], nodes: &[NodeView]) -> Totals {
+    pub fn of(groups: &[GroupView], nodes: &[NodeView]) -> ClusterTotals {
         let sum = |of: fn(&NodeView) -> Option<u64>| {
             nodes.iter().filter_map(of).fold(0, u64::saturating_add)
         };
-        Totals {
+        ClusterTotals {
             nodes: nodes.len() as u64,
             nodes_up: sum(|node| Some((node.state == NodeState::Up).into())),
             keys: groups.iter().filter_map(|group| group.keys).fold(0, u64::saturating_add),

@@ -9,7 +9,7 @@ use super::{Problem, Severity};
 use headcount_replication::{PeerStatus, Remedy, Service, Worst};
 
 pub const CHECKS: &[Check] = &[
-    forgotten,
+    removed,
     voter_log,
     no_quorum,
     missing_voters,
@@ -33,7 +33,7 @@ fn peers(facts: &Facts) -> &[PeerStatus] {
 }
 
 /// The others have forgotten this node, and cannot take it back yet.
-fn forgotten(facts: &Facts, _: &Rises) -> Option<Problem> {
+fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
     let awaited = &facts.cluster.as_ref()?.awaited;
     let names: Vec<String> = awaited.iter().map(|node| format!("{node:08x}")).collect();
     let names = names.join(", ");
@@ -179,18 +179,18 @@ fn views(facts: &Facts, _: &Rises) -> Option<Problem> {
 }
 
 fn no_quorum(facts: &Facts, rises: &Rises) -> Option<Problem> {
-    let figures = facts.consensus.as_ref()?;
-    let reached = figures.members.iter().filter(|voter| voter.is_reachable).count();
-    let needed = figures.read_quorum.max(figures.write_quorum);
+    let stats = facts.consensus.as_ref()?;
+    let reached = stats.members.iter().filter(|voter| voter.is_reachable).count();
+    let needed = stats.read_quorum.max(stats.write_quorum);
     let failed = rises.recent(Event::NoQuorum, RECENT_MS, facts.now_ms);
-    if figures.voters == 0 || reached >= needed && failed.is_none() {
+    if stats.voters == 0 || reached >= needed && failed.is_none() {
         return None;
     }
     let title = match reached >= needed {
         true => "Linearizable keys have failed: too few voters answered in time".to_owned(),
         false => format!(
             "Linearizable keys are unavailable: {reached} of {} voters are reachable, {needed} are needed",
-            figures.voters
+            stats.voters
         ),
     };
     let problem = Problem::new(Severity::Critical, "no-quorum", title)
@@ -206,11 +206,11 @@ fn no_quorum(facts: &Facts, rises: &Rises) -> Option<Problem> {
 }
 
 fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let figures = facts.consensus.as_ref()?;
-    if figures.voters > 0 || figures.missing.is_empty() {
+    let stats = facts.consensus.as_ref()?;
+    if stats.voters > 0 || stats.missing.is_empty() {
         return None;
     }
-    let missing = figures.missing.join(", ");
+    let missing = stats.missing.join(", ");
     Some(
         Problem::new(
             Severity::Critical,
@@ -226,7 +226,7 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 }
 
 fn voter_log(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let has_failed = facts.consensus.as_ref().is_some_and(|figures| figures.has_failed);
+    let has_failed = facts.consensus.as_ref().is_some_and(|stats| stats.has_failed);
     let problem = Problem::new(
         Severity::Critical,
         "voter-log-fails",
@@ -294,7 +294,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_forgotten_node_says_for_whom_it_waits() {
+    fn a_removed_node_says_for_whom_it_waits() {
         let status = Status { awaited: vec![7, 8], ..Status::default() };
         let problems = found(&Facts { cluster: Some(status), ..Facts::healthy() });
         assert_eq!(problems[0].kind, "forgotten");

@@ -28,12 +28,12 @@ pub struct Scripts {
     /// Whether scripts may also call commands with the flag `noscript` (DEBUG
     /// SET-DISABLE-DENY-SCRIPTS).
     pub allows_noscript: AtomicBool,
-    libraries: RwLock<Known>,
+    libraries: RwLock<LoadedLibraries>,
 }
 
 /// The loaded function libraries, with the version of the stored data from which they were loaded.
 #[derive(Clone, Default)]
-pub struct Known {
+pub struct LoadedLibraries {
     /// The value of [`Keyspace::functions_version`](headcount_store::Keyspace::functions_version) when
     /// they were loaded; `None` before the first load.
     pub version: Option<u64>,
@@ -83,12 +83,12 @@ impl Scripts {
     }
 
     /// The function libraries as of the last load. The caller checks whether they are current.
-    pub fn libraries(&self) -> Known {
+    pub fn libraries(&self) -> LoadedLibraries {
         self.libraries.read().clone()
     }
 
     /// Replaces the loaded function libraries.
-    pub fn set_libraries(&self, known: Known) {
+    pub fn set_libraries(&self, known: LoadedLibraries) {
         *self.libraries.write() = known;
     }
 

@@ -37,10 +37,10 @@ pub struct Cost {
 #[derive(Default)]
 pub struct HotKeys {
     is_active: AtomicBool,
-    session: Mutex<Option<Session>>,
+    session: Mutex<Option<HotKeysSession>>,
 }
 
-struct Session {
+struct HotKeysSession {
     options: HotKeysOptions,
     start_ms: u64,
     /// When the session has ended.
@@ -78,7 +78,7 @@ impl HotKeys {
             return false;
         }
         let table = || TopKeys::new(options.count * SPARE);
-        *session = Some(Session {
+        *session = Some(HotKeysSession {
             options,
             start_ms: now_ms,
             end_ms: None,
@@ -160,7 +160,7 @@ impl HotKeys {
     }
 }
 
-impl Session {
+impl HotKeysSession {
     fn is_active(&self, now_ms: u64) -> bool {
         self.end_ms(now_ms).is_none()
     }

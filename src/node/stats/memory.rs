@@ -5,7 +5,7 @@ use headcount_store::allocator;
 
 /// Memory use at one moment, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MemoryFigures {
+pub struct MemoryStats {
     /// Memory that is allocated now.
     pub used_bytes: u64,
     /// The highest value that `used_bytes` has had.
@@ -20,9 +20,9 @@ pub struct MemoryFigures {
 
 impl Node {
     /// Measures the current memory use.
-    pub fn memory(&self) -> MemoryFigures {
+    pub fn memory(&self) -> MemoryStats {
         let clients = self.clients.all();
-        MemoryFigures {
+        MemoryStats {
             used_bytes: allocator::used_bytes(),
             peak_bytes: allocator::peak_bytes(),
             startup_bytes: self.startup_bytes,

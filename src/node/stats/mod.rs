@@ -15,7 +15,7 @@ pub(crate) mod timers;
 use crossbeam::utils::CachePadded;
 use headcount_base::{LATENCY_BUCKETS, Latencies};
 use parking_lot::Mutex;
-use rates::{Rates, Sample, Sampler};
+use rates::{RateSample, Rates, Sampler};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -31,9 +31,9 @@ const MAX_ERROR_CODE_BYTES: usize = 128;
 
 /// A counter with a single writer.
 #[derive(Default)]
-struct Counter(AtomicU64);
+struct ThreadCounter(AtomicU64);
 
-impl Counter {
+impl ThreadCounter {
     fn add(&self, by: u64) {
         self.0.store(self.0.load(Relaxed).wrapping_add(by), Relaxed);
     }
@@ -45,35 +45,35 @@ impl Counter {
 
 #[derive(Default)]
 struct CommandBlock {
-    calls: Counter,
-    duration_ns: Counter,
-    rejected: Counter,
-    failed: Counter,
+    calls: ThreadCounter,
+    duration_ns: ThreadCounter,
+    rejected: ThreadCounter,
+    failed: ThreadCounter,
     latencies: Buckets,
 }
 
 /// The counters of a latency histogram.
-struct Buckets([Counter; LATENCY_BUCKETS]);
+struct Buckets([ThreadCounter; LATENCY_BUCKETS]);
 
 impl Default for Buckets {
     fn default() -> Buckets {
-        Buckets(std::array::from_fn(|_| Counter::default()))
+        Buckets(std::array::from_fn(|_| ThreadCounter::default()))
     }
 }
 
 #[derive(Default)]
 struct Block {
-    connections: Counter,
-    refused_connections: Counter,
-    reads: Counter,
-    read_bytes: Counter,
-    writes: Counter,
-    written_bytes: Counter,
-    hits: Counter,
-    misses: Counter,
-    limits_allowed: Counter,
-    limits_refused: Counter,
-    changes: Counter,
+    connections: ThreadCounter,
+    refused_connections: ThreadCounter,
+    reads: ThreadCounter,
+    read_bytes: ThreadCounter,
+    writes: ThreadCounter,
+    written_bytes: ThreadCounter,
+    hits: ThreadCounter,
+    misses: ThreadCounter,
+    limits_allowed: ThreadCounter,
+    limits_refused: ThreadCounter,
+    changes: ThreadCounter,
     commands: Box<[CommandBlock]>,
 }
 
@@ -345,7 +345,7 @@ impl Stats {
     /// Adds a sample for [`Stats::rates`]. A timer calls this a few times a second.
     pub fn sample(&self, unix_ms: u64) {
         let sums = self.sums();
-        self.sampler.lock().add(Sample {
+        self.sampler.lock().add(RateSample {
             unix_ms,
             commands: sums.calls,
             read_bytes: sums.read_bytes,

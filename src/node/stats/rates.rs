@@ -7,7 +7,7 @@ const SAMPLES: usize = 16;
 
 /// The totals at one point in time.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Sample {
+pub struct RateSample {
     pub unix_ms: u64,
     pub commands: u64,
     pub read_bytes: u64,
@@ -25,12 +25,12 @@ pub struct Rates {
 /// The last samples, from which the rates are computed.
 #[derive(Default)]
 pub struct Sampler {
-    samples: VecDeque<Sample>,
+    samples: VecDeque<RateSample>,
 }
 
 impl Sampler {
     /// Adds a sample, and drops the oldest one if there are enough.
-    pub fn add(&mut self, sample: Sample) {
+    pub fn add(&mut self, sample: RateSample) {
         if self.samples.len() > SAMPLES {
             self.samples.pop_front();
         }
@@ -67,7 +67,7 @@ mod tests {
         // 10 commands every 100 ms, and a burst of 1000 that is too old to count.
         for tick in 0..100 {
             let commands = if tick < 50 { 10 * tick } else { 1000 + 10 * tick };
-            sampler.add(Sample { unix_ms: tick * 100, commands, ..Sample::default() });
+            sampler.add(RateSample { unix_ms: tick * 100, commands, ..RateSample::default() });
         }
         assert_eq!(sampler.rates().commands_per_second, 100);
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 /// Figures since the start or the last CONFIG RESETSTAT.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BackgroundFigures {
+pub struct TimerTotals {
     /// Total time that the expiry cycle has taken.
     pub expiring: Duration,
     /// How often the expiry cycle ran out of time before all expired keys were removed.
@@ -18,22 +18,22 @@ pub struct BackgroundFigures {
 
 /// Statistics that the timers record.
 #[derive(Default)]
-pub struct Background {
+pub struct TimerStats {
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    figures: BackgroundFigures,
+    totals: TimerTotals,
     over_limit_since: Option<Instant>,
 }
 
-impl Background {
+impl TimerStats {
     /// Records one run of the expiry cycle, and whether it ran out of time.
     pub fn record_expiry_cycle(&self, took: Duration, cut_short: bool) {
-        let figures = &mut self.state.lock().figures;
-        figures.expiring += took;
-        figures.expiring_cut_short += u64::from(cut_short);
+        let totals = &mut self.state.lock().totals;
+        totals.expiring += took;
+        totals.expiring_cut_short += u64::from(cut_short);
     }
 
     /// Records whether memory use exceeds `maxmemory` at `now`.
@@ -42,19 +42,19 @@ impl Background {
         if over {
             state.over_limit_since.get_or_insert(now);
         } else if let Some(since) = state.over_limit_since.take() {
-            state.figures.over_limit += now.saturating_duration_since(since);
+            state.totals.over_limit += now.saturating_duration_since(since);
         }
     }
 
     /// The figures as of `now`.
-    pub fn figures(&self, now: Instant) -> BackgroundFigures {
+    pub fn totals(&self, now: Instant) -> TimerTotals {
         let state = self.state.lock();
         let since = state.over_limit_since;
         let current = since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
-        BackgroundFigures {
-            over_limit: state.figures.over_limit + current,
+        TimerTotals {
+            over_limit: state.totals.over_limit + current,
             over_limit_now: current,
-            ..state.figures
+            ..state.totals
         }
     }
 
@@ -70,12 +70,12 @@ mod tests {
 
     #[test]
     fn time_over_the_limit_adds_up() {
-        let background = Background::default();
+        let background = TimerStats::default();
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let seconds = |now| {
-            let figures = background.figures(at(now));
-            (figures.over_limit.as_secs(), figures.over_limit_now.as_secs())
+            let totals = background.totals(at(now));
+            (totals.over_limit.as_secs(), totals.over_limit_now.as_secs())
         };
         for (now, over) in [(0, false), (1, true), (2, true), (4, false), (5, false), (6, true)] {
             background.record_memory_excess(over, at(now));

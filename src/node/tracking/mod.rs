@@ -140,12 +140,12 @@ impl Tracking {
     pub fn broadcast(&self) {
         self.prefixes.tell(|clients, changed| {
             let keys: Vec<&[u8]> = changed.keys().map(|key| &**key).collect();
-            let news = Invalidation::of(&keys);
+            let invalidation = Invalidation::of(&keys);
             for (client, options) in clients.iter().filter_map(|id| self.listener(*id)) {
                 if options.no_loop {
                     self.notify_of_others(&client, &options, changed);
                 } else {
-                    self.notify(&client, &options, &news);
+                    self.notify(&client, &options, &invalidation);
                 }
             }
         });
@@ -167,13 +167,13 @@ impl Tracking {
 
     fn notify_readers(&self, readers: &Readers, key: &[u8], by: u64) {
         let keys = [key];
-        let news = Invalidation::of(&keys);
+        let invalidation = Invalidation::of(&keys);
         for (client, options) in readers.iter().filter_map(|id| self.listener(*id)) {
             let is_own = options.no_loop && by == client.id;
             // A client in BCAST mode only receives invalidations for its prefixes. It may have read
             // this key before it chose that mode.
             if !is_own && !options.is_broadcast {
-                self.notify(&client, &options, &news);
+                self.notify(&client, &options, &invalidation);
             }
         }
     }
@@ -185,11 +185,16 @@ impl Tracking {
         Some((client, options))
     }
 
-    fn notify(&self, client: &ClientHandle, options: &TrackingOptions, news: &Invalidation<'_>) {
+    fn notify(
+        &self,
+        client: &ClientHandle,
+        options: &TrackingOptions,
+        invalidation: &Invalidation<'_>,
+    ) {
         if options.redirect == 0 {
             // RESP2 has no push messages.
             if client.protocol() == Protocol::Resp3 {
-                self.send(client, news.push());
+                self.send(client, invalidation.push());
             }
             return;
         }
@@ -201,8 +206,10 @@ impl Tracking {
             return;
         };
         match target.protocol() {
-            Protocol::Resp3 => self.send(&target, news.push()),
-            Protocol::Resp2 if target.has(flag::PUBSUB) => self.send(&target, news.message()),
+            Protocol::Resp3 => self.send(&target, invalidation.push()),
+            Protocol::Resp2 if target.has(flag::PUBSUB) => {
+                self.send(&target, invalidation.message())
+            }
             Protocol::Resp2 => {}
         }
     }

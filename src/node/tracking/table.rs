@@ -62,7 +62,7 @@ impl Table {
         let hash = hash_name(key);
         let mut part = self.parts[part_of(hash)].lock();
         match part.find_entry(hash, |read| *read.key == *key) {
-            Ok(found) => self.forget(found.remove().0).1,
+            Ok(found) => self.uncount(found.remove().0).1,
             Err(_) => Readers::new(),
         }
     }
@@ -78,7 +78,7 @@ impl Table {
                 .find(|read| kept.is_none_or(|key| *read.key != *key))
                 .map(|read| hash_name(&read.key))?;
             let found = part.find_entry(hash, |read| hash_name(&read.key) == hash).ok()?;
-            Some(self.forget(found.remove().0))
+            Some(self.uncount(found.remove().0))
         })
     }
 
@@ -86,12 +86,12 @@ impl Table {
     pub fn clear(&self) {
         for part in &self.parts {
             for read in std::mem::take(&mut *part.lock()) {
-                self.forget(read);
+                self.uncount(read);
             }
         }
     }
 
-    fn forget(&self, read: Read) -> (Name, Readers) {
+    fn uncount(&self, read: Read) -> (Name, Readers) {
         self.keys.fetch_sub(1, Relaxed);
         self.readers.fetch_sub(read.readers.len(), Relaxed);
         (read.key, read.readers)

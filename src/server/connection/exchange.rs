@@ -48,28 +48,30 @@ pub(super) struct Exchange {
     pub part: Part,
     /// The index of the first piece that has not been answered.
     pub next: usize,
-    pub state: Result<Rc<Channel>, Failure>,
+    pub state: Result<Rc<Channel>, ExchangeFailure>,
     /// When the first attempt failed.
     troubled_since: Option<Instant>,
 }
 
 /// Why the remaining pieces of a part have no replies.
 #[derive(Clone, Debug)]
-pub(super) enum Failure {
+pub(super) enum ExchangeFailure {
     /// They were not executed, for this reason.
     NotExecuted(Rc<str>),
     /// They may have been executed.
     Unknown,
 }
 
-impl Failure {
+impl ExchangeFailure {
     /// The error for a client. Some libraries answer CLUSTERDOWN by sending a whole pipeline again,
     /// so only a request that `is_alone` gets that code.
     pub fn text(&self, is_alone: bool) -> String {
         match self {
-            Failure::NotExecuted(why) if is_alone => format!("CLUSTERDOWN {why}{NOTHING_DONE}"),
-            Failure::NotExecuted(why) => format!("UNAVAILABLE {why}{NOTHING_DONE}"),
-            Failure::Unknown => UNKNOWN.to_owned(),
+            ExchangeFailure::NotExecuted(why) if is_alone => {
+                format!("CLUSTERDOWN {why}{NOTHING_DONE}")
+            }
+            ExchangeFailure::NotExecuted(why) => format!("UNAVAILABLE {why}{NOTHING_DONE}"),
+            ExchangeFailure::Unknown => UNKNOWN.to_owned(),
         }
     }
 }
@@ -83,9 +85,9 @@ impl Connection<'_> {
     ) -> Result<Exchange, End> {
         let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
         {
-            _ if self.session.forwarding.hops >= HOPS_MAX => {
-                Err(Failure::NotExecuted("the nodes disagree on which group has the keys".into()))
-            }
+            _ if self.session.forwarding.hops >= HOPS_MAX => Err(ExchangeFailure::NotExecuted(
+                "the nodes disagree on which group has the keys".into(),
+            )),
             Some(link) if !part.calls_functions => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, Instant::now())).await?,
         };
@@ -98,14 +100,14 @@ impl Connection<'_> {
         owners: &Owners,
         part: &Part,
         begun: Instant,
-    ) -> Result<Result<Rc<Channel>, Failure>, End> {
+    ) -> Result<Result<Rc<Channel>, ExchangeFailure>, End> {
         let shared = self.shared;
         loop {
             let reach =
                 shared.links.reach(owners, part.group, self.session.forwarding.origin, begun);
             let link = match self.wait_for(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
-                Err(why) => return Ok(Err(Failure::NotExecuted(why.into()))),
+                Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),
             };
             if part.calls_functions {
                 self.await_libraries(|node| Some(node) == link.target && link.is_open()).await?;
@@ -207,14 +209,14 @@ impl Connection<'_> {
         let pieces = exchange.part.pieces.get(exchange.next..).unwrap_or_default();
         let is_harmless = !may_wait && pieces.iter().all(|piece| !piece.writes);
         if ending == Ending::Broken && !is_harmless {
-            exchange.state = Err(Failure::Unknown);
+            exchange.state = Err(ExchangeFailure::Unknown);
             return Ok(());
         }
         let begun = *exchange.troubled_since.get_or_insert_with(Instant::now);
         if begun.elapsed() > PATIENCE {
             let group = owners.name(exchange.part.group);
             let why = format!("no node of group '{group}', which has the keys, accepts commands");
-            exchange.state = Err(Failure::NotExecuted(why.into()));
+            exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));
             return Ok(());
         }
         self.wait_for(flag::AWAITS_REPLY, sleep(PAUSE)).await?;

@@ -4,7 +4,7 @@
 //! of the other requests.
 
 use super::blocked::UNBLOCKED;
-use super::exchange::{Exchange, Failure};
+use super::exchange::{Exchange, ExchangeFailure};
 use super::{Connection, End, WRITE_BYTES};
 use crate::link::{Ending, Received};
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
@@ -106,7 +106,11 @@ impl Connection<'_> {
 
     /// Sends all parts. A request that needs a group without a target is withdrawn from the others
     /// first, so that it does nothing. Returns the failure of each such request, by its index.
-    fn send_round(&mut self, flight: &mut Flight, requests: &[Forwarded]) -> Vec<Option<Failure>> {
+    fn send_round(
+        &mut self,
+        flight: &mut Flight,
+        requests: &[Forwarded],
+    ) -> Vec<Option<ExchangeFailure>> {
         let is_any_down = flight.exchanges.iter().any(|exchange| exchange.state.is_err());
         let withdrawn = if is_any_down { flight.withdraw(requests) } else { Vec::new() };
         for exchange in &flight.exchanges {
@@ -136,7 +140,7 @@ impl Connection<'_> {
         part: usize,
         (request, may_wait): (&Forwarded, bool),
     ) -> Result<(), End> {
-        let (start, mut progress) = (flight.out.len(), Progress::default());
+        let (start, mut progress) = (flight.out.len(), PieceReplies::default());
         let watched_on = flight.watched_on();
         loop {
             let exchange = &mut flight.exchanges[part];
@@ -170,10 +174,11 @@ impl Connection<'_> {
                     break flight.lose_watch(self.session.protocol);
                 }
                 Some(Received::Ended(_)) if watched_on.is_some() => {
-                    exchange.state = Err(Failure::Unknown)
+                    exchange.state = Err(ExchangeFailure::Unknown)
                 }
                 Some(Received::Ended(ending)) => {
-                    progress = Progress { unblocked: progress.unblocked, ..Progress::default() };
+                    progress =
+                        PieceReplies { unblocked: progress.unblocked, ..PieceReplies::default() };
                     // A blocked request is the last of its part, and may have begun to wait.
                     let how = (ending, matches!(flight.last, Last::Blocking));
                     Box::pin(self.fail_over(&flight.owners, exchange, how)).await?;
@@ -300,7 +305,7 @@ impl Flight {
         ReplyWriter::new(&mut self.out, protocol).null_array();
     }
 
-    fn fail(&mut self, failure: &Failure) {
+    fn fail(&mut self, failure: &ExchangeFailure) {
         ReplyWriter::new(&mut self.out, Protocol::Resp2).error(&failure.text(self.is_alone));
     }
 
@@ -310,13 +315,13 @@ impl Flight {
         if is_retried && !self.is_alone {
             let text = error_text(&self.out.split_off(start));
             let why = text.split_once(' ').map_or("", |(_, why)| why);
-            self.fail(&Failure::NotExecuted(why.trim_end_matches(NOTHING_DONE).into()));
+            self.fail(&ExchangeFailure::NotExecuted(why.trim_end_matches(NOTHING_DONE).into()));
         }
     }
 
     /// Removes the pieces of those requests that need a group without a target, and returns the
     /// failure of each request.
-    fn withdraw(&mut self, requests: &[Forwarded]) -> Vec<Option<Failure>> {
+    fn withdraw(&mut self, requests: &[Forwarded]) -> Vec<Option<ExchangeFailure>> {
         let mut is_removed = vec![Vec::new(); self.exchanges.len()];
         let withdraw = |request: &Forwarded| {
             let (parts, needs_all) = match &request.parts {
@@ -338,14 +343,14 @@ impl Flight {
 
 /// How far the replies to one piece have come.
 #[derive(Default)]
-struct Progress {
+struct PieceReplies {
     replies: usize,
     /// The first error with which the target has refused to queue a command of a transaction.
     refusal: Option<String>,
     unblocked: Option<Unblock>,
 }
 
-impl Progress {
+impl PieceReplies {
     /// Counts the reply that begins at `start`, and returns whether it is the last of `commands`.
     /// The earlier ones, which a transaction has, are removed: the client has had them already.
     #[inline]

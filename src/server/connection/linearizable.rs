@@ -4,7 +4,7 @@ use super::{Connection, End};
 use headcount_base::Name;
 use headcount_command::VotersOutcome;
 use headcount_command::request::linearizable::PendingRequests;
-use headcount_node::Asked;
+use headcount_node::SubmittedOperations;
 use headcount_node::clients::flag;
 use headcount_paxos::Outcome;
 use headcount_paxos::change::ChangeError;
@@ -38,8 +38,9 @@ impl Connection<'_> {
         let (count, timeout) = (requests.len(), Duration::from_millis(timeout_ms.into()));
         let (done, outcomes) = oneshot::channel();
         let consensus = self.shared.node.consensus.as_ref();
-        let is_taken =
-            consensus.is_some_and(|consensus| consensus.ask(Asked { requests, timeout, done }));
+        let is_taken = consensus.is_some_and(|consensus| {
+            consensus.ask(SubmittedOperations { requests, timeout, done })
+        });
         let outcomes = self.wait_for(flag::AWAITS_REPLY, outcomes).await?;
         // There are no outcomes if the thread refused the batch, or ended after it had taken it. In
         // the latter case the operations may have been executed.

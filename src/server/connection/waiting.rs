@@ -210,13 +210,17 @@ impl Connection<'_> {
         }
         let Drains { wrote, dumped } = self.session.drains;
         let awaited = match self.shared.with_config(|config| config.appendfsync) {
-            _ if disk.cluster.progress.logged() < dumped => Awaited::Logged(dumped.max(wrote)),
+            _ if disk.cluster.progress.logged() < dumped => {
+                DiskCondition::Logged(dumped.max(wrote))
+            }
             AppendFsync::Always => {
                 let drain = disk.holds_back(&self.shared.node.keyspace, wrote);
                 let Some(drain) = drain else { return Ok(()) };
-                Awaited::Written(drain)
+                DiskCondition::Written(drain)
             }
-            AppendFsync::EverySec if disk.is_behind(wrote, Instant::now) => Awaited::CaughtUp,
+            AppendFsync::EverySec if disk.is_lagging(wrote, Instant::now) => {
+                DiskCondition::CaughtUp
+            }
             AppendFsync::EverySec | AppendFsync::No => return Ok(()),
         };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
@@ -267,7 +271,7 @@ impl Connection<'_> {
 }
 
 /// What replies wait for.
-enum Awaited {
+enum DiskCondition {
     /// This drain is durable, or the disk fails and the client's own writes are durable.
     Written(u64),
     /// Everything in this drain that has to be logged is durable; the disk thread syncs at once.
@@ -276,13 +280,13 @@ enum Awaited {
     CaughtUp,
 }
 
-impl Awaited {
+impl DiskCondition {
     async fn wait(self, disk: &Disk, wrote: u64) {
         match self {
-            Awaited::Written(drain) => disk.written(drain, wrote).await,
-            Awaited::Logged(drain) => disk.logged(drain).await,
-            Awaited::CaughtUp => {
-                disk.figures.delayed.fetch_add(1, Relaxed);
+            DiskCondition::Written(drain) => disk.written(drain, wrote).await,
+            DiskCondition::Logged(drain) => disk.logged(drain).await,
+            DiskCondition::CaughtUp => {
+                disk.stats.delayed.fetch_add(1, Relaxed);
                 disk.caught_up(wrote).await;
             }
         }

@@ -9,7 +9,7 @@ use headcount_base::Name;
 use headcount_config::Config;
 use headcount_consensus::{FOLDER, Runtime, Store, run_effects};
 use headcount_node::clock::since_boot;
-use headcount_node::{Asked, Consensus, ConsensusFigures, RequestedMembershipChange};
+use headcount_node::{Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations};
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::message::Record;
 use headcount_paxos::router::{
@@ -27,7 +27,7 @@ use tokio::sync::oneshot;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Interval between updates of the figures for INFO.
-const FIGURES_INTERVAL: Duration = Duration::from_millis(100);
+const STATS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why a node with `linearizable-prefix` refuses to start.
 #[derive(Debug, thiserror::Error)]
@@ -162,7 +162,7 @@ impl ConsensusThread {
         router.restore(records, now(&consensus));
         let mut work = Work::new(consensus.clone(), router, store);
         // INFO names the voter before the thread's first update.
-        consensus.set_figures(work.figures());
+        consensus.set_stats(work.stats());
         let work = move || {
             let ended = catch_unwind(AssertUnwindSafe(|| work.run()));
             if ended.is_err() {
@@ -206,7 +206,7 @@ struct Work {
     last_batch: u64,
     node: u64,
     /// When the figures for INFO were last updated.
-    figures_updated: Instant,
+    stats_updated: Instant,
     /// The number of the configuration that CLUSTER VOTER LIST shows; `None` before the first.
     listed_configuration: Option<u64>,
     has_failed: bool,
@@ -224,7 +224,7 @@ impl Work {
             changes_pending: HashMap::new(),
             last_batch: 0,
             node,
-            figures_updated: Instant::now(),
+            stats_updated: Instant::now(),
             listed_configuration: None,
             has_failed: false,
         }
@@ -255,7 +255,7 @@ impl Work {
             self.publish_configuration();
             self.run_effects();
             self.answer_changes();
-            self.update_figures();
+            self.update_stats();
             let latest = Instant::now() + self.pause();
             next_tick = if is_due { latest } else { latest.min(next_tick) };
         }
@@ -279,8 +279,8 @@ impl Work {
         }
     }
 
-    fn submit(&mut self, submission: Asked, now: Now) {
-        let Asked { requests, timeout, done } = submission;
+    fn submit(&mut self, submission: SubmittedOperations, now: Now) {
+        let SubmittedOperations { requests, timeout, done } = submission;
         self.last_batch += 1;
         let batch = BatchId(self.last_batch);
         self.submitted.insert(batch, done);
@@ -301,14 +301,14 @@ impl Work {
     fn publish_configuration(&mut self) {
         let number = self.router.engine().map(|engine| engine.configuration().number);
         if std::mem::replace(&mut self.listed_configuration, number) != number {
-            self.consensus.set_figures(self.figures());
+            self.consensus.set_stats(self.stats());
         }
     }
 
     fn answer_changes(&mut self) {
         for (batch, ended) in self.router.changes_ended() {
             // The client may query the voters at once, so the figures are updated first.
-            self.consensus.set_figures(self.figures());
+            self.consensus.set_stats(self.stats());
             if let Some(done) = self.changes_pending.remove(&batch) {
                 let _ = done.send(ended);
             }
@@ -317,7 +317,7 @@ impl Work {
 
     fn run_effects(&mut self) {
         let store = self.store.as_mut().filter(|_| !self.has_failed);
-        let mut runtime = Connections {
+        let mut runtime = RouterEffects {
             consensus: &self.consensus,
             envelopes: &mut self.envelopes,
             submitted: &mut self.submitted,
@@ -330,11 +330,11 @@ impl Work {
         }
     }
 
-    fn update_figures(&mut self) {
+    fn update_stats(&mut self) {
         self.step_snapshot();
-        if self.figures_updated.elapsed() >= FIGURES_INTERVAL {
-            self.figures_updated = Instant::now();
-            self.consensus.set_figures(self.figures());
+        if self.stats_updated.elapsed() >= STATS_INTERVAL {
+            self.stats_updated = Instant::now();
+            self.consensus.set_stats(self.stats());
         }
     }
 
@@ -347,12 +347,12 @@ impl Work {
         }
     }
 
-    fn figures(&self) -> ConsensusFigures {
+    fn stats(&self) -> ConsensusStats {
         let router = self.router.counts();
         let shown = |names: &mut dyn Iterator<Item = &Name>| {
             names.map(|it| String::from_utf8_lossy(it).into_owned()).collect()
         };
-        let mut figures = ConsensusFigures {
+        let mut stats = ConsensusStats {
             node: self.node,
             has_failed: self.has_failed,
             missing: shown(&mut self.router.missing()),
@@ -364,27 +364,27 @@ impl Work {
             forwards_lost: router.forwards_lost,
             log_bytes: self.store.as_ref().map_or(0, Store::log_bytes),
             fsyncs: self.store.as_ref().map_or(0, |store| store.fsyncs),
-            ..ConsensusFigures::default()
+            ..ConsensusStats::default()
         };
         if let Some(engine) = self.router.engine() {
             let (configuration, me) = (engine.configuration(), NodeId(self.node));
-            figures.configuration = configuration.number;
-            figures.voters = configuration.voters().len();
-            figures.members = self.router.voters(configuration, now(&self.consensus));
-            figures.read_quorum = configuration.current.read();
-            figures.write_quorum = configuration.current.write();
-            figures.is_voter = configuration.is_voter(me);
-            figures.ranges_proposed =
+            stats.configuration = configuration.number;
+            stats.voters = configuration.voters().len();
+            stats.members = self.router.voters(configuration, now(&self.consensus));
+            stats.read_quorum = configuration.current.read();
+            stats.write_quorum = configuration.current.write();
+            stats.is_voter = configuration.is_voter(me);
+            stats.ranges_proposed =
                 Range::all().filter(|range| self.router.proposer(*range) == Some(me)).count();
-            figures.registers = engine.registers();
-            figures.pending = engine.pending();
-            figures.counts = engine.counts();
-            figures.times = engine.times();
-            figures.tokens = engine.tokens();
-            (figures.leases_held, figures.leases_granted) = engine.leases(now(&self.consensus));
-            figures.proposers = self.router.proposers(now(&self.consensus));
+            stats.registers = engine.registers();
+            stats.pending = engine.pending();
+            stats.counts = engine.counts();
+            stats.times = engine.times();
+            stats.tokens = engine.tokens();
+            (stats.leases_held, stats.leases_granted) = engine.leases(now(&self.consensus));
+            stats.proposers = self.router.proposers(now(&self.consensus));
         }
-        figures
+        stats
     }
 
     fn close(&mut self) -> bool {
@@ -397,13 +397,13 @@ impl Work {
 }
 
 /// Connects the router's effects to clients and peers.
-struct Connections<'w> {
+struct RouterEffects<'w> {
     consensus: &'w Consensus,
     envelopes: &'w mut EnvelopeBatch,
     submitted: &'w mut HashMap<BatchId, oneshot::Sender<Vec<Outcome>>>,
 }
 
-impl Runtime for Connections<'_> {
+impl Runtime for RouterEffects<'_> {
     fn now(&mut self) -> Now {
         now(self.consensus)
     }

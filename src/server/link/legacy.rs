@@ -6,11 +6,11 @@
 
 use super::frame::Context;
 use super::target::{Executor, ServedChannel};
-use headcount_command::registry::{self, Entry};
+use headcount_command::registry::{self, CommandEntry};
 use headcount_command::request::permission;
 use headcount_command::shared::script_lookup::find_by_digest;
 use headcount_command::shared::sort_options::has_patterns;
-use headcount_command::table::{Flags, Group, Reach, ScriptName};
+use headcount_command::table::{CommandGroup, Flags, Reach, ScriptName};
 use headcount_command::{Args, ResolvedRequest};
 use headcount_net::Stream;
 use headcount_node::{Account, Node};
@@ -182,10 +182,10 @@ impl Translated {
 }
 
 /// Whether a request does only what its user may do, although it runs with all permissions.
-fn is_safe(entry: &'static Entry, args: Args<'_>, account: &Account) -> bool {
+fn is_safe(entry: &'static CommandEntry, args: Args<'_>, account: &Account) -> bool {
     let request = ResolvedRequest::new(entry, args);
     match entry.command.reach {
-        _ if account.is_unrestricted() || entry.command.group == Group::Transactions => true,
+        _ if account.is_unrestricted() || entry.command.group == CommandGroup::Transactions => true,
         Reach::Script | Reach::Token => false,
         Reach::Patterns if has_patterns(args) => permission::may_read_any_key(account, &request),
         _ => permission::check(account, &request).is_ok(),

@@ -5,7 +5,8 @@ use crate::remote::{self, RemoteError, ask, call};
 use headcount_base::{FIRST_GROUP, KEY_SLOTS};
 use headcount_client::{Client, Reply};
 use headcount_node::health::{
-    GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems, Severity, Totals,
+    ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems,
+    Severity,
 };
 use headcount_resp::info_text::{field, fields, numbered};
 use std::collections::BTreeMap;
@@ -76,7 +77,7 @@ fn parse(info: &str, cluster_nodes: &str) -> Overview {
     Overview {
         problems,
         time_ms,
-        totals: Totals::of(&groups, &nodes),
+        totals: ClusterTotals::of(&groups, &nodes),
         groups,
         nodes,
         moves: Vec::new(),

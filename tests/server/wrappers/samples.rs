@@ -2,7 +2,7 @@
 
 use crate::support::words;
 use headcount_command::Args;
-use headcount_command::registry::{self, Entry};
+use headcount_command::registry::{self, CommandEntry};
 use headcount_resp::Words;
 
 pub type Request = Vec<Vec<u8>>;
@@ -60,7 +60,7 @@ pub fn keys(request: &Request) -> Request {
     request.iter().filter(|word| word.starts_with(TAG)).cloned().collect()
 }
 
-pub fn entry(request: &Request) -> &'static Entry {
+pub fn entry(request: &Request) -> &'static CommandEntry {
     let words = Words::new(request.iter().map(Vec::as_slice));
     registry::named(Args::of(&words)).expect("a known command")
 }

@@ -11,7 +11,7 @@ pub use identity::{INVALID_NAME, set_name, valid_attribute};
 
 use super::BASE;
 use crate::table::help::HELP;
-use crate::table::{Command, Flags, Group};
+use crate::table::{Command, CommandGroup, Flags};
 
 pub const CLIENT: Command = Command {
     name: "client",
@@ -33,7 +33,7 @@ const SUBCOMMANDS: &[Command] = &[
     tracking::CACHING,
     tracking::GETREDIR,
     identity::GETNAME,
-    Command { since: "5.0.0", group: Group::Connection, ..HELP },
+    Command { since: "5.0.0", group: CommandGroup::Connection, ..HELP },
     identity::ID,
     list::INFO,
     kill::KILL,

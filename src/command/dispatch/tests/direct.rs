@@ -146,7 +146,7 @@ impl Watched {
     }
 
     /// The statistics that do not depend on time.
-    fn figures(&self) -> String {
+    fn stats(&self) -> String {
         let Connected { node, session } = &self.connected;
         let (totals, commands) = (node.stats.totals(), node.stats.commands());
         let of_each = commands.iter().enumerate();
@@ -183,7 +183,7 @@ proptest! {
             let [one, other] = &mut nodes;
             let expected = one.pipeline(&lines, now_ms, false);
             prop_assert_eq!(other.pipeline(&lines, now_ms, true), expected, "{:?}", lines);
-            prop_assert_eq!(other.figures(), one.figures(), "{:?}", lines);
+            prop_assert_eq!(other.stats(), one.stats(), "{:?}", lines);
         }
     }
 }

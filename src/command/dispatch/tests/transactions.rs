@@ -33,7 +33,7 @@ fn a_transaction_is_refused_for_what_its_commands_are_refused_for() {
 
 /// The expected lines are those of Redis 7.0.15.
 #[test]
-fn monitors_see_commands_as_they_run_and_exec_behind_them() {
+fn monitors_see_commands_as_they_run_and_exec_after_them() {
     let mut connected = Connected::with(|_| ());
     let monitor = session_of(&connected.node);
     connected.node.monitors.add(monitor.client.clone());
@@ -191,7 +191,7 @@ fn a_key_that_is_evicted_has_changed() {
 }
 
 #[test]
-fn what_is_watched_is_counted_once_and_forgotten() {
+fn watched_keys_are_counted_once_and_released() {
     let mut connected = Connected::with(|_| ());
     connected.run(&["WATCH key"]);
     let bytes = connected.session.queued_bytes();

@@ -1,7 +1,7 @@
 //! ONCE on linearizable keys.
 
 use super::resolved;
-use crate::shared::linearizable_command::{LinearizableCommand, LinearizableRequest, Shape};
+use crate::shared::linearizable_command::{LinearizableCommand, LinearizableRequest, ReplyShape};
 use crate::{Args, CommandError, ResolvedRequest, request::permission};
 use headcount_paxos::tokens::{TOKEN_BYTES_MAX, Token};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -26,7 +26,7 @@ pub fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, Co
     }
     let translate = entry.command.linearizable.ok_or(CommandError::SYNTAX)?;
     let command = translate(&LinearizableRequest { args, ..*request })?;
-    if command.shape == Shape::Limits {
+    if command.shape == ReplyShape::Limits {
         return Err(HAS_TWO_ROUNDS);
     }
     let token = Token { name: token.into(), command_hash: hash_of(args) };

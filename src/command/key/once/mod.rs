@@ -11,9 +11,9 @@ mod record;
 mod transcode;
 mod user_token;
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::request::refusal::{Refusal, resolve};
-use crate::table::{Command, Flags, KeySpec, Place, Reach, Route};
+use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError, ResolvedRequest, request::permission};
 use headcount_resp::ReplyWriter;
 use headcount_store::KeyRef;
@@ -24,7 +24,7 @@ pub const ONCE: Command = Command {
     name: "once",
     arity: -3,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::NOSCRIPT).or(Flags::MOVABLEKEYS),
-    keys: &[KeySpec { place: Place::Nested { at: 2 }, access: &["RW"] }],
+    keys: &[KeySpec { place: KeyPositions::Nested { at: 2 }, access: &["RW"] }],
     reach: Reach::Token,
     linearizable: Some(linearizable::once),
     since: "headcount 0.1",
@@ -77,7 +77,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Checks whether the user may run the command without ONCE.
 fn permit(
     call: &Call<'_, '_>,
-    entry: &'static Entry,
+    entry: &'static CommandEntry,
     request: Args<'_>,
 ) -> Result<(), CommandError> {
     let request = ResolvedRequest::new(entry, request);
@@ -88,7 +88,11 @@ fn permit(
 
 /// Runs the command with the keys that ONCE holds for it. A command that fails has changed nothing,
 /// so it leaves no record.
-fn run(call: &mut Call<'_, '_>, entry: &Entry, out: &mut Vec<u8>) -> Result<(), CommandError> {
+fn run(
+    call: &mut Call<'_, '_>,
+    entry: &CommandEntry,
+    out: &mut Vec<u8>,
+) -> Result<(), CommandError> {
     let protocol = call.reply.protocol();
     // As in a transaction, blocking commands reply at once.
     let in_exec = std::mem::replace(&mut call.session.execution.in_exec, true);
@@ -107,7 +111,7 @@ fn run(call: &mut Call<'_, '_>, entry: &Entry, out: &mut Vec<u8>) -> Result<(), 
 }
 
 /// Returns the command that the arguments name, or the error for a request that cannot run.
-fn resolved(request: Args<'_>) -> Result<&'static Entry, CommandError> {
+fn resolved(request: Args<'_>) -> Result<&'static CommandEntry, CommandError> {
     resolve(request, None).map_err(|(_, refusal)| match refusal {
         Refusal::Error(text) => CommandError::text(String::from_utf8_lossy(&text)),
         Refusal::Attack => CommandError::SYNTAX,
@@ -115,7 +119,7 @@ fn resolved(request: Args<'_>) -> Result<&'static Entry, CommandError> {
 }
 
 /// Returns the command to run, which must write, and access only keys that its arguments name.
-fn command(request: Args<'_>) -> Result<&'static Entry, CommandError> {
+fn command(request: Args<'_>) -> Result<&'static CommandEntry, CommandError> {
     let entry = resolved(request)?;
     let command = entry.command;
     let names_its_keys = matches!(command.reach, Reach::Keys | Reach::Databases);

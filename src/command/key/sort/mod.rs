@@ -4,7 +4,7 @@ mod lookup;
 mod order;
 
 use crate::shared::sort_options::{self, By, Options};
-use crate::table::{Command, Flags, KeySpec, Place, Reach, Route};
+use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Call, CommandError, ResolvedRequest, registry, request::permission};
 use headcount_base::{hash_tag, key_slot};
 use headcount_store::{EventClasses, KeyRef, Kind};
@@ -16,8 +16,8 @@ pub const SORT: Command = Command {
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::MOVABLEKEYS),
     keys: &[
         KeySpec::first(&["RO", "access"]),
-        KeySpec { place: Place::Unknown, access: &["RO", "access"] },
-        KeySpec { place: Place::StoreOption, access: &["OW", "update"] },
+        KeySpec { place: KeyPositions::Unknown, access: &["RO", "access"] },
+        KeySpec { place: KeyPositions::StoreOption, access: &["OW", "update"] },
     ],
     reach: Reach::Patterns,
     since: "1.0.0",
@@ -35,7 +35,7 @@ pub const SORT_RO: Command = Command {
     flags: Flags::READONLY.or(Flags::MOVABLEKEYS),
     keys: &[
         KeySpec::first(&["RO", "access"]),
-        KeySpec { place: Place::Unknown, access: &["RO", "access"] },
+        KeySpec { place: KeyPositions::Unknown, access: &["RO", "access"] },
     ],
     since: "7.0.0",
     summary: "SORT without the option STORE, for callers that may only read.",

@@ -2,10 +2,10 @@
 
 use super::super::{ALWAYS, BASE};
 use super::facts::find;
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use crate::table::categories::categories;
 use crate::table::key_range::key_range;
-use crate::table::{Command, KeySpec, Place};
+use crate::table::{Command, KeyPositions, KeySpec};
 use crate::{Call, CommandError};
 use headcount_resp::ReplyWriter;
 
@@ -45,7 +45,7 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Describes a command and its subcommands, which cannot be nested further.
-fn describe(reply: &mut ReplyWriter<'_>, entry: &Entry) {
+fn describe(reply: &mut ReplyWriter<'_>, entry: &CommandEntry) {
     let command = entry.command;
     reply.array(10);
     reply.bulk(entry.full_name.as_bytes());
@@ -83,15 +83,15 @@ fn simple_set(reply: &mut ReplyWriter<'_>, names: impl ExactSizeIterator<Item = 
 /// Returns a note on why the positions of a command's keys are not specified.
 fn unknown_notes(spec: &KeySpec) -> Option<&'static str> {
     match spec.place {
-        Place::Unknown => {
+        KeyPositions::Unknown => {
             Some("The patterns of BY and GET name keys that depend on the sorted elements.")
         }
-        Place::StoreOption => Some("STORE has no fixed position among the options."),
-        Place::Nested { .. } => Some("Those of the command that is run."),
-        Place::Range { .. }
-        | Place::Counted { .. }
-        | Place::Behind { .. }
-        | Place::Streams { .. } => None,
+        KeyPositions::StoreOption => Some("STORE has no fixed position among the options."),
+        KeyPositions::Nested { .. } => Some("Those of the command that is run."),
+        KeyPositions::Range { .. }
+        | KeyPositions::Counted { .. }
+        | KeyPositions::AfterWord { .. }
+        | KeyPositions::Streams { .. } => None,
     }
 }
 
@@ -101,10 +101,12 @@ const UNKNOWN: &str = "unknown";
 fn describe_keys(reply: &mut ReplyWriter<'_>, spec: &KeySpec, notes: Option<&str>) {
     let notes = unknown_notes(spec).or(notes);
     let (index, kind) = match spec.place {
-        Place::Range { first, .. } => (first, "range"),
-        Place::Counted { at, .. } => (at, "keynum"),
-        Place::Behind { first, .. } | Place::Streams { first } => (first, "range"),
-        Place::StoreOption | Place::Nested { .. } | Place::Unknown => (0, UNKNOWN),
+        KeyPositions::Range { first, .. } => (first, "range"),
+        KeyPositions::Counted { at, .. } => (at, "keynum"),
+        KeyPositions::AfterWord { first, .. } | KeyPositions::Streams { first } => (first, "range"),
+        KeyPositions::StoreOption | KeyPositions::Nested { .. } | KeyPositions::Unknown => {
+            (0, UNKNOWN)
+        }
     };
     reply.map(3 + usize::from(notes.is_some()));
     if let Some(notes) = notes {
@@ -116,30 +118,30 @@ fn describe_keys(reply: &mut ReplyWriter<'_>, spec: &KeySpec, notes: Option<&str
     reply.bulk(b"begin_search");
     match (kind, spec.place) {
         (UNKNOWN, _) => describe_step(reply, kind, &[]),
-        (_, Place::Behind { word, first }) => describe_keyword(reply, word, first),
-        (_, Place::Streams { first }) => describe_keyword(reply, "STREAMS", first),
+        (_, KeyPositions::AfterWord { word, first }) => describe_keyword(reply, word, first),
+        (_, KeyPositions::Streams { first }) => describe_keyword(reply, "STREAMS", first),
         _ => describe_step(reply, "index", &[("index", index.into())]),
     }
     reply.bulk(b"find_keys");
     match spec.place {
-        Place::Range { first, last, step } => {
+        KeyPositions::Range { first, last, step } => {
             // Redis reports the last key relative to the first one.
             let last = if last < 0 { last } else { last - first };
             let fields = [("lastkey", last.into()), ("keystep", step.into()), ("limit", 0)];
             describe_step(reply, kind, &fields);
         }
-        Place::Streams { .. } => {
+        KeyPositions::Streams { .. } => {
             // The limit divides the arguments: the second half are ids.
             describe_step(reply, kind, &[("lastkey", -1), ("keystep", 1), ("limit", 2)]);
         }
-        Place::Behind { .. } => {
+        KeyPositions::AfterWord { .. } => {
             describe_step(reply, kind, &[("lastkey", 0), ("keystep", 1), ("limit", 0)]);
         }
-        Place::Counted { step, .. } => {
+        KeyPositions::Counted { step, .. } => {
             let fields = [("keynumidx", 0), ("firstkey", 1), ("keystep", step.into())];
             describe_step(reply, kind, &fields);
         }
-        Place::StoreOption | Place::Nested { .. } | Place::Unknown => {
+        KeyPositions::StoreOption | KeyPositions::Nested { .. } | KeyPositions::Unknown => {
             describe_step(reply, kind, &[]);
         }
     }

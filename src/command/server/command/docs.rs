@@ -3,7 +3,7 @@
 use super::super::{ALWAYS, BASE};
 use super::arguments::{Argument, arguments};
 use super::facts;
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_resp::ReplyWriter;
@@ -22,7 +22,7 @@ pub const DOCS: Command = Command {
 
 fn docs(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let names = call.args.from(2);
-    let entries: Vec<&Entry> = if names.is_empty() {
+    let entries: Vec<&CommandEntry> = if names.is_empty() {
         registry::commands().collect()
     } else {
         names.iter().filter_map(registry::find_full).collect()
@@ -40,7 +40,7 @@ enum Value<'a> {
     Flags(Vec<&'static str>),
     Changes(Vec<(&'static str, &'static str)>),
     Arguments(&'a [Argument]),
-    Commands(Vec<&'a Entry>),
+    Commands(Vec<&'a CommandEntry>),
 }
 
 /// Creates a text field, if there is a value.
@@ -96,12 +96,12 @@ fn write_map<'a>(reply: &mut ReplyWriter<'_>, fields: impl IntoIterator<Item = O
     }
 }
 
-fn write_command(reply: &mut ReplyWriter<'_>, entry: &Entry) {
+fn write_command(reply: &mut ReplyWriter<'_>, entry: &CommandEntry) {
     let command = entry.command;
     let deprecated = deprecation(entry);
     let changes = facts::all(&entry.full_name, "changed");
     let arguments = arguments(entry);
-    let subcommands: Vec<&Entry> = entry.subcommands().collect();
+    let subcommands: Vec<&CommandEntry> = entry.subcommands().collect();
     write_map(
         reply,
         [
@@ -120,11 +120,11 @@ fn write_command(reply: &mut ReplyWriter<'_>, entry: &Entry) {
 }
 
 /// Returns the version that deprecated the command, and its replacement.
-fn deprecation(entry: &Entry) -> Option<(&'static str, &'static str)> {
+fn deprecation(entry: &CommandEntry) -> Option<(&'static str, &'static str)> {
     facts::all(&entry.full_name, "deprecated").pop()
 }
 
-fn doc_flags(entry: &Entry) -> Vec<&'static str> {
+fn doc_flags(entry: &CommandEntry) -> Vec<&'static str> {
     let deprecated = deprecation(entry).map(|_| "deprecated");
     let internal = entry.command.flags.has(Flags::INTERNAL).then_some("syscmd");
     deprecated.into_iter().chain(internal).collect()

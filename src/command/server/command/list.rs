@@ -1,7 +1,7 @@
 //! COMMAND LIST.
 
 use super::super::{ALWAYS, BASE};
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use crate::table::Command;
 use crate::table::categories::categories;
 use crate::{Args, Call, CommandError};
@@ -30,7 +30,7 @@ enum Filter<'a> {
 
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let filter = parse(call.args)?;
-    let listed: Vec<&Entry> =
+    let listed: Vec<&CommandEntry> =
         registry::all().iter().filter(|it| it.is_callable() && passes(it, &filter)).collect();
     call.reply.array(listed.len());
     for entry in listed {
@@ -53,7 +53,7 @@ fn parse(args: Args<'_>) -> Result<Filter<'_>, CommandError> {
     }
 }
 
-fn passes(entry: &Entry, filter: &Filter<'_>) -> bool {
+fn passes(entry: &CommandEntry, filter: &Filter<'_>) -> bool {
     match filter {
         Filter::All => true,
         Filter::Category(name) => {

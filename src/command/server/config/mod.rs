@@ -91,7 +91,7 @@ fn resetstat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.node.stats.reset();
     call.node.clients.reset_evicted();
     call.node.cluster.iter().for_each(|cluster| cluster.cross_slot.reset());
-    call.node.background.reset();
+    call.node.timer_stats.reset();
     call.node.keyspace.reset_stats();
     call.node.keyspace.deferred_frees.reset();
     call.reply.ok();

@@ -6,28 +6,28 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub fn memory(node: &Node, report: &mut InfoReport) {
     let config = node.config();
-    let figures = node.memory();
-    let dataset = figures.used_bytes.saturating_sub(figures.startup_bytes + figures.clients_bytes);
-    let overhead = figures.used_bytes - dataset;
-    report.bytes("used_memory", figures.used_bytes);
-    report.bytes("used_memory_rss", figures.resident_bytes);
-    report.bytes("used_memory_peak", figures.peak_bytes);
-    report.field("used_memory_peak_perc", percent(figures.used_bytes, figures.peak_bytes));
+    let memory = node.memory();
+    let dataset = memory.used_bytes.saturating_sub(memory.startup_bytes + memory.clients_bytes);
+    let overhead = memory.used_bytes - dataset;
+    report.bytes("used_memory", memory.used_bytes);
+    report.bytes("used_memory_rss", memory.resident_bytes);
+    report.bytes("used_memory_peak", memory.peak_bytes);
+    report.field("used_memory_peak_perc", percent(memory.used_bytes, memory.peak_bytes));
     report.field("used_memory_overhead", overhead);
-    report.field("used_memory_startup", figures.startup_bytes);
+    report.field("used_memory_startup", memory.startup_bytes);
     report.field("used_memory_dataset", dataset);
-    let since_startup = figures.used_bytes.saturating_sub(figures.startup_bytes);
+    let since_startup = memory.used_bytes.saturating_sub(memory.startup_bytes);
     report.field("used_memory_dataset_perc", percent(dataset, since_startup));
-    report.field("allocator_allocated", figures.used_bytes);
+    report.field("allocator_allocated", memory.used_bytes);
     // The allocator's unused memory is unknown, so the memory of the whole process is reported.
-    report.field("allocator_active", figures.resident_bytes);
-    report.field("allocator_resident", figures.resident_bytes);
+    report.field("allocator_active", memory.resident_bytes);
+    report.field("allocator_resident", memory.resident_bytes);
     report.bytes("total_system_memory", system::total_memory_bytes());
     scripts(node, report);
     report.bytes("maxmemory", config.maxmemory_bytes);
     report.field("maxmemory_policy", config.maxmemory_policy.name());
-    let ratio = figures.resident_bytes as f64 / figures.used_bytes.max(1) as f64;
-    let unused = i128::from(figures.resident_bytes) - i128::from(figures.used_bytes);
+    let ratio = memory.resident_bytes as f64 / memory.used_bytes.max(1) as f64;
+    let unused = i128::from(memory.resident_bytes) - i128::from(memory.used_bytes);
     report.field("allocator_frag_ratio", format!("{ratio:.2}"));
     report.field("allocator_frag_bytes", unused);
     report.field("allocator_rss_ratio", "1.00");
@@ -41,7 +41,7 @@ pub fn memory(node: &Node, report: &mut InfoReport) {
         0,
         &["mem_replication_backlog", "mem_total_replication_buffers", "mem_clients_slaves"],
     );
-    report.field("mem_clients_normal", figures.clients_bytes);
+    report.field("mem_clients_normal", memory.clients_bytes);
     report.constant(0, &["mem_cluster_links"]);
     report.field("mem_aof_buffer", node.log_buffer_bytes());
     report.field("mem_allocator", "mimalloc");

@@ -51,7 +51,7 @@ pub fn persistence(node: &Node, report: &mut InfoReport) {
         &["aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size"],
     );
     if let Some(disk) = log {
-        log_figures(disk, report);
+        log_stats(disk, report);
     }
     if node.is_reading()
         && let Some(disk) = disk
@@ -94,18 +94,18 @@ pub fn durability(node: &Node) -> &'static str {
     }
 }
 
-fn log_figures(disk: &Disk, report: &mut InfoReport) {
-    let pending_bytes = disk.figures.pending_bytes.load(Relaxed);
-    report.field("aof_current_size", disk.figures.log_bytes.load(Relaxed));
+fn log_stats(disk: &Disk, report: &mut InfoReport) {
+    let pending_bytes = disk.stats.pending_bytes.load(Relaxed);
+    report.field("aof_current_size", disk.stats.log_bytes.load(Relaxed));
     report.field("aof_buffer_length", pending_bytes);
     report.field("aof_pending_bio_fsync", pending_bytes > 0);
-    report.field("aof_delayed_fsync", disk.figures.delayed.load(Relaxed));
-    report.field("headcount_fsyncs", disk.figures.fsyncs.load(Relaxed));
+    report.field("aof_delayed_fsync", disk.stats.delayed.load(Relaxed));
+    report.field("headcount_fsyncs", disk.stats.fsyncs.load(Relaxed));
 }
 
 fn loading(node: &Node, disk: &Disk, report: &mut InfoReport) {
-    let total = disk.figures.loading_bytes.load(Relaxed);
-    let loaded = disk.figures.loaded_bytes.load(Relaxed);
+    let total = disk.stats.loading_bytes.load(Relaxed);
+    let loaded = disk.stats.loaded_bytes.load(Relaxed);
     let percent = 100.0 * loaded as f64 / total.max(1) as f64;
     report.field("loading_start_time", node.started_ms / 1000);
     report.field("loading_total_bytes", total);

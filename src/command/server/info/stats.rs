@@ -57,7 +57,7 @@ fn traffic(node: &Node, report: &mut InfoReport) {
 fn keys(node: &Node, report: &mut InfoReport) {
     let totals = node.stats.totals();
     let keyspace = node.keyspace.stats(clock::unix_ms());
-    let background = node.background.figures(Instant::now());
+    let background = node.timer_stats.totals(Instant::now());
     report.field("expired_keys", keyspace.expired_keys);
     report.field("expired_subkeys", keyspace.expired_members);
     // Deadlines are kept in order, so there is no estimated share of expired keys that are still

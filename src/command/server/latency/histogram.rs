@@ -1,7 +1,7 @@
 //! LATENCY HISTOGRAM: the distribution of each command's execution times.
 
 use super::super::{ADMINISTRATION, BASE};
-use crate::registry::{self, Entry};
+use crate::registry::{self, CommandEntry};
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
 use headcount_base::{LATENCY_BUCKETS, Latencies};
@@ -22,7 +22,7 @@ pub const HISTOGRAM: Command = Command {
 
 fn histogram(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let commands = call.node.stats.commands();
-    let measured: Vec<(&Entry, &CommandTotals)> = wanted(call.args.from(2))
+    let measured: Vec<(&CommandEntry, &CommandTotals)> = wanted(call.args.from(2))
         .into_iter()
         .filter_map(|entry| Some((entry, commands.get(entry.index)?)))
         .filter(|(_, totals)| totals.latencies.count() > 0)
@@ -46,7 +46,7 @@ fn histogram(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Returns the named commands with their subcommands, or all commands if none is named. Unknown
 /// names are ignored.
-fn wanted(names: Args<'_>) -> Vec<&'static Entry> {
+fn wanted(names: Args<'_>) -> Vec<&'static CommandEntry> {
     if names.is_empty() {
         return registry::all().iter().collect();
     }

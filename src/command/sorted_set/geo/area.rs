@@ -14,7 +14,7 @@ const AROUND: [(i32, i32); 9] =
 
 /// The form of the area. Lengths are in the unit of the request.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Shape {
+pub(super) enum AreaShape {
     Circle { radius: f64 },
     Box { width: f64, height: f64 },
 }
@@ -23,7 +23,7 @@ pub(super) enum Shape {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct SearchArea {
     pub center: Point,
-    pub shape: Shape,
+    pub shape: AreaShape,
     /// The unit of the request, in meters.
     pub unit_m: f64,
 }
@@ -34,8 +34,8 @@ impl SearchArea {
     pub fn distance_m(&self, place: Point) -> Option<f64> {
         let distance_m = self.center.distance_m(place);
         let is_inside = match self.shape {
-            Shape::Circle { radius } => distance_m <= radius * self.unit_m,
-            Shape::Box { width, height } => {
+            AreaShape::Circle { radius } => distance_m <= radius * self.unit_m,
+            AreaShape::Box { width, height } => {
                 let Point { longitude, latitude } = self.center;
                 let north_m = latitude_distance_m(place.latitude, latitude);
                 // The width is measured along the place's own latitude.
@@ -80,8 +80,8 @@ impl SearchArea {
     fn steps(&self) -> u32 {
         let reach_m = self.unit_m
             * match self.shape {
-                Shape::Circle { radius } => radius,
-                Shape::Box { width, height } => (width / 2.0).hypot(height / 2.0),
+                AreaShape::Circle { radius } => radius,
+                AreaShape::Box { width, height } => (width / 2.0).hypot(height / 2.0),
             };
         if reach_m == 0.0 {
             return FINEST;
@@ -100,8 +100,8 @@ impl SearchArea {
     fn bounds(&self) -> Area {
         let Point { longitude, latitude } = self.center;
         let (east, north) = match self.shape {
-            Shape::Circle { radius } => (radius, radius),
-            Shape::Box { width, height } => (width / 2.0, height / 2.0),
+            AreaShape::Circle { radius } => (radius, radius),
+            AreaShape::Box { width, height } => (width / 2.0, height / 2.0),
         };
         let north = degrees_of_m(north * self.unit_m);
         // Meridians are closest to each other at the side that is nearer to the pole.

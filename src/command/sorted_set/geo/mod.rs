@@ -10,17 +10,17 @@ mod search;
 mod units;
 
 use super::{GROW, READ, READS, UPDATES};
-use crate::table::{Command, Flags, Group, KeySpec, Place, Route};
+use crate::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 use query::Form;
 
-const BASE: Command = Command { group: Group::Geo, ..Command::routed(Route::ByKey) };
+const BASE: Command = Command { group: CommandGroup::Geo, ..Command::routed(Route::ByKey) };
 
 const GROW_MOVABLE: Flags = GROW.or(Flags::MOVABLEKEYS);
 
 /// The key access of GEORADIUS and GEORADIUSBYMEMBER, whose options begin at `first`.
 const fn reads_and_stores(first: i16) -> [KeySpec; 3] {
-    let store = Place::Behind { word: "STORE", first };
-    let store_distances = Place::Behind { word: "STOREDIST", first };
+    let store = KeyPositions::AfterWord { word: "STORE", first };
+    let store_distances = KeyPositions::AfterWord { word: "STOREDIST", first };
     [
         KeySpec::first(&["RO", "access"]),
         KeySpec { place: store, access: &["OW", "update"] },
@@ -30,7 +30,10 @@ const fn reads_and_stores(first: i16) -> [KeySpec; 3] {
 
 const STORES: &[KeySpec] = &[
     KeySpec::first(&["OW", "update"]),
-    KeySpec { place: Place::Range { first: 2, last: 2, step: 1 }, access: &["RO", "access"] },
+    KeySpec {
+        place: KeyPositions::Range { first: 2, last: 2, step: 1 },
+        access: &["RO", "access"],
+    },
 ];
 
 const SEARCH_COMPLEXITY: &str =

@@ -1,6 +1,6 @@
 //! Parses the arguments of GEOSEARCH and related commands.
 
-use super::area::{SearchArea, Shape};
+use super::area::{AreaShape, SearchArea};
 use super::geohash::Point;
 use super::units::{parse_length, parse_point, parse_unit};
 use crate::{Args, CommandError};
@@ -38,7 +38,7 @@ pub(super) enum Order {
 
 /// Where the results are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Destination {
+pub(super) struct StoreTarget {
     /// The index of the argument that names the key.
     pub key: usize,
     /// Whether the scores are distances instead of places.
@@ -47,9 +47,9 @@ pub(super) struct Destination {
 
 /// A search.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct Query {
+pub(super) struct GeoQuery {
     center: Option<Point>,
-    shape: Option<(Shape, f64)>,
+    shape: Option<(AreaShape, f64)>,
     pub order: Option<Order>,
     /// Maximum number of results.
     pub count: Option<usize>,
@@ -58,12 +58,12 @@ pub(super) struct Query {
     pub with_distance: bool,
     pub with_hash: bool,
     pub with_place: bool,
-    pub destination: Option<Destination>,
+    pub destination: Option<StoreTarget>,
 }
 
 /// The options that were given, where that is not visible in the query.
 struct Parser<'p> {
-    query: Query,
+    query: GeoQuery,
     form: Form,
     /// The sorted set that is searched, if it exists.
     set: Option<&'p SortedView<'p>>,
@@ -71,14 +71,14 @@ struct Parser<'p> {
     from_place: bool,
 }
 
-impl Query {
+impl GeoQuery {
     /// Parses a request. Where `set` is missing, members have no place, and the query no area.
     pub fn parse(
         args: Args<'_>,
         form: Form,
         set: Option<&SortedView<'_>>,
-    ) -> Result<Query, CommandError> {
-        let mut query = Query::default();
+    ) -> Result<GeoQuery, CommandError> {
+        let mut query = GeoQuery::default();
         let mut at = form.source() + 1;
         if let Form::Radius { by_member, .. } = form {
             query.center = match by_member {
@@ -92,7 +92,7 @@ impl Query {
             }
             at += 2;
         } else if form.source() == 2 {
-            query.destination = Some(Destination { key: 1, distances: false });
+            query.destination = Some(StoreTarget { key: 1, distances: false });
         }
         let mut parser = Parser { query, form, set, from_member: false, from_place: false };
         while at < args.len() {
@@ -129,7 +129,7 @@ impl Parser<'_> {
             }
             (b"store" | b"storedist", 1..) if may_store => {
                 query.destination =
-                    Some(Destination { key: at + 1, distances: word == b"storedist" });
+                    Some(StoreTarget { key: at + 1, distances: word == b"storedist" });
                 return Ok(2);
             }
             (b"storedist", _) if is_search && let Some(to) = &mut query.destination => {
@@ -146,13 +146,13 @@ impl Parser<'_> {
                 return Ok(3);
             }
             (b"byradius", 2..)
-                if is_search && !matches!(query.shape, Some((Shape::Box { .. }, _))) =>
+                if is_search && !matches!(query.shape, Some((AreaShape::Box { .. }, _))) =>
             {
                 query.shape = Some(parse_circle(rest)?);
                 return Ok(3);
             }
             (b"bybox", 3..)
-                if is_search && !matches!(query.shape, Some((Shape::Circle { .. }, _))) =>
+                if is_search && !matches!(query.shape, Some((AreaShape::Circle { .. }, _))) =>
             {
                 query.shape = Some(parse_box(rest)?);
                 return Ok(4);
@@ -163,7 +163,7 @@ impl Parser<'_> {
     }
 
     /// Checks the options against one another, in Redis's order.
-    fn finish(self, args: Args<'_>) -> Result<Query, CommandError> {
+    fn finish(self, args: Args<'_>) -> Result<GeoQuery, CommandError> {
         let Parser { mut query, form, .. } = self;
         let is_search = matches!(form, Form::Search { .. });
         if query.destination.is_some()
@@ -200,20 +200,20 @@ fn place_of(set: &SortedView<'_>, member: Option<&[u8]>) -> Result<Point, Comman
 }
 
 /// Parses a radius and its unit.
-fn parse_circle(args: Args<'_>) -> Result<(Shape, f64), CommandError> {
+fn parse_circle(args: Args<'_>) -> Result<(AreaShape, f64), CommandError> {
     let radius = parse_length(args.get(0), "radius")?;
     if radius < 0.0 {
         return Err(NEGATIVE_RADIUS);
     }
-    Ok((Shape::Circle { radius }, parse_unit(args.get(1).unwrap_or_default())?))
+    Ok((AreaShape::Circle { radius }, parse_unit(args.get(1).unwrap_or_default())?))
 }
 
 /// Parses a width, a height and their unit.
-fn parse_box(args: Args<'_>) -> Result<(Shape, f64), CommandError> {
+fn parse_box(args: Args<'_>) -> Result<(AreaShape, f64), CommandError> {
     let (width, height) =
         (parse_length(args.get(0), "width")?, parse_length(args.get(1), "height")?);
     if width < 0.0 || height < 0.0 {
         return Err(NEGATIVE_SIDE);
     }
-    Ok((Shape::Box { width, height }, parse_unit(args.get(2).unwrap_or_default())?))
+    Ok((AreaShape::Box { width, height }, parse_unit(args.get(2).unwrap_or_default())?))
 }

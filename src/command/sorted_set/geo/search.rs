@@ -2,7 +2,7 @@
 
 use super::area::SearchArea;
 use super::geohash::Point;
-use super::query::{Destination, Form, Order, Query};
+use super::query::{Form, GeoQuery, Order, StoreTarget};
 use super::read::{reply_distance, reply_place};
 use crate::sorted_set::events;
 use crate::sorted_set::reply::reply_count;
@@ -18,13 +18,13 @@ struct Found<'s> {
 
 pub(super) fn search(call: &mut Call<'_, '_>, form: Form) -> Result<(), CommandError> {
     let set = call.keys.sorted(call.key(form.source()))?;
-    let query = Query::parse(call.args, form, set.as_ref())?;
+    let query = GeoQuery::parse(call.args, form, set.as_ref())?;
     let found = match (&set, query.area()) {
         (Some(set), Some(area)) => (find(set, &area, &query), area.unit_m),
         _ => (Vec::new(), 1.0),
     };
     let (found, unit_m) = found;
-    if let Some(Destination { key, distances }) = query.destination {
+    if let Some(StoreTarget { key, distances }) = query.destination {
         let score = |found: &Found<'_>| match distances {
             true => found.distance_m / unit_m,
             false => found.score,
@@ -58,7 +58,7 @@ pub(super) fn search(call: &mut Call<'_, '_>, form: Form) -> Result<(), CommandE
 }
 
 /// Returns the members within the area, as many and in the order that the query demands.
-fn find<'s>(set: &'s SortedView<'s>, area: &SearchArea, query: &Query) -> Vec<Found<'s>> {
+fn find<'s>(set: &'s SortedView<'s>, area: &SearchArea, query: &GeoQuery) -> Vec<Found<'s>> {
     let max = query.count.unwrap_or(usize::MAX);
     let in_cells = area.cells().flat_map(|cell| {
         let (min, end) = cell.scores();

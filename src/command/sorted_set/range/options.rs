@@ -29,7 +29,7 @@ impl Preset {
 }
 
 /// A requested range.
-pub(super) struct Query<'a> {
+pub(super) struct RangeQuery<'a> {
     bounds: Bounds<'a>,
     pub reverse: bool,
     pub with_scores: bool,
@@ -46,9 +46,9 @@ struct Options {
     count: i64,
 }
 
-impl<'a> Query<'a> {
+impl<'a> RangeQuery<'a> {
     /// Parses a range. `args` begins with the two bounds.
-    pub fn parse(args: Args<'a>, preset: Preset) -> Result<Query<'a>, CommandError> {
+    pub fn parse(args: Args<'a>, preset: Preset) -> Result<RangeQuery<'a>, CommandError> {
         let options = Options::parse(args.from(2), preset)?;
         let by = options.by.unwrap_or(By::Rank);
         if options.count != -1 && by == By::Rank {
@@ -65,7 +65,7 @@ impl<'a> Query<'a> {
         let Options { with_scores, offset, count, .. } = options;
         // Redis takes the count -1 for no LIMIT, so a range of ranks ignores the offset beside it.
         let offset = if by == By::Rank { 0 } else { offset };
-        Ok(Query { bounds, reverse, with_scores, offset, count })
+        Ok(RangeQuery { bounds, reverse, with_scores, offset, count })
     }
 
     /// Returns the ranks that the query selects. In a reverse query, the offset and count apply

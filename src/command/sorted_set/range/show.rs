@@ -1,11 +1,11 @@
 //! ZRANGE and the older commands that it replaces, such as ZREVRANGE.
 
-use super::options::{Preset, Query};
+use super::options::{Preset, RangeQuery};
 use crate::sorted_set::reply::reply_members;
 use crate::{Call, CommandError};
 
 pub(super) fn show(call: &mut Call<'_, '_>, preset: Preset) -> Result<(), CommandError> {
-    let query = Query::parse(call.args.from(2), preset)?;
+    let query = RangeQuery::parse(call.args.from(2), preset)?;
     let Some(set) = call.keys.sorted(call.key(1))? else {
         call.reply.empty_array();
         return Ok(());

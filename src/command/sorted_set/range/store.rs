@@ -1,6 +1,6 @@
 //! ZRANGESTORE.
 
-use super::options::{Preset, Query};
+use super::options::{Preset, RangeQuery};
 use crate::sorted_set::events;
 use crate::sorted_set::reply::reply_count;
 use crate::{Call, CommandError};
@@ -8,7 +8,7 @@ use crate::{Call, CommandError};
 /// Stores a range. The destination may have any type and may be the source, since it is replaced
 /// only after the range is read.
 pub(super) fn zrangestore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let query = Query::parse(call.args.from(3), Preset { stores: true, ..Preset::default() })?;
+    let query = RangeQuery::parse(call.args.from(3), Preset { stores: true, ..Preset::default() })?;
     let set = call.keys.sorted(call.key(2))?;
     let members: Vec<(Vec<u8>, f64)> = set.map_or_else(Vec::new, |set| {
         let members = set.range(query.ranks(&set));

@@ -4,7 +4,7 @@ use super::amount::Counted;
 use super::options::{Kind, Options};
 use crate::CommandError;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, Shape, deadline,
+    LinearizableCommand, LinearizableRequest, ReplyShape, deadline,
 };
 use headcount_base::long_double::LongDouble;
 use headcount_paxos::bounded::Bounds;
@@ -20,7 +20,7 @@ pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, 
             Operation::AddFloatWithin(add.map(LongDouble::to_bits))
         }
     };
-    Ok(LinearizableCommand::one(args, operation, Shape::Plain))
+    Ok(LinearizableCommand::one(args, operation, ReplyShape::Plain))
 }
 
 fn add<A: Counted>(options: &Options<'_>, now_ms: u64) -> Result<AddWithin<A>, CommandError> {

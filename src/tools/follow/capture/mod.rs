@@ -14,7 +14,7 @@ use crate::transfer::{copy_database, key_names};
 use footprint::Touch;
 use headcount_base::number::{parse_i64, parse_u64};
 use headcount_client::Reply;
-use headcount_command::registry::{self, Entry};
+use headcount_command::registry::{self, CommandEntry};
 use headcount_command::table::Flags;
 use headcount_command::{Args, find_keys};
 use headcount_store::{KeyRef, Keys, Kind, Value};
@@ -100,7 +100,7 @@ impl Effects<'_, '_> {
     }
 
     /// The keys that a command may change, with their databases. MOVE and COPY name another one.
-    fn keys(&self, request: Request<'_>, entry: &'static Entry) -> Vec<(u16, Vec<u8>)> {
+    fn keys(&self, request: Request<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
         let Request { name, args } = request;
         let number = |at: usize| u16::try_from(args.get(at).and_then(parse_u64)?).ok();
         let db = self.copy.db();

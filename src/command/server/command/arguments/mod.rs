@@ -5,7 +5,7 @@ mod names;
 mod synopsis;
 mod tree;
 
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 
 /// An argument, or a group of arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,6 +85,6 @@ impl Argument {
 }
 
 /// Returns the arguments of a command, or those of a subcommand behind its name.
-pub fn arguments(entry: &Entry) -> Vec<Argument> {
+pub fn arguments(entry: &CommandEntry) -> Vec<Argument> {
     tree::read(entry)
 }

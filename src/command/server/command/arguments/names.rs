@@ -3,7 +3,7 @@
 
 use super::Kind;
 use crate::server::command::facts::find;
-use crate::table::Place;
+use crate::table::KeyPositions;
 
 /// The name of a block that can be repeated.
 pub const REPEATED: &str = "data";
@@ -43,12 +43,12 @@ pub fn second_name(name: &str) -> String {
 }
 
 /// Whether the value `word` behind `token` is a key at `place`.
-pub fn introduces(token: &str, word: &str, place: Place) -> bool {
+pub fn introduces(token: &str, word: &str, place: KeyPositions) -> bool {
     match place {
-        Place::Unknown => matches!(token, "BY" | "GET"),
-        Place::StoreOption => token == "STORE",
-        Place::Behind { word, .. } => token == word,
-        Place::Streams { .. } => token == "STREAMS" && word == "key",
+        KeyPositions::Unknown => matches!(token, "BY" | "GET"),
+        KeyPositions::StoreOption => token == "STORE",
+        KeyPositions::AfterWord { word, .. } => token == word,
+        KeyPositions::Streams { .. } => token == "STREAMS" && word == "key",
         _ => false,
     }
 }

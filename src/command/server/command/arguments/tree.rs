@@ -3,12 +3,12 @@
 use super::names;
 use super::synopsis::{self, Piece, is_token};
 use super::{Argument, Kind};
-use crate::registry::Entry;
+use crate::registry::CommandEntry;
 use crate::server::command::facts::find;
-use crate::table::{KeySpec, Place};
+use crate::table::{KeyPositions, KeySpec};
 
 /// Returns the arguments in the synopsis of a command or subcommand.
-pub fn read(entry: &Entry) -> Vec<Argument> {
+pub fn read(entry: &CommandEntry) -> Vec<Argument> {
     // A subcommand's arguments start behind its own name.
     let first = if entry.parent.is_some() { 2 } else { 1 };
     let mut reader = Reader { entry, position: Some(first), token: "" };
@@ -27,7 +27,7 @@ fn date(arguments: &mut [Argument], command: &str) {
 }
 
 struct Reader<'e> {
-    entry: &'e Entry,
+    entry: &'e CommandEntry,
     /// Position of the next value in the request, as long as it is certain.
     position: Option<i16>,
     /// The literal that precedes the current group.
@@ -83,7 +83,7 @@ impl Reader<'_> {
         let keys = || self.entry.command.keys.iter();
         let key_spec = keys().position(covers).or_else(|| keys().position(stands_there));
         let kind = match key_spec {
-            Some(at) if self.entry.command.keys[at].place != Place::Unknown => Kind::Key,
+            Some(at) if self.entry.command.keys[at].place != KeyPositions::Unknown => Kind::Key,
             _ => names::kind(&self.entry.full_name, self.token, word),
         };
         Argument { key_spec, display_text: Some(word.to_owned()), ..named(name, kind) }
@@ -151,7 +151,8 @@ impl Reader<'_> {
             _ => self.sequence(again),
         };
         // If the keys end before the last argument, the position of the next one is uncertain.
-        let ends_early = |spec: &KeySpec| matches!(spec.place, Place::Range { last: ..=-2, .. });
+        let ends_early =
+            |spec: &KeySpec| matches!(spec.place, KeyPositions::Range { last: ..=-2, .. });
         self.position = position.filter(|_| !self.entry.command.keys.iter().any(ends_early));
         let mut tail = read.split_off(read.len().saturating_sub(again.len()));
         debug_assert!(
@@ -219,18 +220,18 @@ fn lead(pieces: &[Piece]) -> &'static str {
 /// Whether the argument at `position` of a request is one of the keys that `spec` describes.
 fn covers(spec: &KeySpec, position: i16) -> bool {
     match spec.place {
-        Place::Range { first, last, step } => {
+        KeyPositions::Range { first, last, step } => {
             position >= first
                 && (last < 0 || position <= last)
                 && (position - first) % step.max(1) == 0
         }
         // Further keys are repetitions of this argument.
-        Place::Counted { at, .. } => position == at + 1,
-        Place::Behind { .. }
-        | Place::Streams { .. }
-        | Place::StoreOption
-        | Place::Nested { .. }
-        | Place::Unknown => false,
+        KeyPositions::Counted { at, .. } => position == at + 1,
+        KeyPositions::AfterWord { .. }
+        | KeyPositions::Streams { .. }
+        | KeyPositions::StoreOption
+        | KeyPositions::Nested { .. }
+        | KeyPositions::Unknown => false,
     }
 }
 
