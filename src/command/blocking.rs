@@ -105,7 +105,7 @@ fn serve_key(node: &Node, beside: &ScriptsBlocked<'_>, key: KeyRef<'_>) -> Resul
 /// Clients that write are paused (CLIENT PAUSE).
 struct Paused;
 
-/// Outcome of an attempt to serve a client.
+/// The outcome of an attempt to serve a client.
 enum Try {
     /// The key does not exist.
     Missing,
@@ -198,8 +198,8 @@ pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> b
     })
 }
 
-/// Returns the request with which a client goes on waiting on another node. Its timeout is what is
-/// left, and `$` is replaced by the id that it stood for when the client began to wait.
+/// Returns the request with which a client continues to wait on another node. Its timeout is what
+/// is left, and `$` is replaced by the id that it meant when the client began to wait.
 pub fn resumed_request(waiter: &Waiter, timeout_ms: u64) -> Words {
     let args = Args::of(&waiter.requester.request);
     let mut words: Vec<Vec<u8>> = args.iter().map(<[u8]>::to_vec).collect();

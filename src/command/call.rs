@@ -25,7 +25,8 @@ pub struct Call<'c, 'k> {
     pub reply: ReplyWriter<'c>,
 }
 
-/// The most members that a command changes on a thread that serves others too.
+/// Maximum number of members that a command changes on a serving thread, whose other clients wait
+/// meanwhile.
 pub const MANY: usize = 5_000;
 
 /// The function that implements a command.
@@ -50,8 +51,9 @@ impl<'c> Call<'c, '_> {
         self.keys.now_ms()
     }
 
-    /// Has the script thread run this command instead if it is about to remove so many members that
-    /// the other clients of this thread would wait. To be called before any change or reply.
+    /// Hands the command over to the script thread if it is about to remove so many members that
+    /// the other clients of this thread would wait. The command must call this before any change or
+    /// reply.
     pub fn check_load(&self, members: usize) -> Result<(), CommandError> {
         match members > MANY && self.session.can_repeat() {
             true => Err(CommandError::Heavy),

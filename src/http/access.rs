@@ -157,7 +157,7 @@ fn host(request: &Request) -> Option<String> {
     named.or_else(authority).map(str::to_ascii_lowercase)
 }
 
-/// Endings of names that nobody can register, so that no stranger's page has them. Kubernetes and
+/// Endings of names that nobody can register, so that no foreign web page has them. Kubernetes and
 /// Docker use them.
 const PRIVATE_ENDINGS: [&str; 5] = [".svc", ".local", ".internal", ".localhost", ".home.arpa"];
 

@@ -1,4 +1,4 @@
-//! Counters.
+//! The routes that read and increment counters.
 
 use super::error::Failure;
 use super::inputs::Inputs;
@@ -12,7 +12,7 @@ use headcount_base::number::parse_i64;
 use headcount_client::Reply;
 use serde_json::{Value, json};
 
-/// The counter of the paths that name none.
+/// The counter that is used by the routes without a key.
 const DEFAULT: &str = "counter";
 const OVERFLOW: &[u8] = b"ERR increment or decrement would overflow";
 
@@ -115,12 +115,12 @@ async fn count(
     };
     let added = added.ok_or_else(|| Failure::of_reply(OVERFLOW))?;
     let value = add_with_expiry(key, added, ttl_s, inputs, link).await?;
-    // The request has counted, so it must not fail any more.
+    // The counter has been incremented, so the request must not fail any more.
     Ok(counted(key, value, time_left_ms(link, key).await.unwrap_or_default()))
 }
 
-/// Counts, and in the same command gives the counter an expiry unless it has one. A quota would
-/// never begin again if each request extended it.
+/// Increments the counter, and in the same command gives the counter an expiry unless it has one. A
+/// quota would never begin again if each request extended it.
 async fn add_with_expiry(
     key: &str,
     added: i64,

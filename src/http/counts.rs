@@ -1,4 +1,4 @@
-//! Reads the counts of a few keys again and again, for live counts.
+//! Polls the counts of a few keys, for live counts.
 //!
 //! The keys are read by *source*: this node, each other group, and the voters of linearizable keys.
 //! A source that does not answer keeps the connection on which it was asked, and the others go on
@@ -50,7 +50,7 @@ impl Source {
     }
 }
 
-/// What a reader reads, and as which client.
+/// The keys that a reader polls, and the client as which it does so.
 pub struct Query {
     pub app: Arc<App>,
     /// The address that CLIENT LIST shows.
@@ -68,7 +68,7 @@ struct Answer {
     link: Option<Link>,
 }
 
-/// Reads the counts of keys. Reads that are under way end when it is dropped.
+/// Reads the counts of keys. Reads that are in progress end when it is dropped.
 pub struct Reader {
     query: Arc<Query>,
     readings: Vec<Reading>,
@@ -90,8 +90,8 @@ impl Reader {
         }
     }
 
-    /// Reads the keys of all sources that owe no answer, and returns the last result for each key.
-    /// Fails if a key is refused for good, or if none of them can be read at present.
+    /// Reads the keys of all sources that have no read in flight, and returns the last result for
+    /// each key. Fails if a key is refused for good, or if none of them can be read at present.
     pub async fn read(&mut self) -> Result<Vec<Reading>, Failure> {
         while let Some(answer) = self.tasks.try_join_next() {
             self.store(answer)?;
@@ -200,6 +200,6 @@ async fn count(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
 async fn in_use(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
     let info = link.call(&[b"COUNTER.INFO", key]).await?;
     let value = of_reply(&info)["value"].as_str().and_then(|value| parse_i64(value.as_bytes()));
-    // The limit may have ended since its type was read.
+    // The limit may have expired since its type was read.
     Ok(value.unwrap_or(0))
 }

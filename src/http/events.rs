@@ -30,7 +30,7 @@ const KEYS_MAX: usize = 20;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Time after which a browser tries again if the counts cannot be read at present.
 const RETRY: Duration = Duration::from_secs(2);
-/// Time after which a browser for which there was no place tries again.
+/// Time after which a browser that was refused for too many viewers tries again.
 const RETRY_WHEN_FULL: Duration = Duration::from_secs(10);
 /// Time in which a browser's stream has to begin. It is shorter than the limit for all requests,
 /// whose status 408 would make the browser give up.
@@ -181,7 +181,7 @@ fn event(key: &str, count: &Result<i64, Failure>) -> Event {
         // JavaScript rounds numbers beyond 2^53, so `text` has the exact digits.
         Ok(count) => Event::default()
             .data(json!({ "key": key, "count": count, "text": count.to_string() }).to_string()),
-        // Pages take all data for counts, so a failure is a comment.
+        // Pages treat every data event as a count, so a failure is sent as a comment.
         Err(failure) => {
             Event::default().comment(json!({ "key": key, "error": failure.reason }).to_string())
         }

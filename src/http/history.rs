@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// Number of samples in an hour.
 const SAMPLES_MAX: usize = 360;
 
-/// The last hour.
+/// The samples of the server's load in the last hour.
 #[derive(Default)]
 pub struct LoadHistory(Mutex<Recorded>);
 
@@ -61,7 +61,8 @@ pub async fn record(app: Arc<App>) {
     }
 }
 
-/// Returns the samples and one of this moment. A user needs the right to use INFO.
+/// Returns the samples, followed by one of the current load. The user needs the permission to run
+/// INFO.
 pub async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,

@@ -28,7 +28,7 @@ impl Given {
         }
     }
 
-    /// Creates the failure for a wrong parameter in this place.
+    /// Creates the failure for an invalid parameter in the query or the body.
     pub fn refuse(&self, reason: String) -> Failure {
         match self {
             Given::Query(_) => Failure::bad_request(reason),

@@ -19,12 +19,12 @@ pub fn ok(value: &Value) -> Response {
     encode(StatusCode::OK, value)
 }
 
-/// Converts a text, in which bytes that are not UTF-8 are replaced.
+/// Converts bytes to a string, replacing those that are not UTF-8.
 pub fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Converts a whole reply. The keys of maps become texts.
+/// Converts a whole reply. The keys of maps become strings.
 pub fn of_reply(reply: &Reply) -> Value {
     match reply {
         Reply::Simple(bytes)

@@ -50,7 +50,7 @@ pub async fn describe(
     let (link, name) = (&mut commands.link, key.as_bytes());
     let kind = of_reply(&link.call(&[b"TYPE", name]).await?);
     let ttl_ms = Some(link.integer(&[b"PTTL", name]).await?).filter(|ttl_ms| *ttl_ms >= 0);
-    // Users without the right to use these commands see the rest.
+    // A user who may not run these commands still sees the other fields.
     let optional = |reply: Result<Reply, Failure>| reply.map_or(Value::Null, |it| of_reply(&it));
     let bytes = optional(link.call(&[b"MEMORY", b"USAGE", name]).await);
     let (mut counter, mut members) = (Value::Null, Value::Null);

@@ -14,8 +14,8 @@ use serde_json::json;
 
 /// What a quoted string in a header field cannot contain.
 const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
-/// Begins the name that holds an amount for an `Idempotency-Key`, so that it differs from any `id`
-/// with the same text.
+/// The prefix of the holder's name for an `Idempotency-Key`, so that the name differs from any
+/// `id`.
 const TOKEN_PREFIX: &[u8] = b"once:";
 
 /// The arguments of LIMIT.
@@ -70,7 +70,7 @@ pub async fn take(
     Ok(request.respond(&mut commands.link, &answer).await)
 }
 
-/// Gives back what an id holds.
+/// Releases the reservation of an id.
 pub async fn give_back(
     Path(key): Path<String>,
     inputs: Inputs,
@@ -130,7 +130,7 @@ impl<'a> Request<'a> {
         self.by > 0 && answer.taken == 0
     }
 
-    /// Returns the milliseconds until more is left than now, which are not more than those until a
+    /// Returns the milliseconds until the remaining quota grows. This is at most the time until a
     /// refused request can pass.
     async fn more_left_ms(&self, link: &mut Link, answer: &Answer) -> i64 {
         let retry_ms = answer.retry_ms.filter(|_| self.is_refused(answer));
@@ -141,7 +141,7 @@ impl<'a> Request<'a> {
         if has_one_holder || lacks_one {
             return latest_ms;
         }
-        // A limit whose maximum is what is in use has room as soon as any of that ends.
+        // A limit whose maximum is what is in use has room as soon as any reservation expires.
         let question = Request { max: in_use, by: 0, id: None, is_forced: false, ..*self };
         // The request may have taken its amount, so it must not fail any more.
         let wait_ms = question.send(link, &Inputs::default()).await.ok().and_then(|it| it.retry_ms);

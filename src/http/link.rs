@@ -1,5 +1,5 @@
 //! An internal client connection, through which an HTTP request runs its commands with its user's
-//! rights.
+//! permissions.
 
 use super::access::Credentials;
 use super::error::Failure;

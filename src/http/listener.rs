@@ -28,7 +28,7 @@ use tower_service::Service;
 /// Time that a client has for its TLS handshake, and for the header of a request.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Time after which a connection is closed whose client does not take what was sent. Otherwise
-/// viewers that are gone or stuck would keep their places.
+/// viewers that are gone or stuck would keep their permits.
 const UNREAD_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of requests that a connection of HTTP/2 may have at a time.
 const STREAMS_MAX: u32 = 100;

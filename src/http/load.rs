@@ -20,14 +20,14 @@ pub struct LoadCounters {
     clients: usize,
 }
 
-/// What was done between two moments, and the state at the second one.
+/// The server's activity in an interval, and its state at the end of the interval.
 #[derive(Clone)]
 pub struct Load {
-    /// Unix time of the second moment.
+    /// The end of the interval, in Unix milliseconds.
     pub time_ms: u64,
     pub commands_per_second: u64,
     errors_per_second: f64,
-    /// CPU time in each second.
+    /// CPU seconds per second.
     cpu: f64,
     p50_us: f64,
     p99_us: f64,

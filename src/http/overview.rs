@@ -1,4 +1,4 @@
-//! All that the dashboard shows again and again, in one response.
+//! Everything that the dashboard polls, in one response.
 
 use super::error::Failure;
 use super::json::ok;
@@ -24,7 +24,7 @@ pub struct SamplesAfter {
     after_ms: u64,
 }
 
-/// Returns the problems, the nodes, and the load. A user needs the permission to use INFO.
+/// Returns the problems, the nodes, and the load. The user needs the permission to run INFO.
 pub async fn show(
     State(app): State<Arc<App>>,
     query: Result<Query<SamplesAfter>, QueryRejection>,

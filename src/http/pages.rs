@@ -1,4 +1,4 @@
-//! Files that are part of the program.
+//! The static files that are compiled into the program.
 
 use super::error::Failure;
 use axum::extract::{Path, Request};

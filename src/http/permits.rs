@@ -2,9 +2,9 @@
 //!
 //! At most [`CONNECTIONS_MAX`] connections are open. When another one arrives, the one that is idle
 //! for longest is closed: one whose client is slow to send or to read, or keeps it for later. A
-//! request that runs commands holds a *place*, and so does each viewer of live counts. There are
-//! fewer places than connections, so some connections are always idle. Health checks and metrics
-//! need no place.
+//! request that runs commands holds a *permit*, and so does each viewer of live counts. There are
+//! fewer permits than connections, so some connections are always idle. Health checks and metrics
+//! need no permit.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -18,11 +18,11 @@ use tokio::task::{AbortHandle, Id};
 pub const CONNECTIONS_MAX: usize = 1_200;
 /// Maximum number of requests that run commands, viewers included. Further ones wait.
 pub const PERMITS_MAX: usize = 1_100;
-/// Maximum number of viewers of live counts. They stay for long, so others need places of their
-/// own.
+/// Maximum number of viewers of live counts. They stay for long, so other requests need permits of
+/// their own.
 const VIEWERS_MAX: usize = 1_000;
 
-/// The free places.
+/// The permits that are not taken.
 pub struct Permits {
     all: Arc<Semaphore>,
     viewers: Arc<Semaphore>,
@@ -38,7 +38,7 @@ impl Default for Permits {
 }
 
 impl Permits {
-    /// Waits for a place for a request of this connection.
+    /// Waits for a permit for a request of this connection.
     pub async fn take(&self, activity: Arc<ConnectionActivity>) -> RequestPermit {
         // This fails only if the semaphore is closed, which never happens.
         let permit = self.all.clone().acquire_owned().await.ok();
@@ -46,7 +46,7 @@ impl Permits {
         RequestPermit { activity, _permit: permit }
     }
 
-    /// Turns a request's place into that of a viewer; `None` if there are too many.
+    /// Turns a request's permit into that of a viewer; `None` if there are too many.
     pub fn admit_viewer(&self, request: RequestPermit) -> Option<ViewerPermit> {
         let permit = self.viewers.clone().try_acquire_owned().ok()?;
         Some(ViewerPermit { _request: request, _permit: permit })
@@ -55,7 +55,7 @@ impl Permits {
 
 /// What a connection is doing.
 pub struct ConnectionActivity {
-    /// Number of places that its requests hold. HTTP/2 has many requests at a time.
+    /// Number of permits that the connection's requests hold. HTTP/2 has many requests at a time.
     permits: AtomicUsize,
     /// When the last request began or ended.
     last: Mutex<Instant>,
@@ -68,13 +68,13 @@ impl Default for ConnectionActivity {
 }
 
 impl ConnectionActivity {
-    /// Notes that a request has begun or ended.
+    /// Records that a request has begun or ended.
     pub fn note(&self) {
         *self.last.lock() = Instant::now();
     }
 }
 
-/// The place of a request, until it is dropped.
+/// The permit of a request, until it is dropped.
 pub struct RequestPermit {
     activity: Arc<ConnectionActivity>,
     _permit: Option<OwnedSemaphorePermit>,
@@ -87,7 +87,7 @@ impl Drop for RequestPermit {
     }
 }
 
-/// The place of a viewer, until it is dropped.
+/// The permit of a viewer, until it is dropped.
 pub struct ViewerPermit {
     _request: RequestPermit,
     _permit: OwnedSemaphorePermit,
@@ -116,7 +116,7 @@ impl OpenConnections {
         self.0.insert(task.id(), (activity, task));
     }
 
-    /// Forgets a connection that has ended.
+    /// Removes a connection that has ended.
     pub fn remove(&mut self, id: Id) {
         self.0.remove(&id);
     }

@@ -8,7 +8,7 @@ use axum::response::Response;
 use serde_json::json;
 use std::sync::Arc;
 
-/// Returns the problems, the worst first. A user needs the permission to use INFO.
+/// Returns the problems, the worst first. The user needs the permission to run INFO.
 pub async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,

@@ -26,12 +26,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Maximum size of a request's body. The longest has a few numbers.
+/// Maximum size of a request's body. The longest valid body has only a few numbers.
 const BODY_BYTES_MAX: usize = 4 << 10;
 /// Time in which a request has to arrive and be answered. Meanwhile it holds one of `maxclients`.
 const TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What all requests share.
+/// The state that all HTTP requests share.
 pub struct App {
     pub node: Arc<Node>,
     pub connector: InternalConnector,

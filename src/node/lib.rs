@@ -97,7 +97,7 @@ pub struct Node {
     /// The problems of the node and its cluster.
     pub health: health::Board,
     pub slowlog: SlowLog,
-    /// Limits of what strangers can have logged.
+    /// Rate limits for the log messages that unauthenticated connections cause.
     pub log_limits: LogLimits,
     /// Latencies of slow events, for LATENCY.
     pub latency: LatencyMonitor,

@@ -1,19 +1,19 @@
 //! Facts about the operating system and this process, read from `/proc`. On systems without it the
-//! figures are zero.
+//! statistics are zero.
 
 use std::{fs, io};
 
-/// Clock ticks per second, the unit in which `/proc` reports processor times.
+/// Clock ticks per second, the unit in which `/proc` reports CPU times.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// Processor time that this process has used, in seconds.
+/// CPU time that this process has used, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct CpuTimes {
     pub user_s: f64,
     pub system_s: f64,
 }
 
-/// Processor time that this process has used.
+/// CPU time that this process has used.
 pub fn cpu_times() -> CpuTimes {
     fs::read_to_string("/proc/self/stat")
         .ok()

@@ -49,7 +49,8 @@ enum End {
     Closed,
     /// The client was killed, or the server is shutting down.
     Ended,
-    /// The same, at a moment when all that was executed had been answered.
+    /// The client was killed or the server is shutting down, and every executed request was
+    /// answered.
     Idle,
     /// An incomplete request or transaction exceeds `client-query-buffer-limit`.
     QueryBuffer,

@@ -27,9 +27,9 @@ const SPARES: usize = 64;
 pub struct IoBuffers {
     /// Input that was just read from a socket.
     pub input: Box<[u8]>,
-    /// The requests that were parsed from `input`.
+    /// The requests that were parsed from the input buffer.
     pub requests: Requests,
-    /// The replies to those requests.
+    /// The replies to the parsed requests.
     pub replies: Replies,
 }
 

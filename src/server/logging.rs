@@ -112,7 +112,7 @@ where
         let (mut time, mut message) = (String::new(), String::new());
         SystemTime.format_time(&mut Writer::new(&mut time))?;
         context.field_format().format_fields(Writer::new(&mut OneLine(&mut message)), event)?;
-        // Quoted texts of logfmt are escaped like those of JSON.
+        // Quoted strings of logfmt are escaped like those of JSON.
         let message = serde_json::Value::from(message);
         match format {
             LogFormat::Json => {

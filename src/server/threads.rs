@@ -1,4 +1,4 @@
-//! Ends all threads at shutdown. Those that receive data from others end after them, so that
+//! Ends all threads at shutdown. A thread ends after those from which it receives data, so that
 //! nothing is lost.
 //!
 //! Only the disk thread may take as long as it needs. Clients, scripts and peers that hang are

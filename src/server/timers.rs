@@ -14,13 +14,13 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-/// Number of entries that the expiry cycle checks between two looks at the clock.
+/// Number of entries that the expiry cycle checks between two readings of the clock.
 const STEP_ENTRIES: usize = 1000;
 /// Interval of the samples from which INFO computes rates.
 const SAMPLE: Duration = Duration::from_millis(100);
 /// Interval at which deferred memory is freed.
 const GARBAGE: Duration = Duration::from_millis(100);
-/// Interval at which the counts of repeated commands are cancelled.
+/// Interval at which duplicate increments are cancelled.
 const RETRIES: Duration = Duration::from_millis(100);
 /// Interval at which the surplus of ONCE's large replies is dropped.
 const REPLIES: Duration = Duration::from_millis(100);
@@ -137,8 +137,8 @@ async fn serve_waiting(node: Arc<Node>) {
     }
 }
 
-/// Frees memory that UNLINK and FLUSHALL ASYNC have left, on a thread that no client waits
-/// for. Also removes watches that a disconnected client had to leave behind because a script
+/// Frees memory that UNLINK and FLUSHALL ASYNC have left, on a thread that no client waits for.
+/// Also removes watches that could not be removed when their client disconnected, because a script
 /// held the shard.
 async fn free_garbage(node: Arc<Node>) {
     let mut ticks = interval(GARBAGE);
@@ -157,7 +157,8 @@ async fn free_garbage(node: Arc<Node>) {
     }
 }
 
-/// Cancels the counts of commands that a client has repeated with ONCE on another node.
+/// Cancels the duplicate increments of commands that a client has retried with ONCE on another
+/// node.
 async fn cancel_repeats(node: Arc<Node>) {
     let (mut ticks, mut retries) = (interval(RETRIES), Retries::default());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);

@@ -60,7 +60,7 @@ impl Window {
         Ok(Window { start, end, in_bits })
     }
 
-    /// Returns the bits that the window selects in a text of `len` bytes.
+    /// Returns the bits that the window selects in a string of `len` bytes.
     fn of(self, len: usize) -> Option<Span> {
         let unit = if self.in_bits { 1 } else { 8 };
         let total = len as i64 * (8 / unit);
@@ -72,7 +72,7 @@ impl Window {
     }
 
     /// Whether Redis treats the window as empty whatever the length: both ends are negative and the
-    /// start lies behind the end.
+    /// start lies after the end.
     fn is_backwards(self) -> bool {
         self.start < 0 && self.end.is_some_and(|end| end < 0 && self.start > end)
     }

@@ -1,5 +1,5 @@
-//! COUNTER.INFO: which nodes contributed to a counter, and which peers have confirmed it. Of a
-//! limit, it returns what the nodes have taken and what each name holds.
+//! COUNTER.INFO: which nodes contributed to a counter, and which peers have confirmed it. For a
+//! limit, it returns the reservations of each node and each holder.
 
 use super::BASE;
 use crate::table::{Command, Flags, KeySpec, Route};
@@ -148,7 +148,7 @@ fn by_node<T>(
     }
 }
 
-/// Writes a number as text, as GET does, because it may exceed 64 bits.
+/// Writes a number as a string, as GET does, because it may exceed 64 bits.
 fn number(reply: &mut ReplyWriter<'_>, number: &Decimal) {
     reply.bulk(number.to_string().as_bytes());
 }

@@ -58,7 +58,7 @@ pub fn lines(status: &Status, uses_tls: bool, now_ms: u64) -> Vec<NodeLine> {
     std::iter::once(myself).chain(peers).collect()
 }
 
-/// What a node's group has.
+/// The primary and the slots of a node's group.
 struct Role<'s> {
     primary: u32,
     slots: &'s [(u16, u16)],

@@ -1,6 +1,5 @@
 //! READONLY, READWRITE and ASKING. Clients of Redis Cluster send them before they read from a
-//! replica or follow a redirect. Every node here has all keys and serves all commands, so they have
-//! no effect.
+//! replica or follow a redirect. Every node accepts all commands, so they have no effect.
 
 use super::{BASE, cluster};
 use crate::table::{Command, Flags, Reach};

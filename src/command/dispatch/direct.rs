@@ -88,7 +88,8 @@ impl Batch<'_, '_> {
     ) -> bool {
         let (node, DirectRequest { entry, run, args }) = (self.node, request);
         let names = args.from(1);
-        // What a peer has written together must be seen together, which takes another lock.
+        // Keys that a peer has written atomically must be read atomically, which takes another
+        // lock.
         let is_alone = node.consensus.is_none() && !node.keyspace.has_peers();
         // A request that runs again would report its missing keys again.
         let is_quiet = !node.keyspace.observed.reports_events();
@@ -143,7 +144,8 @@ impl Batch<'_, '_> {
         plan.loaded = plan.next + DIRECT_MAX_KEYS;
     }
 
-    /// Whether no condition holds that [`Batch::execute`] treats specially for any command.
+    /// Whether the connection and the node are in none of the states that only [`Batch::execute`]
+    /// handles.
     fn is_usual(&mut self, session: &Session) -> bool {
         let node = self.node;
         let config = self.config.get(&node.config);
@@ -206,7 +208,7 @@ impl Batch<'_, '_> {
         done
     }
 
-    /// Counts what a request did.
+    /// Records the effect of a request in the statistics.
     #[inline]
     fn count(&self, effect: DirectEffect) {
         match effect {

@@ -18,7 +18,8 @@ enum NotOpened {
     Changed,
     /// A running script held the transaction's keys for too long.
     HeldUp,
-    /// Others get their turn first: see [`Keyspace::try_open_once`].
+    /// The keys are contended, so other connections get their turn first: see
+    /// [`Keyspace::try_open_once`].
     Contended,
 }
 
@@ -258,8 +259,8 @@ fn holds_keys(stretch: &[Queued]) -> bool {
 }
 
 /// Locks the keys of these requests and the watched keys, in one order. All locks are exclusive, so
-/// that nobody sees a write of the transaction before its last command has run. The result may be
-/// behind, as with [`Keyspace::try_open_once`].
+/// that nobody sees a write of the transaction before its last command has run. The keys may turn
+/// out to be contended, as with [`Keyspace::try_open_once`].
 fn open<'k>(
     keyspace: &'k Keyspace,
     queue: &Queue,

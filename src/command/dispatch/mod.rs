@@ -56,7 +56,8 @@ impl Plan {
 /// What is known of one request before it is executed.
 #[derive(Clone, Copy, Default)]
 pub struct Planned {
-    /// The command, or `None` if the request will be refused. Its turn then determines the reason.
+    /// The command, or `None` if the request will be refused. The reason is determined when the
+    /// request is executed.
     entry: Option<&'static CommandEntry>,
     /// The hash of the request's only key, or of a script's first key.
     hash: Option<u64>,
@@ -136,7 +137,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         self.serve_waiting();
     }
 
-    /// Runs a request whose keys this node has, or has the script thread run it.
+    /// Runs a request whose keys this node has, or hands it over to the script thread.
     fn run_here(
         &mut self,
         request: &ResolvedRequest<'_>,
@@ -189,7 +190,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         }));
     }
 
-    /// Notes the command for CLIENT LIST.
+    /// Records the command for CLIENT LIST.
     #[inline]
     fn note_last(&mut self, entry: &'static CommandEntry, session: &Session) {
         if self.last.is_none_or(|last| last.index != entry.index) {
@@ -251,7 +252,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         let ResolvedRequest { entry, args, .. } = *request;
         let is_tracked = self.node.hot_keys.is_active() && !session.execution.in_script;
         let alone = is_tracked || alone(entry, args, self.config.get(&self.node.config));
-        // Only CLIENT LIST shows this, and it is not FAST: FAST commands avoid the cost.
+        // Only CLIENT LIST shows the sizes, and it is not FAST, so FAST commands can skip them.
         if !entry.command.flags.has(Flags::FAST) {
             session.client.activity.set_request(args.iter().map(<[u8]>::len));
         }

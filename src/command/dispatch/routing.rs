@@ -17,7 +17,7 @@ pub(super) const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the
 /// Where a request has to be executed.
 pub(super) enum Destination {
     Here,
-    /// That is decided after the session's round, which the request must not overtake.
+    /// The destination is decided after the session's round, which the request must not overtake.
     Later,
     /// In the group with this index in the round's owners.
     Group(usize),
@@ -169,7 +169,7 @@ impl<'b> Batch<'b, '_> {
         };
         let silent = take_silence(session);
         let (Some(round), Some(parts)) = (&mut session.forwarding.round, parts) else { return };
-        // The command is counted where this node executes its own piece.
+        // The statistics count the command when this node executes its own piece.
         let is_own = |part: &usize| round.parts[*part].group == Owners::OWN_GROUP;
         if !matches!(&parts, Parts::Several(several) if several.0.iter().any(is_own)) {
             self.stopwatch.before(entry, false, self.recorder);
@@ -205,7 +205,7 @@ impl<'b> Batch<'b, '_> {
         Some(Parts::One(index))
     }
 
-    /// Notes the script or function that the other node needs for a request, if there is one.
+    /// Records the script or function that the other node needs for a request, if there is one.
     #[inline]
     pub(super) fn note_script(&self, entry: &CommandEntry, args: Args<'_>, part: &mut Part) {
         let Some(name) = entry.command.script else { return };

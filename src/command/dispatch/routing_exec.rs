@@ -15,7 +15,8 @@ use headcount_store::WatchedKey;
 /// Where a transaction has to run.
 pub(super) enum ExecDestination {
     Here,
-    /// That is decided after the session's round, which the transaction must not overtake.
+    /// The destination is decided after the session's round, which the transaction must not
+    /// overtake.
     Later,
     /// In the group with this index in the round's owners.
     Group(usize),
@@ -45,7 +46,7 @@ impl Batch<'_, '_> {
                 ExecDestination::Here
             };
         };
-        // Only commands on keys can run while earlier ones are under way.
+        // Only commands on keys can run while earlier ones are in progress.
         let is_alone = is_remote_watch || queue.requests().iter().any(Queued::stays_local);
         if is_alone && session.forwarding.round.as_ref().is_some_and(|it| !it.requests.is_empty()) {
             return ExecDestination::Later;

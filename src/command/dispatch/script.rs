@@ -47,7 +47,7 @@ impl<'b> Batch<'b, '_> {
         }
     }
 
-    /// Has the script thread run a request.
+    /// Hands a request over to the script thread.
     pub(super) fn hand_over(&self, request: &ResolvedRequest<'_>, session: &mut Session) {
         let ResolvedRequest { entry, args, .. } = *request;
         let request = Box::new(ScriptRequest::new(self.node, entry, session, args));

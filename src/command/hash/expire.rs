@@ -94,7 +94,7 @@ pub const HPERSIST: Command = Command {
     ..ASKS
 };
 
-/// Defaults for the rows of these commands.
+/// Defaults for the rows of this file's commands.
 const ASKS: Command = Command {
     arity: -5,
     since: "7.4.0",

@@ -39,7 +39,7 @@ pub const MOVE: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-/// The options behind the two names of COPY.
+/// The options after the two names of COPY.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct CopyOptions {
     db: Option<u16>,

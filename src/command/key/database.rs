@@ -125,8 +125,8 @@ fn save_flushed(call: &mut Call<'_, '_>) {
     call.session.after = After::AwaitSnapshot { number, may_fail: true, silent };
 }
 
-/// Selects whether memory is freed in the background: by ASYNC or SYNC, or else by the
-/// configuration. The keys disappear at once either way.
+/// Selects whether the memory of flushed keys is freed in the background: by ASYNC or SYNC, or else
+/// by the configuration. The keys disappear at once either way.
 fn choose_who_frees(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let later = match (call.args.get(1), call.args.len()) {
         (None, _) => call.node.config().background.lazyfree_lazy.user_flush,

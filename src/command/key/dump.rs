@@ -21,7 +21,8 @@ pub const DUMP: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-/// The size of the largest key in memory that is serialized on a thread that serves others too.
+/// Maximum memory of a key that is serialized on a serving thread. Larger keys go to the script
+/// thread.
 const BRIEF_BYTES: usize = 128 * 1024;
 
 /// Replies with the key in Redis's format, followed by its state, which has the contribution of

@@ -45,7 +45,7 @@ pub const PEXPIREAT: Command = Command {
     ..SETS_DEADLINE
 };
 
-/// Defaults for the rows of these commands.
+/// Defaults for the rows of this file's commands.
 const SETS_DEADLINE: Command = Command {
     arity: -3,
     flags: Flags::WRITE.or(Flags::FAST),

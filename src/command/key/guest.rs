@@ -1,4 +1,4 @@
-//! GUEST: merges a write of a server outside of the cluster.
+//! GUEST: merges a write of an external writer, which is a server outside of the cluster.
 
 use super::restore::value_in;
 use crate::registry;
@@ -59,8 +59,8 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Creates the key anew if it has expired here although the guest has renewed it in time. The
-/// payload is that of DUMP.
+/// Creates the key again if it has expired here although the external writer has renewed it in
+/// time. The payload is that of DUMP.
 fn revive(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
@@ -78,8 +78,8 @@ fn revive(
     Ok(())
 }
 
-/// Runs a command that writes bits or HyperLogLog registers. A text that only the guest has written
-/// remains its own.
+/// Runs a command that writes bits or HyperLogLog registers. A string that only the external writer
+/// has written is still attributed to it afterwards.
 fn run_in_place(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
@@ -124,8 +124,8 @@ fn run_in_place(
     Ok(())
 }
 
-/// Turns one text of the guest into another. If clients here have changed the text in place, only
-/// the bits or HyperLogLog registers that differ are written.
+/// Replaces one string of the external writer by another. If local clients have changed the string
+/// in place, only the bits or HyperLogLog registers that differ are written.
 fn amend(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
@@ -267,7 +267,7 @@ fn expire_members<'a>(
     Ok((GuestChange::ExpireMembers { kind, at_ms, names }, class, event))
 }
 
-/// Returns the arguments, of which there has to be one.
+/// Returns the arguments, or an error if there are none.
 fn some(args: Args<'_>) -> Result<Vec<&[u8]>, CommandError> {
     if args.is_empty() { Err(CommandError::SYNTAX) } else { Ok(args.iter().collect()) }
 }

@@ -87,7 +87,7 @@ fn unlink(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn delete(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     delete_all(call)?;
-    // Small values are freed already, so only large ones need a look at the configuration.
+    // Small values are freed already, so the configuration matters only for large ones.
     if call.keys.has_garbage() && call.node.config().background.lazyfree_lazy.user_del {
         call.keys.free_later();
     }

@@ -77,8 +77,8 @@ fn empty(kind: Kind) -> Option<Value> {
     }
 }
 
-/// Reads the state that [`write`] has put behind a value, or that stands alone, as earlier releases
-/// have returned it.
+/// Reads the state that [`write`] has put after a value, or that makes up the whole payload, as in
+/// earlier releases.
 ///
 /// # Errors
 /// The bytes are damaged, or contain no state that this version can read.
@@ -94,7 +94,7 @@ pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
 }
 
 /// Encodes a value for DUMP. Redis and Valkey restore it without the deadlines of its members;
-/// Headcount restores `state`, which stands alone if Redis has no such type.
+/// Headcount restores `state`, which makes up the whole payload if Redis has no such type.
 pub fn write(value: &Value, state: &[u8]) -> Vec<u8> {
     let value = match value {
         Value::Text(text) => headcount_rdb::Value::Text(text),

@@ -22,8 +22,8 @@ pub const RESTORE: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-/// The form of RESTORE that a Redis Cluster sends while it moves slots. Keys here never move, so it
-/// does the same.
+/// The form of RESTORE that a Redis Cluster sends while it moves slots. Here it is the same as
+/// RESTORE.
 pub const RESTORE_ASKING: Command = Command {
     name: "restore-asking",
     flags: RESTORE.flags.or(Flags::INTERNAL),
@@ -137,7 +137,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         && options.replace
         && call.node.engine().is_some_and(|it| it.collected.has_lost(payload, Loss::Unstated))
     {
-        // What cannot be merged is overwritten all the same.
+        // A payload that cannot be merged still overwrites the key.
         let _ = merge_payload(call, Payload::clone(payload), Loss::Unstated);
     }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };

@@ -63,7 +63,7 @@ pub const PERSIST: Command = Command {
     ..READS_DEADLINE
 };
 
-/// Defaults for the rows of these commands.
+/// Defaults for the rows of this file's commands.
 const READS_DEADLINE: Command = Command {
     arity: 2,
     flags: Flags::READONLY.or(Flags::FAST),

@@ -101,7 +101,7 @@ impl AwaitConfirmed {
         }
     }
 
-    /// The request of a client that has waited for so long already.
+    /// Returns the request with its timeout reduced by the time that the client has waited.
     pub fn after(self, waited: Duration) -> AwaitConfirmed {
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let timeout_ms = match self.timeout_ms {
@@ -111,7 +111,7 @@ impl AwaitConfirmed {
         AwaitConfirmed { timeout_ms, ..self }
     }
 
-    /// The same request, for a node of another group.
+    /// Encodes the request for a node of another group.
     pub fn words(&self) -> Vec<String> {
         let timeout = self.timeout_ms.to_string();
         match self.what {

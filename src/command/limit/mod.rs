@@ -6,8 +6,8 @@ mod throttle;
 
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
-/// These commands check the memory themselves, so that clients can ask, and give back what they
-/// hold, even if none is left.
+/// These commands check the memory themselves, so that clients can query limits and release
+/// reservations, even if none is left.
 const WRITE: Flags = Flags::WRITE;
 
 const BASE: Command =

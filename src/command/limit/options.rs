@@ -19,7 +19,7 @@ const STEP: usize = 4;
 /// The requests of MLIMIT, each with the position of its key among the arguments.
 pub type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
 
-/// What applies to all limits of a request.
+/// The options that apply to all limits of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options<'a> {
     pub name: Option<&'a [u8]>,
@@ -28,7 +28,7 @@ pub struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    /// Parses the options behind the limits, in any order. MLIMIT names the amounts before them.
+    /// Parses the options after the limits, in any order. MLIMIT names the amounts before them.
     pub fn parse(args: Args<'a>, has_amount: bool) -> Result<Options<'a>, CommandError> {
         let mut options = Options::default();
         let mut words = args.iter();

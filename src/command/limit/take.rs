@@ -105,7 +105,7 @@ fn take(
 }
 
 /// Refuses to take anything if memory is exhausted, or if a member of the cluster does not know
-/// limits. Something can be given back all the same.
+/// limits. Reservations can still be released.
 fn check(call: &Call<'_, '_>, takes_any: bool) -> Result<(), CommandError> {
     let node = call.node;
     let is_exhausted = || node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes());

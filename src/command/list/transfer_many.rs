@@ -24,7 +24,7 @@ pub const LMOVEM: Command = Command {
 
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");
 
-/// The optional arguments.
+/// The optional arguments of LMOVEM.
 #[derive(Clone, Copy)]
 struct Amount {
     count: usize,

@@ -1,4 +1,4 @@
-//! What is found out about a request before it runs, and where it may have to wait.
+//! What is known of a request before it runs, and the queues in which it may have to wait.
 
 pub mod key_positions;
 pub mod linearizable;

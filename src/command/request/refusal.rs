@@ -137,7 +137,7 @@ fn unknown_subcommand(container: &str, word: &[u8]) -> Refusal {
     error(&[b"ERR unknown subcommand '", word, b"'. Try ", upper.as_bytes(), b" HELP."])
 }
 
-/// Truncates a text as C's `printf` does: at the first NUL, and to at most `max` bytes.
+/// Truncates a string as C's `printf` does: at the first NUL, and to at most `max` bytes.
 fn cut(text: &[u8], max: usize) -> &[u8] {
     let end = memchr::memchr(0, text).unwrap_or(text.len());
     &text[..end.min(max)]

@@ -1,9 +1,9 @@
 //! MLIMIT on linearizable keys. Consensus is per key, so the command takes up to two rounds.
 //!
-//! The first one reserves the amount in each limit. If a limit refuses, the second round gives back
-//! what the others have reserved. If all pass and the request has a name, it assigns the amounts to
-//! that name. A reservation that no second round follows ends with its period, so no failure lets
-//! more than the maximum pass.
+//! The first one reserves the amount in each limit. If a limit refuses, the second round releases
+//! the reservations in the others. If all pass and the request has a name, it assigns the amounts
+//! to that name. A reservation that no second round follows expires with its period, so no failure
+//! lets more than the maximum pass.
 
 use crate::shared::linearizable_command::{LIMIT_NUMBERS, integers};
 use headcount_base::Name;
@@ -49,7 +49,7 @@ pub fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
     }
 }
 
-/// When a reserved amount ends; `None` if nothing is known to be reserved.
+/// When a reservation expires; `None` if nothing is known to be reserved.
 fn reserved_until_ms(outcome: &Outcome) -> Option<u64> {
     let Outcome::Done(reply) = outcome else { return None };
     let ends_ms = integers(reply).nth(LIMIT_NUMBERS)?;

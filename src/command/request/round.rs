@@ -1,8 +1,8 @@
 //! A round: the requests of one batch that other nodes execute (docs/design/forwarding.md).
 //!
-//! The dispatcher collects them while it executes the batch's other requests. Each remembers its
-//! place among the replies of those. The connection then sends one part to each group, and merges
-//! the replies into their places.
+//! The dispatcher collects them while it executes the batch's other requests. Each forwarded
+//! request remembers its position among the local replies. The connection then sends one part to
+//! each node group, and inserts the replies at these positions.
 
 use crate::registry::{self, CommandEntry};
 use crate::request::merge::Merge;
@@ -19,7 +19,7 @@ static MULTI: LazyLock<&str> = LazyLock::new(|| registry::called("multi"));
 /// Capacity with which the buffer of a part begins.
 const PART_BYTES: usize = 1024;
 
-/// What a session has to do with other nodes.
+/// The state of a session's forwarding, to other nodes and from them.
 #[derive(Default)]
 pub struct Forwarding {
     /// The requests of the present batch that are forwarded.
@@ -87,8 +87,8 @@ pub struct Round {
     has_own_part: bool,
 }
 
-/// What the last request of a round needs besides its reply. Only an ordinary one can be followed
-/// by further requests.
+/// The kind of the last request of a round. Only an ordinary request can be followed by further
+/// ones.
 #[derive(Default)]
 pub enum Last {
     #[default]
@@ -121,7 +121,7 @@ pub enum Parts {
     Several(Box<(Vec<usize>, Merge)>),
 }
 
-/// What one group executes.
+/// The requests of a round that one node group executes.
 pub struct Part {
     /// The group's index in [`Owners::groups`].
     pub group: usize,
@@ -133,7 +133,7 @@ pub struct Part {
     pub calls_functions: bool,
 }
 
-/// What a part has of one request.
+/// The commands that one request contributes to a part.
 #[derive(Clone, Copy)]
 pub struct Piece {
     /// The end of the piece in [`Part::bytes`].

@@ -1,5 +1,5 @@
-//! The function libraries. Their texts are keys of a hidden database ([`FUNCTIONS`]), so they are
-//! replicated and persisted like other keys.
+//! The function libraries. Their source codes are keys of a hidden database ([`FUNCTIONS`]), so
+//! they are replicated and persisted like other keys.
 //!
 //! The version of that database changes with every write. Before functions are used, it is compared
 //! with the version of the loaded libraries, and new or changed ones are loaded.
@@ -121,7 +121,7 @@ pub fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
     existed
 }
 
-/// Notes that a library has just changed, so that no forwarded FCALL overtakes the change.
+/// Records that a library has just changed, so that no forwarded FCALL overtakes the change.
 fn note_change(call: &mut Call<'_, '_>) {
     call.session.forwarding.has_changed_libraries = call.session.forwarding.origin.is_some();
     if let Some(cluster) = &call.node.cluster {

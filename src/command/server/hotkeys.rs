@@ -1,4 +1,4 @@
-//! HOTKEYS: finds the keys that take most processor time and most bytes on the network.
+//! HOTKEYS: finds the keys that take most CPU time and most bytes on the network.
 
 use super::{ADMINISTRATION, BASE, HELP};
 use crate::table::Command;

@@ -61,7 +61,7 @@ fn snapshots<'n>(call: &Call<'n, '_>) -> Result<&'n Snapshots, CommandError> {
     Ok(&call.node.disk().ok_or(MEMORY_ONLY)?.snapshots)
 }
 
-/// Has the disk thread start a snapshot, and returns the snapshot's number.
+/// Asks the disk thread to start a snapshot, and returns the snapshot's number.
 fn begin(call: &Call<'_, '_>, in_progress: CommandError) -> Result<u64, CommandError> {
     let number = snapshots(call)?.request().ok_or(in_progress)?;
     call.node.disk().into_iter().for_each(|disk| disk.request_write());

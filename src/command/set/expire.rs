@@ -39,7 +39,7 @@ pub const SPEXPIREAT: Command = Command {
     ..SETS_DEADLINE
 };
 
-/// Defaults for the rows of these commands.
+/// Defaults for the rows of this file's commands.
 const SETS_DEADLINE: Command = Command {
     arity: -6,
     flags: WRITE_FAST,
@@ -88,7 +88,7 @@ pub const SPERSIST: Command = Command {
     ..ASKS
 };
 
-/// Defaults for the rows of the commands above.
+/// Defaults for the rows of the commands that read deadlines.
 const ASKS: Command = Command {
     arity: -5,
     flags: READ_FAST,

@@ -55,7 +55,7 @@ pub const PEXPIREMEMBERAT: Command = Command {
     ..OF_MEMBER
 };
 
-/// Defaults for the rows of these commands.
+/// Defaults for the rows of this file's commands.
 const OF_MEMBER: Command =
     Command { arity: 4, flags: WRITE_FAST, keys: UPDATES, since: "headcount 0.1", ..BASE };
 

@@ -165,7 +165,7 @@ pub mod tests {
         Status { node, group: "main".to_owned(), clients, service, peers, ..Status::default() }
     }
 
-    /// Returns the ids of all members, with a question mark behind those that are offline.
+    /// Returns the ids of all members, with a question mark after those that are offline.
     fn shown(status: &Status) -> String {
         let name = |member: &ClusterMember<'_>| match member.is_online() {
             true => member.node.to_string(),

@@ -21,7 +21,7 @@ pub fn encoding(
     let Some(kind) = keys.kind(key)? else { return Ok(None) };
     Ok(if kind == Kind::String {
         let form = keys.text_form(key)?.unwrap_or(TextForm::Plain);
-        // Of a long text the length is enough.
+        // The encoding of a long string follows from its length.
         let start = keys.text_part(key, |len| 0..len.min(EMBSTR_MAX_BYTES + 1))?;
         start.map(|start| of_text(&start, form))
     } else if kind == Kind::Set {

@@ -1,4 +1,4 @@
-//! Types that the members of a cluster may not know.
+//! Refuses data types that some members of the cluster do not know yet.
 
 use crate::CommandError;
 use headcount_node::Node;

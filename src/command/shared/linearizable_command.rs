@@ -63,7 +63,7 @@ pub enum ReplyShape {
     Array,
     /// `OK` once all keys are written.
     AllOk,
-    /// An array of the integers in a text.
+    /// An array of the integers that the operation's reply lists.
     Integers,
     /// An array with the reply of LIMIT for each key. The operations are reservations, which a
     /// second round has to follow.
@@ -136,7 +136,7 @@ impl ReplyShape {
     }
 }
 
-/// The numbers in a reply that is a text of integers.
+/// The numbers in a reply that lists integers in a string.
 pub fn integers(done: &Reply) -> impl Iterator<Item = i64> + Clone {
     let text = if let Reply::Text(text) = done { &**text } else { &[] };
     text.split(|byte| *byte == b' ').filter_map(parse_i64)

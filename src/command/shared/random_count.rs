@@ -85,7 +85,7 @@ pub fn parse(
 pub fn draw<'v, V: Value<Series = ()>>(members: &'v View<'_, V>) -> Option<&'v [u8]> {
     let numbers = (!members.is_empty()).then(|| members.numbers())?;
     let mut random = rand::rng();
-    // Some numbers have no member.
+    // The member numbers have gaps, so a draw may have to be repeated.
     std::iter::repeat_with(|| members.numbered(random.random_range(0..numbers))).find_map(|it| it)
 }
 

@@ -167,7 +167,7 @@ pub fn reply_page<N: AsRef<[u8]>>(
 }
 
 /// Parses a cursor like Redis 7.2, which uses C's `strtoul`: a sign and leading zeros are accepted,
-/// negative numbers wrap around at 2^64, and an empty text is 0.
+/// negative numbers wrap around at 2^64, and an empty string is 0.
 ///
 /// # Errors
 /// Returns `ERR invalid cursor`.

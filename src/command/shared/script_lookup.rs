@@ -17,7 +17,7 @@ const MAX_BYTES: usize = 16 * 1024;
 struct Recent {
     /// The [`Scripts::version`] to which the scripts belong.
     version: u64,
-    /// Each script at the place that the hash of its digest or of its text gives.
+    /// The scripts, indexed by the hash of their digest or of their text.
     scripts: [Option<Arc<Script>>; PLACES],
 }
 

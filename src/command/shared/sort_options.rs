@@ -75,7 +75,7 @@ pub fn has_patterns(args: Args<'_>) -> bool {
     })
 }
 
-/// Returns the argument index of the key behind STORE.
+/// Returns the argument index of the key after STORE.
 pub fn destination(args: Args<'_>) -> Option<usize> {
     let store = parse(args, true).ok()?.store?;
     // If STORE is repeated, the last one counts.

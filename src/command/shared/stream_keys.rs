@@ -3,7 +3,7 @@
 use crate::Args;
 use std::ops::Range;
 
-/// Returns the indexes of the keys: those behind STREAMS, of which the second half are ids.
+/// Returns the indexes of the keys: those after STREAMS, of which the second half are ids.
 pub fn positions(args: Args<'_>) -> Range<usize> {
     let streams = options(args).find(|at| args[*at].eq_ignore_ascii_case(b"streams"));
     streams.map_or(0..0, |at| at + 1..at + 1 + (args.len() - at - 1) / 2)

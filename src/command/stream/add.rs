@@ -34,7 +34,7 @@ struct Options<'a> {
 /// An entry that was added.
 struct Added {
     id: EntryId,
-    /// Whether it is new, and not a repetition that its token has revealed.
+    /// Whether the entry is new, and not a retry that its token has identified.
     is_new: bool,
     trimmed: usize,
 }

@@ -34,11 +34,11 @@ struct Claim<'a> {
     now_ms: u64,
 }
 
-/// What became of an entry.
+/// The result of trying to claim an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Claimed,
-    /// Somebody else has it, and not for long enough.
+    /// Another consumer has the entry, which has not been idle for long enough.
     Kept,
     /// The entry was deleted, so nobody has to acknowledge it any more.
     Deleted,
@@ -123,7 +123,7 @@ pub(super) fn xclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut claim = Claim::parse(call, "XCLAIM")?;
     let ids = call.args.from(5).iter().map_while(|text| parse_id(text, 0).ok());
     let ids: Vec<EntryId> = ids.collect();
-    // The clock of a server that replays commands stands still.
+    // The clock does not advance while commands are replayed.
     let latest_ms = if call.session.execution.is_importer { u64::MAX } else { claim.now_ms };
     let last = parse_options(&mut claim, call.args.from(5 + ids.len()), latest_ms)?;
     // A file may say that a deleted entry is still pending. A command that Redis replicates, which
@@ -149,7 +149,7 @@ pub(super) fn xclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Parses the options behind the ids of XCLAIM. Returns the id of LASTID.
+/// Parses the options after the ids of XCLAIM. Returns the id of LASTID.
 fn parse_options(
     claim: &mut Claim<'_>,
     args: Args<'_>,
@@ -187,7 +187,7 @@ fn parse_options(
     Ok(last)
 }
 
-/// Makes a group count everything up to an entry as delivered, if it does not yet.
+/// Makes a consumer group count everything up to an entry as delivered, if it does not yet.
 fn raise(stream: &mut StreamEdit<'_>, group: &[u8], id: EntryId) {
     let progress = stream.view().all().group(group).map(|group| group.progress);
     if let Some(mut progress) = progress.filter(|progress| progress.delivered.last() < id) {

@@ -1,4 +1,4 @@
-//! Reading entries as a consumer of a group.
+//! Reading entries as a member of a consumer group.
 
 use super::reply::{reply_delivered_entry, reply_entry, reply_id};
 use crate::CommandError;
@@ -7,7 +7,7 @@ use headcount_crdt::{Activity, Entry, GroupView, PartName, Pending, Progress, St
 use headcount_resp::ReplyWriter;
 use headcount_store::{EntryId, KeyRef, Keys, Missing, Reader, StreamEdit};
 
-/// Returns the error for a group that does not exist. `context` follows its name.
+/// Returns the error for a consumer group that does not exist. `context` follows its name.
 pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError {
     let [key, group] = [key, group].map(String::from_utf8_lossy);
     CommandError::text(format!("NOGROUP No such key '{key}' or consumer group '{group}'{context}"))
@@ -16,13 +16,13 @@ pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError 
 /// What a consumer reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wanted {
-    /// Entries that no consumer has got.
+    /// Entries that were not delivered to any consumer yet.
     New,
     /// The consumer's own entries after this one that it has not acknowledged.
     History(EntryId),
 }
 
-/// What a consumer has got.
+/// The entries that were delivered to a consumer.
 pub(super) struct Consumed {
     pub entries: usize,
     pub is_new_consumer: bool,
@@ -53,8 +53,8 @@ pub(super) fn consume(
         .ok_or_else(|| no_group(key.name, &reader.group, " in XREADGROUP with GROUP option"))
 }
 
-/// Notes that a consumer was heard of, and whether it was `active`. Returns whether it is new, or
-/// `None` if there is no such group.
+/// Updates the consumer's seen time, and its active time if it was `active`. Returns whether it is
+/// new, or `None` if there is no such consumer group.
 pub(super) fn touch(
     stream: &mut StreamEdit<'_>,
     group: &[u8],
@@ -118,7 +118,7 @@ fn deliver(
         stream.put(PartName::Pending { group: &reader.group, id: *id }, &body);
     }
     if !claimed.is_empty() {
-        // NOACK does not apply to them.
+        // NOACK does not apply to claimed entries.
         touch(stream, &reader.group, &reader.consumer, now_ms, true)?;
     }
     if !ids.is_empty() {
@@ -150,7 +150,7 @@ fn find_idle<'s>(
     idle.filter_map(|(id, of)| Some((stream.series().find(id)?, of))).take(count).collect()
 }
 
-/// Writes what a group has read into the part of this node.
+/// Stores a consumer group's read position in this node's part of the stream.
 pub(super) fn put_progress(stream: &mut StreamEdit<'_>, group: &[u8], progress: &Progress) {
     let node = stream.write.replica().node;
     stream.put(PartName::Progress { group, node }, &progress.to_body());
@@ -183,7 +183,7 @@ fn redeliver(
                     reply.null_array();
                 }
             }
-            // Nothing was delivered of an entry that is gone.
+            // A deleted entry does not count as delivered.
             entry.is_some()
         });
         again

@@ -15,7 +15,7 @@ const WRONG_NUMBER: CommandError =
 // What XDELEX and XACKDEL reply for an entry.
 const MISSING: i64 = -1;
 const DELETED: i64 = 1;
-/// A group still needs the entry.
+/// A consumer group still needs the entry.
 const NEEDED: i64 = 2;
 
 pub(super) fn xdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -32,7 +32,7 @@ pub(super) fn xdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Parses the ids of a request. As in Redis, invalid ones are an error only if the stream exists,
-/// and the group if one is named.
+/// and the consumer group if one is named.
 fn ids_in(
     call: &Call<'_, '_>,
     words: Args<'_>,

@@ -16,7 +16,7 @@ const BUSY: CommandError = CommandError::fixed("BUSYGROUP Consumer Group name al
 const NEGATIVE_READ: CommandError =
     CommandError::fixed("ERR value for ENTRIESREAD must be positive or -1");
 
-/// Returns the error for a group that does not exist.
+/// Returns the error for a consumer group that does not exist.
 pub(super) fn no_such_group(key: &[u8], group: &[u8]) -> CommandError {
     let [key, group] = [key, group].map(String::from_utf8_lossy);
     CommandError::text(format!("NOGROUP No such consumer group '{group}' for key name '{key}'"))
@@ -41,7 +41,8 @@ fn parse(args: Args<'_>, may_create: bool) -> Result<(bool, Option<u64>), Comman
     Ok((creates, read))
 }
 
-/// Makes a group begin to read behind an entry. It cannot have read more than there ever was.
+/// Makes a consumer group begin to read after an entry. It cannot have read more than there ever
+/// was.
 fn begin(stream: &mut StreamEdit<'_>, group: &[u8], after: EntryId, read: Option<u64>) {
     let read = read.map(|read| read.min(stream.view().all().added()));
     let delivered = Delivered { floor: after, ..Delivered::default() };
@@ -69,7 +70,7 @@ pub(super) fn create(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             return false;
         }
         if !is_there {
-            // The stream stays when the group is destroyed.
+            // The stream stays when the consumer group is destroyed.
             stream.edit_ledger(|_| {});
         }
         let start = start.unwrap_or_else(|| stream.view().last_id());

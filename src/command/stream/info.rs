@@ -96,7 +96,7 @@ fn describe(reply: &mut ReplyWriter<'_>, stream: &Stream) {
     field_id(reply, "recorded-first-entry-id", first);
 }
 
-/// Writes entries, and all groups with their consumers.
+/// Writes entries, and all consumer groups with their consumers.
 fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
     reply.bulk(b"entries");
     let entries: Vec<_> = stream.entries_in(EntryId::MIN..=EntryId::MAX).take(count).collect();

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 
 pub(super) fn xack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, group) = (call.key(1), call.args.get(2).unwrap_or_default());
-    // As in Redis, the ids are not checked if there is no such group.
+    // As in Redis, the ids are not checked if there is no such consumer group.
     let is_there = call.keys.stream(key)?.is_some_and(|stream| stream.all().has_group(group));
     if !is_there {
         call.reply.integer(0);

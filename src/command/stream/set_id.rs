@@ -56,7 +56,7 @@ pub(super) fn xsetid(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         ledger.last = last;
         ledger.deleted = added.map_or(ledger.deleted, |added| added.wrapping_sub(length));
         ledger.max_deleted = deleted.filter(|id| *id != EntryId::MIN).unwrap_or(ledger.max_deleted);
-        // What the nodes had noted is replaced by one ledger.
+        // One ledger replaces those of all nodes.
         ledgers.iter().for_each(|name| _ = stream.remove(name));
         stream.edit_ledger(|own| own.ledger = ledger);
     })?;

@@ -26,12 +26,12 @@ const NEGATIVE_LIMIT: CommandError = CommandError::fixed("ERR The LIMIT argument
 /// What happens to the references of groups to an entry that is removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum References {
-    /// KEEPREF: they stay.
+    /// KEEPREF: the references are kept.
     #[default]
     Keep,
-    /// DELREF: they are removed, too.
+    /// DELREF: the references are removed, too.
     Delete,
-    /// ACKED: the entry is removed only if there are none.
+    /// ACKED: the entry is removed only if there are no references.
     Acknowledged,
 }
 

@@ -24,7 +24,7 @@ const NOT_IDLE_TIME: CommandError =
     CommandError::fixed("ERR min-idle-time is not an integer or out of range");
 const NEGATIVE_IDLE_TIME: CommandError =
     CommandError::fixed("ERR min-idle-time must be a positive integer");
-/// How often a client that waits to claim entries looks for them at most while there are none.
+/// Minimum interval at which a blocked client searches for entries to claim while there are none.
 const LOOKS_EVERY_MS: u64 = 100;
 const NEGATIVE_TIMEOUT: CommandError = CommandError::fixed("ERR timeout is negative");
 
@@ -32,7 +32,7 @@ const NEGATIVE_TIMEOUT: CommandError = CommandError::fixed("ERR timeout is negat
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {
     After(EntryId),
-    /// `$`: behind all that is there.
+    /// `$`: after the last entry.
     End,
     /// `+`: with the last entry.
     Last,
@@ -47,7 +47,7 @@ struct Options<'a> {
     ids: Args<'a>,
 }
 
-/// Implements both commands. `by_group` tells them apart.
+/// Implements XREAD, and XREADGROUP if `by_group` is set.
 pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), CommandError> {
     let options = Options::parse(call.args, by_group)?;
     let db = call.session.db;

@@ -6,7 +6,7 @@ use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use headcount_base::number::parse_i64;
 use headcount_store::Deadline;
 
-/// Converts the number behind an option to a deadline in Unix milliseconds.
+/// Converts the number after an option to a deadline in Unix milliseconds.
 ///
 /// # Errors
 /// `number` is not an integer. If it is not positive, or the deadline does not fit into a signed

@@ -25,7 +25,7 @@ pub(super) fn append(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Overwrites a part of the value. An empty text changes nothing and creates no key.
+/// Overwrites a part of the value. An empty string changes nothing and creates no key.
 pub(super) fn setrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let offset = u64::try_from(call.integer(2)?).map_err(|_| OFFSET_OUT_OF_RANGE)?;
     let key = call.key(1);
@@ -49,10 +49,10 @@ pub(super) fn getrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Returns the range from `start` to `end` inclusive in a text of `len` bytes. Negative indexes
+/// Returns the range from `start` to `end` inclusive in a string of `len` bytes. Negative indexes
 /// count from the end.
 ///
-/// Redis clamps an end before the text to the first byte, so `GETRANGE k 0 -100` returns one byte
+/// Redis clamps an end before the string to the first byte, so `GETRANGE k 0 -100` returns one byte
 /// instead of none.
 fn window(len: usize, start: i64, end: i64) -> Range<usize> {
     let len = len as i64;

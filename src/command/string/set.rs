@@ -9,7 +9,7 @@ use crate::{Args, Call, CommandError};
 use headcount_paxos::comparison::Relation;
 use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 
-/// The options behind the value.
+/// The options after the value.
 #[derive(Debug)]
 pub(super) struct SetOptions<'a> {
     pub condition: Condition<'a>,

@@ -56,8 +56,8 @@ pub struct Command {
     pub run: CommandFn,
     /// The function that runs the frequent cases of a frequent command; see `shared/direct.rs`.
     pub direct: Option<RunDirectly>,
-    /// The same for a command whose arguments are keys, and whose reply is an array with an element
-    /// for each. The function is called once for each key.
+    /// The direct function of a command whose arguments are keys, and whose reply is an array with
+    /// an element for each. The function is called once for each key.
     pub direct_each: Option<RunDirectly>,
 }
 
@@ -202,13 +202,13 @@ pub enum KeyPositions {
     /// Every `step`th argument from `first` to `last`. Negative indexes count from the end, so -1
     /// is the last argument.
     Range { first: i16, last: i16, step: i16 },
-    /// Every `step`th argument behind `at`, whose value is their number (SINTERCARD, MSETEX).
+    /// Every `step`th argument after `at`, whose value is their number (SINTERCARD, MSETEX).
     Counted { at: i16, step: i16 },
     /// What follows a word among the options, which begin at argument `first` (GEORADIUS).
     AfterWord { word: &'static str, first: i16 },
     /// The first half of what follows STREAMS, which is argument `first` or a later one (XREAD).
     Streams { first: i16 },
-    /// The argument behind the last STORE (SORT).
+    /// The argument after the last STORE (SORT).
     StoreOption,
     /// The keys of the command that begins at argument `at` (ONCE).
     Nested { at: i16 },

@@ -31,7 +31,7 @@ $('charts').append(...Object.values(CHARTS).map(chart => chart.element));
 const memoryNote = (load, limit) => limit
   ? `${percent(load.memory / limit)} of maxmemory, ${bytes(limit)}` : 'no limit (maxmemory)';
 
-export function showFigures({ history, load, limits, disk, cluster, started_ms: started, version }) {
+export function showStatistics({ history, load, limits, disk, cluster, started_ms: started, version }) {
   samples = [...samples, ...history].filter(sample => sample.time_ms > load.time_ms - HOUR_MS);
   const all = [...samples, load];
   CHARTS.commands.update(all);
@@ -41,7 +41,7 @@ export function showFigures({ history, load, limits, disk, cluster, started_ms: 
   CHARTS.clients.update(all, limits.clients, `of ${whole(limits.clients)} (maxclients)`);
   CHARTS.cpu.update(all, 0, '100 % is one core');
   const hits = all.reduce((sum, it) => sum + it.hits, 0), misses = all.reduce((sum, it) => sum + it.misses, 0);
-  // In a cluster, the keys stand among its totals.
+  // In a cluster, the number of keys is shown among the totals.
   const keys = $('nodes-section').hidden ? cluster.totals.keys : null;
   fill($('facts'), { disk, keys, hits, misses, started, version }, facts);
 }

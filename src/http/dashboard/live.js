@@ -34,7 +34,7 @@ function parts({ base = null, contributions, unconfirmed = {} }) {
   return rows.length > 1 && table([{ title: 'Node' }, { title: 'Counted', class: 'right' }, { title: 'Lacks', class: 'right' }], rows);
 }
 
-/** What each name holds of a limit. */
+/** The reservations of each holder of a limit. */
 function holders(names) {
   const rows = Object.entries(names).map(([name, [amount, leftMs]]) => [shortened(name), whole(amount), span(leftMs)]);
   const shown = rows.slice(0, HOLDERS), more = rows.length - shown.length;

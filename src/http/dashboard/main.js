@@ -1,8 +1,8 @@
-// Asks the server again and again, and says so when it does not answer.
+// Polls the server, and says so when it does not answer.
 
 import { $, command, fill, make } from './elements.js';
 import { ago, clock, followClock, now } from './format.js';
-import { lastSample, showFigures } from './figures.js';
+import { lastSample, showStatistics } from './figures.js';
 import { openFirstKey, pause, resume } from './live.js';
 import { showNodes } from './nodes.js';
 import { explain, isSignedIn, load, signIn, signOut } from './server.js';
@@ -29,7 +29,7 @@ function showOverview(overview) {
   show(true);
   showVerdict(overview);
   showNodes(overview);
-  showFigures(overview);
+  showStatistics(overview);
   showErrors(overview.errors);
   resume();
   if (now() - slowAt > SLOW_MS) {

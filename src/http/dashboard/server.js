@@ -14,7 +14,7 @@ export class Refused extends Error {
   }
 }
 
-/** Parses JSON. Integers that a number cannot hold exactly become texts. */
+/** Parses JSON. Integers that a number cannot hold exactly become strings. */
 export function parse(text) {
   const token = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
   return JSON.parse(text.replace(token, found =>
@@ -32,7 +32,7 @@ export function signIn(user, password) {
 const headers = () => ({ 'X-Requested-With': 'dashboard', ...isSignedIn() && { Authorization: sessionStorage.getItem(LOGIN) } });
 
 /**
- * Loads something before the page counts as complete. Tools that read a page then need that. Returns
+ * Loads data before the page counts as complete, so that tools which read the page find it. Returns
  * null if it fails.
  */
 export function loadAtOnce(path) {

@@ -1,4 +1,4 @@
-// What to look into: slow commands, errors, large keys and busy keys.
+// The diagnostic tables: slow commands, errors, large keys and busy keys.
 
 import { $, command, fill, keyLink, make, shortened, table } from './elements.js';
 import { ago, bytes, count, micros, percent, whole } from './format.js';

@@ -15,7 +15,7 @@ const mark = severity => svg('svg', { viewBox: '0 0 24 24', class: `mark ${sever
 
 const since = ms => make('span', 'since', 'since ', clock(ms), ' (', ago(ms, age => age), ')');
 
-/** Sets what stands between backticks as code. */
+/** Formats the parts between backticks as code. */
 const prose = text => text.split('`').map((part, at) => at % 2 ? make('code', '', part) : part);
 
 const meaning = it => [it.effect && make('p', '', it.effect), make('div', 'advice', make('span', '', ...prose(it.advice)),

@@ -3,7 +3,7 @@
 use super::table::MetricKind;
 use std::fmt::Write;
 
-/// A text that is being written.
+/// A response in the text format of Prometheus that is being written.
 #[derive(Default)]
 pub struct Exposition(String);
 

@@ -1,9 +1,9 @@
-//! Figures that a connection publishes about itself, for CLIENT LIST and memory limits.
+//! Statistics that a connection publishes about itself, for CLIENT LIST and memory limits.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, AtomicUsize};
 
-/// Figures that a connection publishes about itself. Only its serving thread writes them, by
+/// Statistics that a connection publishes about itself. Only its serving thread writes them, by
 /// relaxed stores.
 #[derive(Default)]
 pub struct Activity {

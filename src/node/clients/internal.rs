@@ -12,17 +12,17 @@ use tokio::sync::mpsc;
 /// waits.
 const WAITING_MAX: usize = 64;
 
-/// The server's end of such a connection.
+/// The server's end of a connection that does not come from a listener.
 pub struct InternalClient {
     pub socket: Socket,
     pub origin: Origin,
 }
 
-/// Who sends on such a connection.
+/// The sender of the requests on a connection that does not come from a listener.
 pub enum Origin {
     /// This process, for the client with this address, which CLIENT LIST shows.
     Process(String),
-    /// Like `Process`, for a client that only watches the server.
+    /// This process, for a client that only monitors the server, such as the dashboard.
     Monitoring(String),
     Node(Forwarder),
 }

@@ -1,9 +1,8 @@
-//! Keeps strangers from filling the log.
+//! Keeps unauthenticated connections from filling the log.
 //!
-//! A connection that has proven nothing can make the server log a line, and the next connection
-//! another one. Of such lines a few a minute are logged. The first of each kind always is, so that
-//! many of one kind do not hide a configuration error. The others are counted, and the timers log
-//! their number.
+//! Every unauthenticated connection can make the server log a line. Only a few such lines a minute
+//! are logged. The first of each kind always is, so that many of one kind do not hide a
+//! configuration error. The others are counted, and the timers log their number.
 
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
@@ -28,7 +27,7 @@ pub struct LogLimit(Mutex<Period>);
 /// What was logged in the current minute.
 #[derive(Debug, Default)]
 struct Period {
-    /// When it began; `None` if nothing was logged since the last one.
+    /// When the period began; `None` if nothing was logged since the last period.
     begun: Option<Instant>,
     lines: usize,
     kinds: Vec<&'static str>,
@@ -50,7 +49,7 @@ impl LogLimits {
 }
 
 impl LogLimit {
-    /// Whether to log another line of this kind. Otherwise it is counted.
+    /// Whether to log another line of this kind. A line that is not admitted is counted.
     pub fn admits(&self, kind: &'static str) -> bool {
         self.admits_at(kind, Instant::now())
     }

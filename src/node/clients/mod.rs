@@ -125,7 +125,7 @@ impl ClientHandle {
         }
     }
 
-    /// Creates the stand-in for a client of the node `node`, which forwards its requests. It may do
+    /// Creates the proxy for a client of the node `node`, which forwards its requests. It may do
     /// everything until that node names the client's user.
     pub fn forwarded(id: u64, node: u32) -> ClientHandle {
         let (addr, laddr) = (format!("node-{node:08x}"), String::new());
@@ -377,7 +377,7 @@ impl Clients {
         Some(client)
     }
 
-    /// Registers the stand-in for a client of another node; see [`ClientHandle::forwarded`].
+    /// Registers the proxy for a client of another node; see [`ClientHandle::forwarded`].
     pub fn register_forwarded(&self, node: u32) -> Arc<ClientHandle> {
         let id = self.last_id.fetch_add(1, Relaxed) + 1;
         let client = Arc::new(ClientHandle::forwarded(id, node));

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The tokens of a user are counted in at most about this many groups, which expire as a whole.
+/// Approximate maximum number of buckets in which a user's tokens are counted. A bucket expires as
+/// a whole.
 const BUCKETS: u64 = 64;
 
-/// An estimate: the last count of a timer, plus the tokens that this node has added since. For each
-/// user, only the tokens stored on this node are counted.
+/// The estimated number of tokens: the last count by a timer, plus the tokens that this node has
+/// added since. For each user, only the tokens stored on this node are counted.
 #[derive(Debug, Default)]
 pub struct TokenCount {
     counted: AtomicU64,
@@ -26,8 +27,8 @@ struct ExpiryBucket {
 }
 
 impl TokenCount {
-    /// Whether a user may store another token if `max` are allowed. Once there are so many, only
-    /// those users may who have stored less than half of that number: nobody can take all the room.
+    /// Whether a user may store another token if `max` are allowed. At the limit, only users who
+    /// have stored less than half of it may, so that no user can lock the others out.
     pub fn has_room(&self, max: u64, user: &[u8], now_ms: u64) -> bool {
         self.count() < max || self.of_user(user, now_ms).saturating_mul(2) < max
     }

@@ -57,7 +57,7 @@ pub struct Outgoing {
     pub envelope: Vec<u8>,
 }
 
-/// Figures for INFO and CLUSTER VOTER LIST.
+/// Statistics for INFO and CLUSTER VOTER LIST.
 #[derive(Clone, Debug, Default)]
 pub struct ConsensusStats {
     pub node: u64,
@@ -67,7 +67,7 @@ pub struct ConsensusStats {
     pub read_quorum: usize,
     pub write_quorum: usize,
     pub is_voter: bool,
-    /// The voters.
+    /// The voters of the current configuration.
     pub members: Vec<Voter>,
     pub has_failed: bool,
     /// Addresses of voters that have not been met yet.

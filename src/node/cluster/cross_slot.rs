@@ -1,5 +1,5 @@
-//! Counts the commands that work only while one group has all keys, so that `headcount rebalance`
-//! can name them before they begin to fail.
+//! Counts the commands that work only while one node group has all keys, so that `headcount
+//! rebalance` can name them before they begin to fail.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

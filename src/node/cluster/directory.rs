@@ -9,7 +9,7 @@ use tokio::sync::watch;
 /// Shortest time between two regular updates.
 const UPDATE_MS: u64 = 20;
 
-/// The other members, while there are several groups.
+/// The other members of the cluster, listed only while there are several node groups.
 #[derive(Default)]
 pub struct PeerDirectory {
     listings: watch::Sender<Listings>,
@@ -25,15 +25,15 @@ pub struct Listings {
     pub owners_version: u64,
 }
 
-/// One other member.
+/// Another member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing {
     pub node: u32,
     pub group: String,
-    /// The address of its `cluster-port`.
+    /// The address of the member's `cluster-port`.
     pub address: String,
     pub presence: Presence,
-    /// Whether its release executes forwarded requests.
+    /// Whether the member's release executes forwarded requests.
     pub knows_groups: bool,
 }
 
@@ -45,8 +45,8 @@ pub enum Presence {
     /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
     /// no new requests, and may still answer those that it has.
     Offline { since_ms: u64 },
-    /// The node is marked down, or has been offline for `cluster-node-timeout`. No reply of it is
-    /// awaited.
+    /// The node is marked down, or has been offline for `cluster-node-timeout`. Its replies are no
+    /// longer awaited.
     Down,
 }
 

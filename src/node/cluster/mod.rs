@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 
 /// How long a request for the status waits for the engine, which may be merging a large key.
 const STATUS_WAIT: Duration = Duration::from_millis(2);
-/// How often the status is noted for such times.
+/// Interval at which the status is cached, for requests that find the engine busy.
 const STATUS_NOTED_MS: u64 = 500;
 /// Maximum number of addresses whose refusals are remembered.
 const REFUSALS_MAX: usize = 256;
@@ -53,8 +53,8 @@ pub struct Cluster {
     pub cross_slot: CrossSlotCommands,
     /// Which data types all members know. Commands read it without the engine's lock.
     pub known_types: Arc<KnownTypes>,
-    /// Record of what was garbage-collected. DUMP and RESTORE read it while they hold a key, when
-    /// they must not take the engine's lock.
+    /// Tells which tombstones were garbage-collected. DUMP and RESTORE read it while they hold a
+    /// key, when they must not take the engine's lock.
     pub collected: Arc<Collected>,
     /// Notified (all waiters) after peers have confirmed writes.
     pub confirmed: Notify,
@@ -110,8 +110,8 @@ impl Cluster {
         })
     }
 
-    /// Like [`Cluster::status`], but without the figures that need the locks of keys. So a caller
-    /// that must not wait for a script can use it.
+    /// Like [`Cluster::status`], but without the statistics that need the locks of keys. So a
+    /// caller that must not wait for a script can use it.
     pub fn status_without_keys(&self) -> Status {
         self.read_status(|engine| {
             let status = engine.status_without_keys(self.now());
@@ -138,7 +138,7 @@ impl Cluster {
         }
     }
 
-    /// Notes the status from time to time, and when the slot map has changed: a client that was
+    /// Caches the status periodically, and when the slot map has changed: a client that was
     /// redirected asks for the map next. The peers' thread calls this.
     pub fn note_status(&self, engine: &Engine, keyspace: &Keyspace, now: Now) {
         let mut noted = self.noted.lock();
@@ -151,7 +151,8 @@ impl Cluster {
         }
     }
 
-    /// Has the engine do what a command asks for. The status shows it as soon as this returns.
+    /// Applies a command's change to the engine. The status shows the change as soon as this
+    /// returns.
     pub fn change<R>(&self, keyspace: &Keyspace, change: impl FnOnce(&mut Engine, Now) -> R) -> R {
         let (mut engine, now) = (self.engine.lock(), self.now());
         let changed = change(&mut engine, now);
@@ -160,19 +161,18 @@ impl Cluster {
         changed
     }
 
-    /// Tells all connected peers how this node is.
+    /// Sends this node's health report to all connected peers.
     pub fn send_vitals(&self, vitals: &Vitals) {
         self.engine.lock().send_vitals(vitals);
         self.wake.notify_one();
     }
 
-    /// How the peers are that have lately said so; `None` while the engine is busy.
+    /// The recent health reports of peers, by node id; `None` while the engine is busy.
     pub fn vitals(&self) -> Option<BTreeMap<u32, Vitals>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.vitals(self.now()))
     }
 
-    /// Records why the node at `address` could not be joined; `None` if nothing has to be changed
-    /// for that.
+    /// Records why the node at `address` could not be joined; `None` clears the record.
     pub fn set_refusal(&self, address: &str, reason: Option<String>) {
         let mut refusals = self.refusals.lock();
         match reason {

@@ -41,7 +41,7 @@ pub struct Disk {
     is_logging: AtomicBool,
     /// Whether the node is about to end, so that writes are logged whatever `appendonly` says.
     is_closing: AtomicBool,
-    /// Figures for INFO.
+    /// Statistics for INFO.
     pub stats: DiskStats,
     /// Requests for snapshots, and the result of the last one.
     pub snapshots: Snapshots,
@@ -53,18 +53,18 @@ pub struct Disk {
     wants_sync: AtomicBool,
 }
 
-/// Figures of the disk for INFO.
+/// Statistics of the disk for INFO.
 #[derive(Default)]
 pub struct DiskStats {
     /// Size of the data to load at startup.
     pub loading_bytes: AtomicU64,
-    /// Bytes of that data that are loaded.
+    /// Bytes that have been loaded so far at startup.
     pub loaded_bytes: AtomicU64,
     /// Bytes of the log since the last snapshot.
     pub log_bytes: AtomicU64,
     /// Bytes written that are not durable yet.
     pub pending_bytes: AtomicU64,
-    /// Memory of the buffers for those bytes, including spare capacity.
+    /// Memory of the buffers for bytes that are not durable yet, including spare capacity.
     pub buffer_bytes: AtomicU64,
     /// Number of syncs of the log.
     pub fsyncs: AtomicU64,
@@ -72,7 +72,7 @@ pub struct DiskStats {
     pub delayed: AtomicU64,
 }
 
-/// How far loading has come.
+/// The state of loading the data at startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum LoadPhase {
     Loading,
@@ -260,9 +260,9 @@ impl Disk {
         self.pending_since.store(since.map_or(0, |since| ms(since) + 1), Ordering::Relaxed);
     }
 
-    /// Whether a client that has written must wait for its reply with `everysec`, because the
-    /// disk is so far behind that a crash could lose more than about two seconds. Redis delays
-    /// writers then, too.
+    /// Whether a client that has written must wait for its reply with `everysec`, because the disk
+    /// lags so much that a crash could lose more than about two seconds. Redis delays writers then,
+    /// too.
     pub fn is_lagging(&self, wrote: u64, now: impl FnOnce() -> Instant) -> bool {
         let since_ms = self.pending_since.load(Ordering::Relaxed);
         let is_late = |now: Instant| {

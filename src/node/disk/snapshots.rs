@@ -154,7 +154,7 @@ impl Snapshots {
             let ended = self.ended.notified();
             let state = self.get();
             if let Some(later) = state.ended.checked_sub(number) {
-                // Others may have ended since. Of one that is too long ago nothing is known.
+                // Only the results of the last 64 snapshots are known.
                 return later < u64::from(u64::BITS) && state.failures >> later & 1 == 0;
             }
             ended.await;

@@ -8,26 +8,27 @@ use super::{NodeState, Problem, Severity};
 use headcount_replication::{Health, PeerStatus, Service, Status};
 
 pub const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
-/// Checks for problems that the other nodes cannot see themselves.
+/// The checks for connection problems that only this node can see.
 pub const OWN_CHECKS: &[Check] = &[link, one_way];
 
-/// Time for which a connection may be down while it is made again.
+/// Time for which a connection may be down while the node reconnects.
 pub const RECONNECT_MS: u64 = 2_000;
 /// Time without a frame after which a peer has missed several heartbeats.
 const OVERDUE_MS: u64 = 1_000;
-/// Time without a frame after which that is a problem, even if `cluster-node-timeout` is longer.
+/// Time without a frame after which a peer's silence is a problem, even if `cluster-node-timeout`
+/// is longer.
 const QUIET_MS: u64 = 3_000;
 
 /// Why there is no connection to a member.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Absence {
-    /// Another node runs at its address, so it was started again without its data.
+    /// Another node runs at the member's address, so the member has restarted without its data.
     Replaced,
-    /// It has announced that it shuts down.
+    /// The node has announced its shutdown.
     Stopped,
-    /// The other nodes reach it.
+    /// The other nodes still reach the member, so only this node's link to it is broken.
     Link,
-    /// No node has received anything from it.
+    /// No node has received anything from the member.
     Silent,
 }
 
@@ -78,7 +79,7 @@ fn absence(facts: &Facts, peer: &PeerStatus) -> Option<Absence> {
     })
 }
 
-/// The members that are away for one reason. There is at least one.
+/// The members that are away for one reason. The list is never empty.
 struct Absent<'a> {
     peers: Vec<&'a PeerStatus>,
     /// Number of all other members.
@@ -199,13 +200,13 @@ fn replaced(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect(effect)
         .advice(
             "If its old dir still exists, start it with that. Otherwise wait: the old node is \
-             forgotten after a minute.",
+             removed after a minute.",
         )
         .docs("cluster/failures.md#nodes-that-stop-or-fail");
     Some(away.complete(facts, problem))
 }
 
-/// A node that is not a member, and that refuses a connection or is refused.
+/// Reports a failed handshake with a node that is not a member.
 fn refused(facts: &Facts, _: &Rises) -> Option<Problem> {
     let peers = facts.cluster.as_ref().map_or(&[][..], |status| &status.peers);
     let is_member = |address: &String| peers.iter().any(|peer| peer.address == *address);
@@ -293,7 +294,7 @@ pub(super) mod tests {
             kind(vec![peer(1), unconnected.clone()]),
             ("link-down".into(), Severity::Warning)
         );
-        // It has not had the time yet to find out.
+        // The failure detector has not had time to notice yet.
         let lately = PeerStatus { last_contact_ms: Some(3_000), ..unconnected };
         assert_eq!(kind(vec![peer(1), lately]), ("peer-away".into(), Severity::Critical));
         let stopped = PeerStatus { service: Service::Ending, ..down(2) };

@@ -38,7 +38,7 @@ struct State {
     /// When each kind of problem began.
     since_ms: BTreeMap<Cow<'static, str>, u64>,
     problems: Problems,
-    /// The limit of the last facts.
+    /// The value of `maxmemory` at the last check.
     maxmemory_bytes: u64,
     measured: Measured,
     moves: Tracker,
@@ -47,7 +47,7 @@ struct State {
 }
 
 impl Board {
-    /// Looks for problems, and reports to the peers if that is due. The server calls this every
+    /// Looks for problems, and reports to the peers if it is time to. The server calls this every
     /// second. It may wait for the disk, for keys and for the replication engine.
     pub fn check(&self, node: &Node) {
         let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
@@ -66,7 +66,8 @@ impl Board {
     }
 
     fn refresh(&self, node: &Node, script_wait: Duration) -> (Facts, Problems) {
-        // What may have to wait comes before the lock, which the HTTP thread takes, too.
+        // Measurements that may block are made before the lock is taken, because the HTTP thread
+        // takes it too.
         let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
         let vitals = node.cluster.as_ref().and_then(|cluster| cluster.vitals());
         let keys = key_counts::count(&node.keyspace, status.as_ref(), script_wait);
@@ -108,7 +109,7 @@ impl State {
             self.rises.note(*event, *count, facts.now_ms);
         }
         if facts.config.maxmemory_bytes != self.maxmemory_bytes {
-            // What was refused at the old limit says nothing about the new one.
+            // Writes that were refused at the old limit say nothing about the new one.
             self.rises.end(Event::OutOfMemory);
             self.maxmemory_bytes = facts.config.maxmemory_bytes;
         }

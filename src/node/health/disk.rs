@@ -9,7 +9,7 @@ use super::{Problem, Severity};
 pub const CHECKS: &[Check] =
     &[log, snapshots, space, backups_failing, backups_missing, slow, memory_only];
 
-/// Time for which a slow disk is worth a message.
+/// Time for which a slow disk is reported after its last delay.
 const RECENT_MS: u64 = 60_000;
 /// Free space that other files may need beside the next snapshot.
 const MARGIN_BYTES: u64 = 64 << 20;
@@ -85,7 +85,7 @@ fn backups_failing(facts: &Facts, _: &Rises) -> Option<Problem> {
 
 fn backups_missing(facts: &Facts, _: &Rises) -> Option<Problem> {
     let interval_s = u64::from(facts.config.backups.interval_s);
-    // A server that has just started may not have written one yet.
+    // A server that has just started may not have written a backup yet.
     let last_s = facts.last_backup_s.max(facts.started_ms / 1000);
     let age_s = (facts.now_ms / 1000).saturating_sub(last_s);
     if interval_s == 0 || facts.has_backup_failed || age_s <= 2 * interval_s {

@@ -14,15 +14,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Lag from which on a node reports it to its peers. Less is usual, and changes all the time.
+/// Minimum lag that a node reports to its peers. A smaller lag is normal, and changes all the time.
 const REPORTED_LAG_MS: u64 = 100;
 
-/// What cannot be measured at every moment, with its last known value.
+/// The last known values of the measurements that can fail while a lock is held.
 #[derive(Default)]
 pub struct Measured {
     pub free_bytes: Option<u64>,
     keys: KeyCounts,
-    /// What the peers have lately reported.
+    /// The recent health reports of the peers.
     vitals: BTreeMap<u32, Vitals>,
     /// The last details of each member, however old.
     details: BTreeMap<u32, Details>,
@@ -85,10 +85,10 @@ pub struct Facts {
     pub last_backup_s: u64,
     /// The other nodes; `None` without a `cluster-port`.
     pub cluster: Option<Status>,
-    /// What the nodes have lately reported of themselves, by their ids. This node is among them,
-    /// with id 0 if it has no `cluster-port`.
+    /// The recent health reports of the nodes, by node id. This node is among them, with id 0 if it
+    /// has no `cluster-port`.
     pub vitals: BTreeMap<u32, Vitals>,
-    /// The details in these reports, and the last ones of members that are away.
+    /// The details in the nodes' health reports, and the last ones of members that are away.
     pub details: BTreeMap<u32, Details>,
     /// The moves of slots, and why they have stalled. The board fills in both.
     pub moves: Vec<Move>,
@@ -103,7 +103,7 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// Measures a node.
+    /// Collects the facts of a node.
     pub fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
         let config = node.config();
         let disk = node.disk();

@@ -45,7 +45,7 @@ pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> O
     Some(counts)
 }
 
-/// Adds keys of slots with this home to the counts of a node of `group`.
+/// Adds the keys of slots with this assignment to the counts of a node of `group`.
 fn add(counts: &mut KeyCounts, home: &Home, group: &str, keys: u64) {
     if home.owner() == group {
         counts.owned += keys;

@@ -57,7 +57,7 @@ fn evicting(facts: &Facts, rises: &Rises) -> Option<Problem> {
     Some(
         Problem::new(Severity::Warning, "evicting", title)
             .effect(format!("Counts in evicted keys are lost. The policy {policy} chooses them."))
-            .advice("Raise maxmemory, unless this node is a cache that may forget.")
+            .advice("Raise maxmemory, unless this node is a cache that may lose keys.")
             .command(raise(limit_bytes))
             .docs(DOCS)
             .since(evicted.first_ms),

@@ -17,7 +17,8 @@ const WINDOW_MS: u64 = 20_000;
 const SAMPLE_MS: u64 = 500;
 /// Time without any progress after which the moves have stalled.
 const STALLED_MS: u64 = 60_000;
-/// That time if a node that gets keys does not report its progress, as earlier releases do not.
+/// Time after which the moves count as stalled if a receiving node reports no progress, as in
+/// earlier releases.
 const STALLED_UNSEEN_MS: u64 = 600_000;
 
 /// The slots that are on their way from one group to another.
@@ -27,9 +28,9 @@ pub struct Move {
     pub to: String,
     pub slots: u64,
     pub phase: MovePhase,
-    /// The estimated number of keys in these slots, if the old group reports it.
+    /// The estimated number of keys in the moving slots, if the old group reports it.
     pub keys: Option<u64>,
-    /// How many of these keys every node of the new group has, if that group reports it.
+    /// How many of the moving keys every node of the new group has, if that group reports it.
     pub keys_copied: Option<u64>,
     /// The share that is copied. It stays below 100 until the move is over.
     pub percent: Option<u64>,
@@ -45,7 +46,7 @@ pub struct Move {
 pub enum MovePhase {
     Copying,
     HandingOver,
-    /// The slots stay with the old group, once all nodes know of that.
+    /// The move is cancelled, but not all nodes know that yet.
     Cancelling,
     /// A step of a later release.
     #[serde(other)]
@@ -74,7 +75,7 @@ impl Stall {
     }
 }
 
-/// What is remembered of the moves that are under way.
+/// Tracks the progress of the running moves between checks.
 #[derive(Default)]
 pub struct Tracker {
     /// The hash of the slot map and the number of keys that the new groups have pulled. The moves
@@ -86,7 +87,7 @@ pub struct Tracker {
 }
 
 impl Tracker {
-    /// Returns the moves that are under way, and why they have stalled if they have.
+    /// Returns the moves that are in progress, and why they have stalled if they have.
     pub fn follow(&mut self, facts: &Facts) -> (Vec<Move>, Option<Stall>) {
         let Some(status) = facts.cluster.as_ref().filter(|it| it.slot_map.is_moving()) else {
             *self = Tracker::default();
@@ -169,7 +170,7 @@ fn reports<'f>(
     nodes.map(|node| facts.details.get(&node))
 }
 
-/// Lists the moves, without what depends on time.
+/// Lists the moves, without their time estimates.
 fn measure(facts: &Facts, status: &Status) -> Vec<Move> {
     let mut found: BTreeMap<(&str, &str), (u64, MovePhase)> = BTreeMap::new();
     for run in status.slot_map.runs().filter(|run| run.home.is_moving()) {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub struct Overview {
     #[serde(flatten)]
     pub problems: Problems,
-    /// The clock of the node that was asked, in Unix milliseconds.
+    /// The clock of the queried node, in Unix milliseconds.
     pub time_ms: u64,
     pub totals: ClusterTotals,
     pub groups: Vec<GroupView>,
@@ -25,7 +25,7 @@ pub struct Overview {
     pub moves: Vec<Move>,
 }
 
-/// The sums of what is known.
+/// The sums over the groups and nodes whose statistics are known.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterTotals {
     pub nodes: u64,
@@ -49,7 +49,7 @@ pub struct GroupView {
     pub slots: u64,
     /// The keys for which the group answers.
     pub keys: Option<u64>,
-    /// The time of the latest scheduled backup of any of its nodes; 0 if there is none.
+    /// The time of the latest scheduled backup of any node of the group; 0 if there is none.
     pub last_backup_ms: Option<u64>,
 }
 
@@ -62,60 +62,60 @@ pub enum GroupState {
     NoSlots,
     /// The group has only one node.
     SingleCopy,
-    /// Some of its nodes are not up.
+    /// Some nodes of the group are not up.
     Degraded,
-    /// Its nodes have started empty, and no backup was restored since.
+    /// The group's nodes have started empty, and no backup was restored since.
     DataLost,
-    /// None of its nodes can be reached.
+    /// No node of the group can be reached.
     Down,
     /// A state of a later release.
     #[serde(other)]
     Unknown,
 }
 
-/// A node.
+/// The state and the statistics of a node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NodeView {
     /// The id in eight hexadecimal digits; `None` without a `cluster-port`.
     pub id: Option<String>,
     pub group: String,
-    /// Whether this is the node that was asked.
+    /// Whether this is the queried node.
     pub is_self: bool,
     /// Where clients reach the node without TLS, and with it.
     pub address: Option<String>,
     pub tls_address: Option<String>,
-    /// Where other nodes reach it.
+    /// The address at which peers reach the node.
     pub cluster_address: Option<String>,
     pub state: NodeState,
-    /// Time since the node that was asked has last heard from it.
+    /// Time since the queried node last heard from this node.
     pub last_contact_ms: Option<u64>,
-    /// All keys that it holds, including the copies of a move.
+    /// All keys that the node holds, including the copies of a move.
     pub keys: Option<u64>,
     pub memory_bytes: Option<u64>,
-    /// Its `maxmemory`; 0 for no limit.
+    /// The node's `maxmemory`; 0 for no limit.
     pub memory_max_bytes: Option<u64>,
     pub commands_per_second: Option<u64>,
     pub clients: Option<u64>,
-    /// Age of the oldest write of another node that it has not confirmed.
+    /// Age of the oldest write of a peer that the node has not confirmed.
     pub lag_ms: Option<u64>,
-    /// Its clock minus that of the node that was asked.
+    /// The node's clock minus that of the queried node.
     pub clock_offset_ms: Option<i64>,
     pub version: Option<String>,
-    /// The time of its last scheduled backup; 0 if there is none.
+    /// The time of the node's last scheduled backup; 0 if there is none.
     pub last_backup_ms: Option<u64>,
 }
 
-/// Whether a node works, as the node that was asked sees it.
+/// Whether a node works, as the queried node sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeState {
     Up,
     Loading,
-    /// It is connected, but its heartbeats are overdue.
+    /// The node is connected, but its heartbeats are overdue.
     Silent,
-    /// It runs, but a connection between it and the node that was asked is missing.
+    /// The node runs, but a connection between it and the queried node is missing.
     Unreachable,
-    /// It has announced that it shuts down.
+    /// The node has announced its shutdown.
     Stopped,
     Down,
     /// A state of a later release.

@@ -21,7 +21,7 @@ pub const CHECKS: &[Check] = &[
     foreign_voters,
 ];
 
-/// Time for which an event is worth a message.
+/// Time for which an event is reported as a problem.
 const RECENT_MS: u64 = 60_000;
 /// Lag of a peer that users notice.
 const LAG_MS: u64 = 5_000;
@@ -32,13 +32,13 @@ fn peers(facts: &Facts) -> &[PeerStatus] {
     facts.cluster.as_ref().map_or(&[], |status| &status.peers)
 }
 
-/// The others have forgotten this node, and cannot take it back yet.
+/// Reports that the cluster has removed this node, which cannot rejoin yet.
 fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
     let awaited = &facts.cluster.as_ref()?.awaited;
     let names: Vec<String> = awaited.iter().map(|node| format!("{node:08x}")).collect();
     let names = names.join(", ");
     let title =
-        format!("The cluster has forgotten this node, and it cannot rejoin without {names}");
+        format!("The cluster has removed this node, and it cannot rejoin without {names}");
     let problem = Problem::new(Severity::Critical, "forgotten", title)
         .effect("Until it has rejoined, clients see other counts here than on the other nodes.")
         .advice(format!("Start {names}. For each that is gone for good, run this on another node:"))
@@ -57,7 +57,7 @@ struct Reported<'f> {
 /// The problems that other nodes have reported.
 fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
     let peers = peers(facts);
-    // Whether a peer is loading is known sooner from its notices than from its reports.
+    // A peer announces that it is loading sooner than its health report says so.
     let serving = peers.iter().filter(|peer| !is_away(peer) && peer.service != Service::Loading);
     let reported = serving.filter_map(|peer| {
         let vitals = facts.vitals.get(&peer.node)?;
@@ -171,7 +171,7 @@ fn views(facts: &Facts, _: &Rises) -> Option<Problem> {
         "The nodes do not agree on who is a member",
     )
     .effect("Counts are right, but deleted keys keep taking memory.")
-    .advice("Compare the members that each node knows, and forget those that are gone.")
+    .advice("Compare the members that each node knows, and remove those that are gone.")
     .command("CLUSTER NODES")
     .docs("cluster/failures.md#nodes-that-stop-or-fail")
     .after(AGREEMENT_MS);

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// All works, but a setting may not be what the operator wants.
+    /// Everything works, but a setting may not be what the operator wants.
     Hint,
     /// Clients notice little, but somebody should look at it.
     Warning,
@@ -23,7 +23,7 @@ pub struct Problem {
     pub severity: Severity,
     /// What has happened.
     pub title: String,
-    /// What that means for users.
+    /// What the problem means for users.
     pub effect: String,
     /// What to do.
     pub advice: String,
@@ -31,12 +31,12 @@ pub struct Problem {
     pub command: Option<String>,
     /// The page and section of the documentation.
     pub docs: Cow<'static, str>,
-    /// When it began, in Unix milliseconds.
+    /// When the problem began, in Unix milliseconds.
     pub since_ms: u64,
-    /// Whether it is one of this node alone, of which the others do not know.
+    /// Whether the problem concerns only this node, so that peers cannot see it themselves.
     #[serde(skip)]
     pub(super) is_own: bool,
-    /// Time in milliseconds for which it has to last before it is shown.
+    /// Time in milliseconds for which the problem has to last before it is shown.
     #[serde(skip)]
     pub(super) patience_ms: u64,
 }

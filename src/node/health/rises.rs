@@ -1,11 +1,11 @@
-//! Derives from statistics, which only count events, when these have happened.
+//! Derives the times of events from the counters of the statistics.
 
 use std::collections::BTreeMap;
 
 /// Time without an event after which the next one begins a new series.
 const PAUSE_MS: u64 = 300_000;
 
-/// What is counted.
+/// The events whose counters the checks watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Event {
     /// A command was refused because `maxmemory` is reached.

@@ -9,10 +9,10 @@ use crate::ScriptKind;
 
 pub const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
 
-/// Time for which refused clients are worth a message.
+/// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;
 const DAY_S: u64 = 86_400;
-/// Days before the end of a certificate from which on it is a problem.
+/// Number of days before its expiry from which a certificate is reported as a problem.
 const CERTIFICATE_DAYS: u64 = 14;
 
 fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {

@@ -55,7 +55,7 @@ pub(super) fn names(some: &[&PeerStatus], all: usize) -> String {
     }
 }
 
-/// Lists the peers, as the end of a text, if a title says only how many of all there are.
+/// Lists the peers at the end of a message whose title gives only their number.
 pub(super) fn listed(some: &[&PeerStatus], all: usize) -> String {
     let names = || some.iter().map(|peer| name(peer)).collect::<Vec<_>>().join(", ");
     if some.len() > 1 && some.len() < all {

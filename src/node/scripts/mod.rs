@@ -34,8 +34,8 @@ pub struct Scripts {
 /// The loaded function libraries, with the version of the stored data from which they were loaded.
 #[derive(Clone, Default)]
 pub struct LoadedLibraries {
-    /// The value of [`Keyspace::functions_version`](headcount_store::Keyspace::functions_version) when
-    /// they were loaded; `None` before the first load.
+    /// The value of [`Keyspace::functions_version`](headcount_store::Keyspace::functions_version)
+    /// when they were loaded; `None` before the first load.
     pub version: Option<u64>,
     pub libraries: Arc<Libraries>,
 }

@@ -1,4 +1,4 @@
-//! The keys that take most processor time and most bytes on the network (HOTKEYS).
+//! The keys that take most CPU time and most bytes on the network (HOTKEYS).
 //!
 //! They are found by the algorithm *space-saving* (Metwally et al., 2005): a table has a fixed
 //! number of keys, and a new key replaces the one with the least weight, whose weight it takes
@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Number of keys in a table for each one that is returned. More keys make the result more exact.
 const SPARE: usize = 10;
 
-/// What HOTKEYS START asks for.
+/// The options of HOTKEYS START.
 #[derive(Clone, Copy, Debug)]
 pub struct HotKeysOptions {
     pub by_cpu: bool,
@@ -22,18 +22,18 @@ pub struct HotKeysOptions {
     pub count: usize,
     /// Time after which the session ends, or 0 for none.
     pub duration_ms: u64,
-    /// One command in so many is looked at.
+    /// The sampling ratio: one in `sample` commands is recorded.
     pub sample: u32,
 }
 
-/// What a command has cost.
+/// The CPU time and network traffic of a command.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cost {
     pub cpu_us: u64,
     pub net_bytes: u64,
 }
 
-/// The running session, or the last one.
+/// The running session of HOTKEYS, or the last one.
 #[derive(Default)]
 pub struct HotKeys {
     is_active: AtomicBool,
@@ -57,7 +57,7 @@ pub struct HotKeysReport {
     pub options: HotKeysOptions,
     pub start_ms: u64,
     pub duration_ms: u64,
-    /// Processor time of the whole process.
+    /// CPU time of the whole process.
     pub cpu: CpuTimes,
     /// The cost of all commands with keys.
     pub total: Cost,
@@ -99,7 +99,7 @@ impl HotKeys {
         running.map(|session| session.end_ms = Some(now_ms)).is_some()
     }
 
-    /// Forgets the last session. Returns `false` if it is still running.
+    /// Discards the results of the last session. Returns `false` if it is still running.
     pub fn reset(&self, now_ms: u64) -> bool {
         let mut session = self.session.lock();
         let is_running = session.as_ref().is_some_and(|session| session.is_active(now_ms));

@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
-/// Figures since the start or the last CONFIG RESETSTAT.
+/// Statistics since the start or the last CONFIG RESETSTAT.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimerTotals {
     /// Total time that the expiry cycle has taken.
@@ -46,7 +46,7 @@ impl TimerStats {
         }
     }
 
-    /// The figures as of `now`.
+    /// The statistics as of `now`.
     pub fn totals(&self, now: Instant) -> TimerTotals {
         let state = self.state.lock();
         let since = state.over_limit_since;
@@ -58,7 +58,7 @@ impl TimerStats {
         }
     }
 
-    /// Resets all figures (CONFIG RESETSTAT).
+    /// Resets all statistics (CONFIG RESETSTAT).
     pub fn reset(&self) {
         *self.state.lock() = State::default();
     }

@@ -129,7 +129,8 @@ impl Tracking {
         }
     }
 
-    /// Like [`Tracking::broadcast`], also for what other threads have left since the last call.
+    /// Like [`Tracking::broadcast`], and also sends the invalidations that other threads have left
+    /// unsent since the last call.
     pub fn broadcast_overdue(&self) {
         self.prefixes.adopt_overdue();
         self.broadcast();
@@ -237,7 +238,7 @@ impl Tracking {
         *self.count.lock()
     }
 
-    /// Figures for INFO: tracked keys, pairs of keys and their readers, and prefixes.
+    /// Statistics for INFO: tracked keys, pairs of keys and their readers, and prefixes.
     pub fn totals(&self) -> [usize; 3] {
         [self.read.keys(), self.read.items(), self.prefixes.len()]
     }

@@ -31,7 +31,7 @@ pub struct Prefixes {
 #[derive(Default)]
 struct Unsent {
     by_prefix: BTreeMap<Box<[u8]>, Changed>,
-    /// Whether they were there at the last [`Prefixes::adopt_overdue`].
+    /// Whether the changes were already waiting at the last [`Prefixes::adopt_overdue`].
     is_overdue: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Waits for keys of this node, as BLPOP does, and takes the request elsewhere if they move.
+//! Waits for keys of this node, as BLPOP does, and forwards the request if they migrate.
 
 use super::waiting::elapsed;
 use super::{Connection, End};
@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Minimum time between two looks for entries that a blocked client can claim.
+/// Minimum time between two searches for entries that a blocked client can claim.
 const CLAIM_PAUSE: Duration = Duration::from_millis(10);
-/// Pause between two looks at the slot table, while slots are handed over.
+/// Interval at which the slot table is polled, while slots are handed over.
 const SETTLING_PAUSE: Duration = Duration::from_millis(1);
 
 pub(super) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
@@ -79,8 +79,8 @@ impl Connection<'_> {
         self.send().await
     }
 
-    /// Has a blocked request go on waiting where its keys are now. The client's own node finds out
-    /// where that is, so that the request does not depend on the nodes on which it has waited.
+    /// Forwards a blocked request whose keys have migrated. The client's own node finds out where
+    /// that is, so that the request does not depend on the nodes on which it has waited.
     pub(super) fn resume(&mut self, request: Vec<u8>, silent: bool) {
         match self.stream.channel() {
             Some(channel) => channel.resume(&request),
@@ -139,8 +139,8 @@ async fn moved(node: &Node, client: &ClientHandle, waiter: &Waiter) {
     }
 }
 
-/// Has a blocked client served whenever it may be able to claim an entry (XREADGROUP CLAIM), for
-/// time alone makes an entry old enough.
+/// Retries a blocked XREADGROUP CLAIM whenever an entry may have become claimable, which happens by
+/// the passing of time alone.
 async fn look_for_claims(waiter: &Waiter) -> Infallible {
     while let Some(at_ms) = waiter.claims_next_ms() {
         let wait_ms = at_ms.saturating_sub(clock::unix_ms());

@@ -60,8 +60,8 @@ impl Connection<'_> {
         self.send().await
     }
 
-    /// Has the target of a channel wait for confirmations, and returns its counts. There are none
-    /// if the channel has ended, because only its target knew what the client had written.
+    /// Asks the target of a channel to wait for confirmations, and returns its counts. There are
+    /// none if the channel has ended, because only its target knew what the client had written.
     async fn ask_confirmed(
         &mut self,
         channel: &Rc<Channel>,

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// Maximum number of times that a request is forwarded. A second time happens when its slot moves
-/// while it is under way. The limit ends a circle among nodes whose slot maps differ.
+/// while it is in progress. The limit ends a circle among nodes whose slot maps differ.
 const HOPS_MAX: u8 = 4;
 /// Pause before requests are sent again, in which the directory may name another target.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -27,7 +27,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
      take effect; with a ONCE token it is safe to repeat it";
 
-/// A channel of the client, which is the handle of what its target holds for the client.
+/// A channel on which the client's requests are forwarded. The target keeps the client's state as
+/// long as the channel is open.
 pub(super) struct Handle {
     pub channel: Rc<Channel>,
     pub writes: Writes,
@@ -37,9 +38,9 @@ pub(super) struct Handle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Writes {
     None,
-    /// It has, and no WAIT has asked for them since.
+    /// The target has executed writes that no WAIT has covered yet.
     Unreported,
-    /// It has, and WAIT has told the client how many nodes have them.
+    /// The target has executed writes, and WAIT has told the client how many nodes have them.
     Reported,
 }
 
@@ -56,9 +57,9 @@ pub(super) struct Exchange {
 /// Why the remaining pieces of a part have no replies.
 #[derive(Clone, Debug)]
 pub(super) enum ExchangeFailure {
-    /// They were not executed, for this reason.
+    /// The pieces were not executed, for this reason.
     NotExecuted(Rc<str>),
-    /// They may have been executed.
+    /// The pieces may have been executed.
     Unknown,
 }
 
@@ -127,8 +128,8 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Waits until the online nodes for which `is_meant` holds have this node's changes of function
-    /// libraries. One that stays behind runs the functions as it has them.
+    /// Waits until the online nodes that `is_meant` selects have this node's changes of function
+    /// libraries. A node that lags for too long runs its old versions of the functions.
     async fn await_libraries(&mut self, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let drain = cluster.functions_drain.load(SeqCst);

@@ -1,7 +1,7 @@
-//! Has other nodes execute the round of a batch, and merges their replies into the batch's own.
+//! Forwards the round of a batch to other nodes, and merges their replies into the batch's own.
 //!
-//! Every request of the round gets exactly one reply or error, in its own place, whatever becomes
-//! of the other requests.
+//! Every request of the round gets exactly one reply or error, in its own place, whatever happens
+//! to the other requests.
 
 use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, ExchangeFailure};
@@ -19,10 +19,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum length of a request that counts as sent alone. No library's buffer and no TCP segment is
-/// this short, so the request cannot be the beginning of a pipeline whose rest is under way.
+/// this short, so the request cannot be the beginning of a pipeline whose rest is in progress.
 const ALONE_MAX_BYTES: usize = 512;
 
-/// How often FLUSHALL or FLUSHDB is executed again because slots have changed hands meanwhile.
+/// How often FLUSHALL or FLUSHDB is executed again because slots have migrated meanwhile.
 const FLUSH_REPEATS_MAX: usize = 2;
 
 /// Errors of a target that has done nothing, and that make some libraries send a whole pipeline
@@ -52,7 +52,7 @@ impl Connection<'_> {
     pub(super) async fn forward_round(&mut self) -> Result<(), End> {
         let Some(round) = self.session.forwarding.round.take() else { return Ok(()) };
         let Round { owners, requests, parts, last, awaits_move, .. } = *round;
-        // Replies are sent while the round is under way, among them the batch's own.
+        // Replies are sent while the round is in progress, among them the batch's own.
         self.await_disk().await?;
         let own = self.shared.io_buffers.borrow_mut().replies.bytes.split_off(0);
         let is_alone = (1..=ALONE_MAX_BYTES).contains(&self.fresh_bytes)
@@ -253,7 +253,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Does what follows from a request's reply, which begins at `start`.
+    /// Completes a request after its reply has arrived at `start`: records a WATCH, or runs the
+    /// local commands of a transaction.
     #[inline]
     fn conclude(&mut self, flight: &mut Flight, request: &Forwarded, start: usize, is_last: bool) {
         let has_failed = is_error(&flight.out[start..]);
@@ -279,7 +280,7 @@ impl Connection<'_> {
         }
     }
 
-    /// Notes on which channel WATCH has succeeded, if it has. All of a client's keys have to be
+    /// Records on which channel WATCH has succeeded, if it has. All of a client's keys have to be
     /// watched on the channel on which its EXEC is sent.
     fn note_watch(&mut self, channel: Option<u64>) {
         let Some(watch) = &mut self.session.forwarding.watch else { return };
@@ -341,7 +342,7 @@ impl Flight {
     }
 }
 
-/// How far the replies to one piece have come.
+/// The replies to one piece that have arrived so far.
 #[derive(Default)]
 struct PieceReplies {
     replies: usize,

@@ -106,7 +106,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Has the script thread run a script, and sends its reply. Once a script exceeds
+    /// Runs a script on the script thread, and sends its reply. Once a script exceeds
     /// `busy-reply-threshold`, those that wait in the queue are answered with BUSY.
     async fn await_script(&mut self, request: Box<ScriptRequest>, silent: bool) -> Result<(), End> {
         let ran = self.shared.scripts.run(*request, &self.shared.node);
@@ -201,8 +201,8 @@ impl Connection<'_> {
     ///
     /// With `appendfsync always` these are all writes that the client made or can have seen; all
     /// that wait share one fsync. While the disk fails, only clients that have written wait, so
-    /// reads go on. With `everysec`, only clients that have written wait, and only if the disk is
-    /// far behind. What DUMP returns must be on disk in any case.
+    /// reads go on. With `everysec`, only clients that have written wait, and only if the disk lags
+    /// by seconds. What DUMP returns must be on disk in any case.
     pub(super) async fn await_disk(&mut self) -> Result<(), End> {
         let Some(disk) = self.shared.node.disk() else { return Ok(()) };
         if self.shared.io_buffers.borrow().replies.bytes.is_empty() {
@@ -270,13 +270,13 @@ impl Connection<'_> {
     }
 }
 
-/// What replies wait for.
+/// The condition of the disk that replies wait for.
 enum DiskCondition {
     /// This drain is durable, or the disk fails and the client's own writes are durable.
     Written(u64),
     /// Everything in this drain that has to be logged is durable; the disk thread syncs at once.
     Logged(u64),
-    /// The disk is no longer far behind.
+    /// The disk no longer lags.
     CaughtUp,
 }
 

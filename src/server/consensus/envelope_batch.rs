@@ -13,7 +13,7 @@ const FRAME_BYTES: usize = 1 << 20;
 /// Encoded envelopes that have not been sent yet.
 #[derive(Default)]
 pub struct EnvelopeBatch {
-    /// One frame per peer; `None` stands for all peers.
+    /// One frame per peer; `None` means all peers.
     frames: Vec<(Option<PeerId>, Vec<u8>)>,
 }
 

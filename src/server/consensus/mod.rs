@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Interval between updates of the figures for INFO.
+/// Interval between updates of the statistics for INFO.
 const STATS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why a node with `linearizable-prefix` refuses to start.
@@ -205,7 +205,7 @@ struct Work {
     changes_pending: HashMap<BatchId, oneshot::Sender<Result<(), MembershipChangeError>>>,
     last_batch: u64,
     node: u64,
-    /// When the figures for INFO were last updated.
+    /// When the statistics for INFO were last updated.
     stats_updated: Instant,
     /// The number of the configuration that CLUSTER VOTER LIST shows; `None` before the first.
     listed_configuration: Option<u64>,
@@ -307,7 +307,7 @@ impl Work {
 
     fn answer_changes(&mut self) {
         for (batch, ended) in self.router.changes_ended() {
-            // The client may query the voters at once, so the figures are updated first.
+            // The client may query the voters at once, so the statistics are updated first.
             self.consensus.set_stats(self.stats());
             if let Some(done) = self.changes_pending.remove(&batch) {
                 let _ = done.send(ended);

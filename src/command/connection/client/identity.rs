@@ -50,7 +50,7 @@ pub const SETINFO: Command = Command {
 pub const INVALID_NAME: CommandError =
     CommandError::fixed("ERR Client names cannot contain spaces, newlines or special characters.");
 
-/// Whether a text can appear in a line of CLIENT LIST: printable ASCII without spaces.
+/// Whether a name can appear in a line of CLIENT LIST: printable ASCII without spaces.
 pub fn valid_attribute(text: &[u8]) -> bool {
     text.iter().all(u8::is_ascii_graphic)
 }

@@ -82,7 +82,7 @@ const NOT_OPTOUT: CommandError = CommandError::fixed(
     "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.",
 );
 
-/// The options behind CLIENT TRACKING ON or OFF.
+/// The options after CLIENT TRACKING ON or OFF.
 #[derive(Debug, Default)]
 struct Words<'a> {
     redirect: u64,

@@ -1,6 +1,6 @@
 use super::*;
 
-/// More than a thread that serves others changes at once.
+/// More members than a command changes on a serving thread.
 const MEMBERS: usize = 6_000;
 
 /// Runs a request as a connection does that can hand it over to the script thread. Returns the

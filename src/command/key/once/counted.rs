@@ -1,5 +1,5 @@
-//! What a command has counted. In a cluster that is noted with its token, so that it can be
-//! cancelled if a client has repeated the command on another node
+//! The increment that a command has made. In a cluster it is recorded with the command's token, so
+//! that it can be cancelled if a client has retried the command on another node
 //! ([`Retries`](headcount_store::Retries)).
 
 use crate::Args;
@@ -8,7 +8,7 @@ use headcount_base::double::parse_f64;
 use headcount_base::number::parse_i64;
 use headcount_store::Amount;
 
-/// Returns what a command has added, if it is one of those that count.
+/// Returns the increment that a command has made, if it is a command that increments.
 pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> {
     let number = |at| parse_i64(request.get(at)?);
     let word = |at| Some(Name::from_slice(request.get(at)?));
@@ -32,8 +32,8 @@ pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> 
     })
 }
 
-/// Whether ZADD has the option INCR, and no condition has kept it from counting. Its options end at
-/// the first score.
+/// Whether ZADD has the option INCR, and no condition has prevented the increment. Its options end
+/// at the first score.
 fn has_incremented(request: Args<'_>, reply: &[u8]) -> bool {
     let mut options = request.from(2).iter().take_while(|word| parse_f64(word).is_none());
     let is_nil = matches!(reply, b"$-1\r\n" | b"_\r\n");

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 const TOKEN_TOO_LONG: CommandError =
     CommandError::fixed("ERR a token for a linearizable key has at most 128 bytes");
-/// A retry would repeat the second round of MLIMIT, and so give back what others have taken.
+/// A retry would repeat the second round of MLIMIT, and so release the reservations of others.
 const HAS_TWO_ROUNDS: CommandError =
     CommandError::fixed("ERR MLIMIT on linearizable keys takes no token. Use its option ID");
 

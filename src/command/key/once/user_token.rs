@@ -1,4 +1,4 @@
-//! The records of a token, as far as they concern one user.
+//! Looks up and stores the records of a token for one user.
 
 use super::ANOTHER_COMMAND;
 use super::record::Record;

@@ -124,8 +124,8 @@ fn run(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandErro
     Ok(())
 }
 
-/// Returns the texts to reply with: for each element, the results of all GET patterns. A text is
-/// `None` if the key that a pattern refers to does not exist.
+/// Returns the strings to reply with: for each element, the results of all GET patterns. A string
+/// is `None` if the key that a pattern refers to does not exist.
 fn rows(
     call: &mut Call<'_, '_>,
     options: &Options<'_>,
@@ -176,7 +176,8 @@ fn rows(
     Ok(found)
 }
 
-/// Returns some of the elements, in stored order. `places` gets their number and chooses.
+/// Returns some of the elements, in stored order. `places` selects a range, given the number of all
+/// elements.
 fn elements(
     call: &mut Call<'_, '_>,
     kind: Option<Kind>,

@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 /// The sort key of an element.
 #[derive(Clone, Debug, PartialEq)]
 enum Weight {
-    /// A text for ALPHA, or `None` if the key that BY refers to does not exist.
+    /// A string for ALPHA, or `None` if the key that BY refers to does not exist.
     Text(Option<Vec<u8>>),
     Number(f64),
 }
@@ -51,14 +51,14 @@ fn weight(
 }
 
 /// Parses a number like C's `strtod`: leading blanks are skipped, a zero byte ends it, and an empty
-/// text is 0.
+/// string is 0.
 fn number(text: &[u8]) -> Option<f64> {
     let text = text.split(|byte| *byte == 0).next().unwrap_or_default().trim_ascii_start();
     if text.is_empty() { Some(0.0) } else { parse_f64(text) }
 }
 
-/// Compares two elements. Equal numbers are ordered by the elements' texts; equal texts keep their
-/// order.
+/// Compares two elements. Equal numbers are ordered by the elements themselves; equal strings keep
+/// their order.
 fn compare(left: &(Weight, Vec<u8>), right: &(Weight, Vec<u8>)) -> Ordering {
     match (&left.0, &right.0) {
         (Weight::Number(low), Weight::Number(high)) => {

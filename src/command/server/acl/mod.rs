@@ -85,7 +85,7 @@ fn genpass(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
              number up to {GENPASS_MAX_BITS}"
         )));
     }
-    // Each hexadecimal digit stands for 4 bits, so the number of bits is rounded up.
+    // Each hexadecimal digit encodes 4 bits, so the number of bits is rounded up.
     let digits = (bits.unsigned_abs() as usize).div_ceil(4);
     let bytes: [u8; GENPASS_MAX_BITS as usize / 8] = rand::random();
     let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -14,7 +14,8 @@ const NO_COUNT: CommandError = CommandError::fixed("ERR COUNT must be > 0");
 const ANY_OF_ALL: CommandError =
     CommandError::fixed("ERR the ANY argument requires COUNT argument");
 
-/// The family of commands that a search belongs to, which determines where its arguments stand.
+/// The family of commands that a search belongs to, which determines the positions of its
+/// arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     /// GEOSEARCH, and GEOSEARCHSTORE, whose first argument is the destination.
@@ -45,7 +46,7 @@ pub(super) struct StoreTarget {
     pub distances: bool,
 }
 
-/// A search.
+/// The parsed arguments of a geo search.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct GeoQuery {
     center: Option<Point>,
@@ -61,7 +62,7 @@ pub(super) struct GeoQuery {
     pub destination: Option<StoreTarget>,
 }
 
-/// The options that were given, where that is not visible in the query.
+/// Parses a query, and tracks the options that the query itself does not show.
 struct Parser<'p> {
     query: GeoQuery,
     form: Form,

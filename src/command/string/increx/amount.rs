@@ -8,7 +8,7 @@ use headcount_store::{AccessError, KeyRef, Keys};
 
 /// A number type in which INCREX counts.
 pub(super) trait Counted: Amount {
-    /// The end of Redis's error for a text that does not parse.
+    /// The end of Redis's error for a string that does not parse.
     const EXPECTED: &'static str;
     /// The error if the applied increment is out of range.
     const APPLIED_OVERFLOW: CommandError;

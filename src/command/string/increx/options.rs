@@ -19,7 +19,7 @@ pub(super) enum Kind {
     Float,
 }
 
-/// The options behind the key.
+/// The options after the key.
 #[derive(Debug)]
 pub(super) struct Options<'a> {
     pub kind: Kind,

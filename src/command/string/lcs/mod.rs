@@ -92,7 +92,7 @@ fn wrong_type(error: AccessError) -> CommandError {
     }
 }
 
-/// Refuses the same texts as Redis: those for which Redis's table, many times larger than ours,
+/// Refuses the same strings as Redis: those for which Redis's table, many times larger than ours,
 /// would exceed `max_bytes`. This also bounds the time during which the keys are locked.
 fn check_size(a: &[u8], b: &[u8], max_bytes: u64) -> Result<(), CommandError> {
     let too_long = (u32::MAX - 1) as usize;
@@ -151,7 +151,8 @@ mod tests {
         assert_eq!(parse("MINMATCHLEN x FOO"), Err(CommandError::NOT_INTEGER));
     }
 
-    /// With `proto-max-bulk-len 1mb`, Redis 7.0.15 accepts two texts of 511 bytes, but none longer.
+    /// With `proto-max-bulk-len 1mb`, Redis 7.0.15 accepts two strings of 511 bytes, but none
+    /// longer.
     #[test]
     fn size_is_bounded_as_in_redis() {
         let text = [b'x'; 512];

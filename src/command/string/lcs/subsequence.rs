@@ -5,7 +5,7 @@
 //! subsequence than shortening `b`. This takes one bit for each pair, and the lengths themselves
 //! are kept for a single row only.
 
-/// A run of equal bytes in both texts.
+/// A run of equal bytes in both strings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Match {
     pub a_start: u32,
@@ -18,7 +18,7 @@ pub(super) fn len(a: &[u8], b: &[u8]) -> Option<u32> {
     fill(a, b, |_, _| {})
 }
 
-/// The decisions for walking back through all pairs of prefixes of two texts.
+/// The decisions for walking back through all pairs of prefixes of two strings.
 pub(super) struct Table<'t> {
     a: &'t [u8],
     b: &'t [u8],

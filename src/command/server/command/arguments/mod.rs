@@ -84,7 +84,7 @@ impl Argument {
     }
 }
 
-/// Returns the arguments of a command, or those of a subcommand behind its name.
+/// Returns the arguments of a command, or those of a subcommand after its name.
 pub fn arguments(entry: &CommandEntry) -> Vec<Argument> {
     tree::read(entry)
 }

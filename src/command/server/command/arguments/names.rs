@@ -42,7 +42,7 @@ pub fn second_name(name: &str) -> String {
     find(&[ANY], "second", name).unwrap_or(name).to_owned()
 }
 
-/// Whether the value `word` behind `token` is a key at `place`.
+/// Whether the value `word` after `token` is a key at `place`.
 pub fn introduces(token: &str, word: &str, place: KeyPositions) -> bool {
     match place {
         KeyPositions::Unknown => matches!(token, "BY" | "GET"),
