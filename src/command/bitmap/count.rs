@@ -107,8 +107,8 @@ pub(super) fn bitpos(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     // Without an explicit end, the string counts as followed by zeros.
-    let behind = span.filter(|_| !bit && window.end.is_none()).map(|span| span.last + 1);
-    call.reply.integer(found.or(behind).map_or(-1, |place| place as i64));
+    let after = span.filter(|_| !bit && window.end.is_none()).map(|span| span.last + 1);
+    call.reply.integer(found.or(after).map_or(-1, |place| place as i64));
     Ok(())
 }
 
@@ -140,18 +140,18 @@ fn look(
     Ok(is_there.then_some(Looked { span: span.get(), found }))
 }
 
-fn count_ones(text: &[u8], span: Span) -> u64 {
+fn count_ones(string: &[u8], span: Span) -> u64 {
     let (first, last) = (span.first as usize / 8, span.last as usize / 8);
-    let Some(bytes) = text.get(first..=last) else { return 0 };
-    let before = text[first] & !(0xff >> (span.first % 8));
-    let behind = text[last] & !(0xff_u8 << (7 - span.last % 8));
-    ones::count_ones(bytes) - u64::from(before.count_ones()) - u64::from(behind.count_ones())
+    let Some(bytes) = string.get(first..=last) else { return 0 };
+    let before = string[first] & !(0xff >> (span.first % 8));
+    let after = string[last] & !(0xff_u8 << (7 - span.last % 8));
+    ones::count_ones(bytes) - u64::from(before.count_ones()) - u64::from(after.count_ones())
 }
 
 /// Returns the position of the first `bit` within `span`.
-fn find(text: &[u8], span: Span, bit: bool) -> Option<u64> {
+fn find(string: &[u8], span: Span, bit: bool) -> Option<u64> {
     let (first, last) = (span.first as usize / 8, span.last as usize / 8);
-    let bytes = text.get(first..=last)?;
+    let bytes = string.get(first..=last)?;
     let nothing = if bit { 0 } else { 0xff };
     // Bits of the first byte that precede the span are masked out.
     let (head, rest) = bytes.split_first()?;
@@ -176,25 +176,25 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn bits(text: &[u8], span: Span) -> impl Iterator<Item = (u64, bool)> {
-        let bit = |at: u64| text[at as usize / 8] >> (7 - at % 8) & 1 != 0;
+    fn bits(string: &[u8], span: Span) -> impl Iterator<Item = (u64, bool)> {
+        let bit = |at: u64| string[at as usize / 8] >> (7 - at % 8) & 1 != 0;
         (span.first..=span.last).map(move |at| (at, bit(at)))
     }
 
     proptest! {
         #[test]
         fn one_by_one_it_is_the_same(
-            text in prop::collection::vec(prop::sample::select(vec![0u8, 0xff, 1, 0x80, 0x5a]), 1..40),
+            string in prop::collection::vec(prop::sample::select(vec![0u8, 0xff, 1, 0x80, 0x5a]), 1..40),
             a in 0u64..320, b in 0u64..320,
         ) {
-            let all = text.len() as u64 * 8;
+            let all = string.len() as u64 * 8;
             let (a, b) = (a % all, b % all);
             let span = Span { first: a.min(b), last: a.max(b) };
-            let ones = bits(&text, span).filter(|(_, bit)| *bit).count() as u64;
-            prop_assert_eq!(count_ones(&text, span), ones);
+            let ones = bits(&string, span).filter(|(_, bit)| *bit).count() as u64;
+            prop_assert_eq!(count_ones(&string, span), ones);
             for wanted in [false, true] {
-                let first = bits(&text, span).find(|(_, bit)| *bit == wanted).map(|(at, _)| at);
-                prop_assert_eq!(find(&text, span, wanted), first);
+                let first = bits(&string, span).find(|(_, bit)| *bit == wanted).map(|(at, _)| at);
+                prop_assert_eq!(find(&string, span, wanted), first);
             }
         }
 

@@ -28,8 +28,8 @@ fn set_fields(call: &mut Call<'_, '_>, command: &str) -> Result<usize, CommandEr
     let added = call.keys.edit_hash(key, Missing::Create, |hash| {
         let mut words = pairs.iter();
         let mut added = 0;
-        while let (Some(name), Some(text)) = (words.next(), words.next()) {
-            added += usize::from(hash.set(name, text, CLEAR));
+        while let (Some(name), Some(value)) = (words.next(), words.next()) {
+            added += usize::from(hash.set(name, value, CLEAR));
         }
         added
     })?;

@@ -1,7 +1,7 @@
 //! HEXPIRE, HTTL, HPERSIST and their variants, which set, read and remove the deadlines of fields.
 
 use super::{READ, READ_FAST, UPDATES, fields};
-use crate::shared::member_deadline::{self, Condition, deadline_of, reply_times};
+use crate::shared::member_deadline::{self, MemberCondition, deadline_of, reply_times};
 use crate::shared::time_unit::TimeOption;
 use crate::table::{Command, Flags};
 use crate::{Args, Call, CommandError};
@@ -117,11 +117,11 @@ fn set_deadlines(
 }
 
 /// Parses the fields and the condition, which may precede or follow them.
-fn parse_options(mut args: Args<'_>) -> Result<(Args<'_>, Condition), CommandError> {
+fn parse_options(mut args: Args<'_>) -> Result<(Args<'_>, MemberCondition), CommandError> {
     let (mut names, mut condition, mut is_ambiguous) = (None, None, false);
     while let Some(word) = args.get(0) {
         args = args.from(1);
-        if let Some(given) = Condition::parse(word) {
+        if let Some(given) = MemberCondition::parse(word) {
             is_ambiguous |= condition.replace(given).is_some_and(|earlier| earlier != given);
         } else if !word.eq_ignore_ascii_case(b"fields") {
             return Err(fields::unknown(word));
@@ -137,7 +137,7 @@ fn parse_options(mut args: Args<'_>) -> Result<(Args<'_>, Condition), CommandErr
     let names = names.ok_or(NO_FIELDS)?;
     match is_ambiguous {
         true => Err(MANY_CONDITIONS),
-        false => Ok((names, condition.unwrap_or(Condition::Always))),
+        false => Ok((names, condition.unwrap_or(MemberCondition::Always))),
     }
 }
 

@@ -243,16 +243,16 @@ fn take(
 ) -> Result<bool, CommandError> {
     let key = call.key(1);
     let mut changed = false;
-    let texts = call.keys.edit_hash(key, Missing::Skip, |hash| {
+    let values = call.keys.edit_hash(key, Missing::Skip, |hash| {
         let take = |name: &[u8]| {
             let text = hash.view().get(name).map(|text| text.to_vec());
             text.inspect(|_| changed |= change(hash, name))
         };
         names.iter().map(take).collect::<Vec<_>>()
     })?;
-    let texts = texts.unwrap_or_else(|| vec![None; names.len()]);
-    call.reply.array(texts.len());
-    for text in texts {
+    let values = values.unwrap_or_else(|| vec![None; names.len()]);
+    call.reply.array(values.len());
+    for text in values {
         match text {
             Some(text) => call.reply.bulk(&text),
             None => call.reply.null(),

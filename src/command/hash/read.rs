@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 pub(super) fn hget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
     match hash.as_ref().and_then(|hash| hash.get(&call.args[2])) {
-        Some(text) => call.reply.bulk(&text),
+        Some(value) => call.reply.bulk(&value),
         None => call.reply.null(),
     }
     Ok(())
@@ -18,7 +18,7 @@ pub(super) fn hmget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(names.len());
     for name in names.iter() {
         match hash.as_ref().and_then(|hash| hash.get(name)) {
-            Some(text) => call.reply.bulk(&text),
+            Some(value) => call.reply.bulk(&value),
             None => call.reply.null(),
         }
     }
@@ -31,9 +31,9 @@ pub(super) fn hgetall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     call.reply.map(hash.len());
-    for (name, text) in hash.fields() {
+    for (name, value) in hash.fields() {
         call.reply.bulk(name);
-        call.reply.bulk(&text);
+        call.reply.bulk(&value);
     }
     Ok(())
 }
@@ -48,7 +48,7 @@ pub(super) fn hkeys(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn hvals(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
     call.reply.array(hash.as_ref().map_or(0, |hash| hash.len()));
-    hash.iter().flat_map(|hash| hash.fields()).for_each(|(_, text)| call.reply.bulk(&text));
+    hash.iter().flat_map(|hash| hash.fields()).for_each(|(_, value)| call.reply.bulk(&value));
     Ok(())
 }
 
@@ -66,7 +66,7 @@ pub(super) fn hexists(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 pub(super) fn hstrlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
-    let len = hash.and_then(|hash| hash.get(&call.args[2]).map(|text| text.len()));
+    let len = hash.and_then(|hash| hash.get(&call.args[2]).map(|value| value.len()));
     reply_count(call, len.unwrap_or(0));
     Ok(())
 }

@@ -10,17 +10,17 @@ const TRIED: u32 = 2_000;
 
 pub(super) fn pfdebug(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(2);
-    let text = call.keys.text(key)?.ok_or(NO_KEY)?.to_vec();
-    let form = hll::form(&text)?;
+    let string = call.keys.text(key)?.ok_or(NO_KEY)?.to_vec();
+    let form = hll::form(&string)?;
     match call.args[1].to_ascii_lowercase().as_slice() {
         b"getreg" => {
-            let ranks = hll::ranks(&text)?;
+            let ranks = hll::ranks(&string)?;
             make_dense(call, form)?;
             call.reply.array(ranks.len());
             ranks.iter().for_each(|rank| call.reply.integer((*rank).into()));
         }
         b"decode" if form == Form::Dense => return Err(NOT_SPARSE),
-        b"decode" => call.reply.bulk(hll::decode_sparse(&text)?.as_bytes()),
+        b"decode" => call.reply.bulk(hll::decode_sparse(&string)?.as_bytes()),
         b"encoding" => {
             call.reply.simple(if form == Form::Dense { "dense" } else { "sparse" });
         }

@@ -1,6 +1,6 @@
 //! EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT, which set the deadline of a key.
 
-use super::expire_condition::Condition;
+use super::expire_condition::ExpireCondition;
 use super::{FIRST, linearizable};
 use crate::shared::key_deadline::end_at;
 use crate::shared::time_unit::{TimeOption, invalid_expire_time};
@@ -60,7 +60,7 @@ fn set_deadline(
     command: &str,
     time: TimeOption,
 ) -> Result<(), CommandError> {
-    let condition = Condition::parse(call.args.from(3))?;
+    let condition = ExpireCondition::parse(call.args.from(3))?;
     let amount = call.integer(2)?;
     let at_ms = time.unit.deadline_ms(amount, time.base_ms(call.now_ms()));
     let at_ms = at_ms.ok_or_else(|| invalid_expire_time(command))?;

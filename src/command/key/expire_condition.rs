@@ -6,7 +6,7 @@ use headcount_paxos::operation::ExpireIf;
 /// The conditions under which EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT replace a deadline. If
 /// several are given, all must hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Condition {
+pub struct ExpireCondition {
     /// Only if the key has no deadline.
     nx: bool,
     /// Only if the key has a deadline.
@@ -18,17 +18,17 @@ pub struct Condition {
     lt: bool,
 }
 
-impl Condition {
+impl ExpireCondition {
     /// Parses the options.
     ///
     /// # Errors
     /// An option is unknown, or two options exclude each other.
-    pub fn parse(options: Args<'_>) -> Result<Condition, CommandError> {
-        let mut condition = Condition::default();
+    pub fn parse(options: Args<'_>) -> Result<ExpireCondition, CommandError> {
+        let mut condition = ExpireCondition::default();
         for option in options.iter() {
             *condition.flag(option).ok_or_else(|| unsupported(option))? = true;
         }
-        let Condition { nx, xx, gt, lt } = condition;
+        let ExpireCondition { nx, xx, gt, lt } = condition;
         if nx && (xx || gt || lt) {
             return Err(NX_WITH_OTHERS);
         }
@@ -42,11 +42,11 @@ impl Condition {
     /// LT, which such keys do not support.
     pub fn to_operation(self) -> Option<ExpireIf> {
         match self {
-            Condition { xx: true, lt: true, .. } => None,
-            Condition { nx: true, .. } => Some(ExpireIf::None),
-            Condition { gt: true, .. } => Some(ExpireIf::Later),
-            Condition { lt: true, .. } => Some(ExpireIf::Earlier),
-            Condition { xx: true, .. } => Some(ExpireIf::Some),
+            ExpireCondition { xx: true, lt: true, .. } => None,
+            ExpireCondition { nx: true, .. } => Some(ExpireIf::None),
+            ExpireCondition { gt: true, .. } => Some(ExpireIf::Later),
+            ExpireCondition { lt: true, .. } => Some(ExpireIf::Earlier),
+            ExpireCondition { xx: true, .. } => Some(ExpireIf::Some),
             _ => Some(ExpireIf::Always),
         }
     }
@@ -87,8 +87,8 @@ mod tests {
     use super::*;
     use crate::args::with_words;
 
-    fn parse(text: &str) -> Result<Condition, CommandError> {
-        with_words(text, Condition::parse)
+    fn parse(text: &str) -> Result<ExpireCondition, CommandError> {
+        with_words(text, ExpireCondition::parse)
     }
 
     /// The errors are those of Redis 7.0.15 for `EXPIRE k 10 …`.

@@ -1,7 +1,7 @@
 //! Generic key commands on linearizable keys.
 
 use super::expire::{EXPIRE, PEXPIRE};
-use super::expire_condition::Condition;
+use super::expire_condition::ExpireCondition;
 use crate::CommandError;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, Translated,
@@ -57,7 +57,7 @@ fn without_member(
 
 fn set_deadline(request: &LinearizableRequest<'_>, name: &str, unit: TimeUnit) -> Translated {
     let args = request.args;
-    let condition = Condition::parse(args.from(3))?;
+    let condition = ExpireCondition::parse(args.from(3))?;
     let condition = condition.to_operation().ok_or(CommandError::SYNTAX)?;
     let amount = args.get(2).and_then(parse_i64).ok_or(CommandError::NOT_INTEGER)?;
     let at_ms =

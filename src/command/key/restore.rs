@@ -141,11 +141,11 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         let _ = merge_payload(call, Payload::clone(payload), Loss::Unstated);
     }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };
-    let ends_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
-    if ends_ms.is_some_and(|ends_ms| ends_ms <= call.now_ms()) {
+    let expires_at_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
+    if expires_at_ms.is_some_and(|expires_at_ms| expires_at_ms <= call.now_ms()) {
         let was_there = call.keys.delete(key);
         call.keys.notify_deleted(was_there, key);
-    } else if dumped.put(call, key, ends_ms) {
+    } else if dumped.put(call, key, expires_at_ms) {
         call.keys.notify(EventClasses::GENERIC, "restore", key);
         if let Some(idle_seconds) = options.idle_seconds {
             call.keys.set_idle(key, idle_seconds.saturating_mul(1_000))?;
@@ -190,12 +190,12 @@ impl Dumped {
 
     /// Replaces the key by the value. Returns false if the key is missing afterwards, because all
     /// of the value has expired.
-    fn put(self, call: &mut Call<'_, '_>, key: KeyRef<'_>, ends_ms: Option<u64>) -> bool {
+    fn put(self, call: &mut Call<'_, '_>, key: KeyRef<'_>, expires_at_ms: Option<u64>) -> bool {
         match self {
             Dumped::Payload(payload) => {
-                call.keys.put_visible(key, payload.state, payload.read_ms, ends_ms)
+                call.keys.put_visible(key, payload.state, payload.read_ms, expires_at_ms)
             }
-            Dumped::Value(value) => call.keys.put_value(key, value, ends_ms),
+            Dumped::Value(value) => call.keys.put_value(key, value, expires_at_ms),
         }
     }
 }

@@ -14,9 +14,9 @@ pub(super) fn pop(call: &mut Call<'_, '_>, end: End) -> Result<(), CommandError>
     let timeout_ms = timeout_ms(&args[last], call.now_ms())?;
     let names = args.first(last).from(1);
     for name in names.iter() {
-        let texts = take(call.keys, KeyRef::new(db, name), end, 1)?;
-        if !texts.is_empty() {
-            reply_popped(&mut call.reply, name, &texts, Popped::One);
+        let elements = take(call.keys, KeyRef::new(db, name), end, 1)?;
+        if !elements.is_empty() {
+            reply_popped(&mut call.reply, name, &elements, Popped::One);
             return Ok(());
         }
     }
@@ -44,7 +44,7 @@ pub(super) fn transfer(call: &mut Call<'_, '_>, from: End, to: End) -> Result<()
     let timeout_ms = timeout_ms(&args[args.len() - 1], call.now_ms())?;
     let (source, destination) = (call.key(1), call.key(2));
     match move_element(call.keys, source, from, destination, to)? {
-        Some(text) => call.reply.bulk(&text),
+        Some(element) => call.reply.bulk(&element),
         None => {
             let destination = Name::from_slice(destination.name);
             let operation = BlockedOperation::Move { from, to, destination };

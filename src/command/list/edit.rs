@@ -11,8 +11,8 @@ pub(super) fn lset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, index) = (call.key(1), call.integer(2));
     let len = call.keys.list(key)?.map(|list| list.len()).ok_or(CommandError::NO_SUCH_KEY)?;
     let index = resolve_index(index?, len).ok_or(NO_SUCH_INDEX)?;
-    let text = &call.args[3];
-    call.keys.edit_list(key, Missing::Skip, |list| list.set(index, text))?;
+    let element = &call.args[3];
+    call.keys.edit_list(key, Missing::Skip, |list| list.set(index, element))?;
     call.keys.notify(EventClasses::LIST, "lset", key);
     call.reply.ok();
     Ok(())
@@ -32,7 +32,7 @@ pub(super) fn linsert(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.reply.integer(0);
         return Ok(());
     };
-    let Some(pivot) = list.iter().position(|text| *text == args[3]) else {
+    let Some(pivot) = list.iter().position(|element| *element == args[3]) else {
         call.reply.integer(-1);
         return Ok(());
     };
@@ -64,8 +64,8 @@ pub(super) fn lrem(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Returns the indexes of the elements that LREM removes, in rising order.
-fn matches(list: &ListView<'_>, text: &[u8], count: i64) -> Vec<usize> {
-    let is_it = |(_, known): &(usize, &[u8])| *known == text;
+fn matches(list: &ListView<'_>, element: &[u8], count: i64) -> Vec<usize> {
+    let is_it = |(_, known): &(usize, &[u8])| *known == element;
     let most = match count {
         0 => usize::MAX,
         count => usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX),

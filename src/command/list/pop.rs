@@ -14,7 +14,7 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
     match call.args.len() {
         2 => {
             match take(call.keys, key, end, 1)?.first() {
-                Some(text) => call.reply.bulk(text),
+                Some(element) => call.reply.bulk(element),
                 None => call.reply.null(),
             }
             return Ok(());
@@ -29,9 +29,9 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
         return Ok(());
     };
     call.check_load(count.min(len))?;
-    let texts = take(call.keys, key, end, count)?;
-    call.reply.array(texts.len());
-    texts.iter().for_each(|text| call.reply.bulk(text));
+    let elements = take(call.keys, key, end, count)?;
+    call.reply.array(elements.len());
+    elements.iter().for_each(|element| call.reply.bulk(element));
     Ok(())
 }
 
@@ -88,9 +88,9 @@ pub(super) fn pop_first(
 ) -> Result<bool, CommandError> {
     for name in wanted.names.iter() {
         let key = KeyRef::new(call.session.db, name);
-        let texts = take(call.keys, key, wanted.end, wanted.count)?;
-        if !texts.is_empty() {
-            reply_popped(&mut call.reply, name, &texts, Popped::Many);
+        let elements = take(call.keys, key, wanted.end, wanted.count)?;
+        if !elements.is_empty() {
+            reply_popped(&mut call.reply, name, &elements, Popped::Many);
             return Ok(true);
         }
     }

@@ -10,9 +10,9 @@ pub(super) fn push(
     end: End,
     missing: Missing,
 ) -> Result<(), CommandError> {
-    let (key, texts) = (call.key(1), call.args.from(2));
+    let (key, elements) = (call.key(1), call.args.from(2));
     let len = call.keys.edit_list(key, missing, |list| {
-        texts.iter().for_each(|text| list.push(end, text));
+        elements.iter().for_each(|element| list.push(end, element));
         list.len()
     })?;
     if len.is_some() {

@@ -17,7 +17,7 @@ pub(super) fn lrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     let places = resolve_range(start, stop, list.len());
     call.reply.array(places.len());
-    list.range(places).for_each(|text| call.reply.bulk(text));
+    list.range(places).for_each(|element| call.reply.bulk(element));
     Ok(())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn lindex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     match resolve_index(index?, list.len()).and_then(|place| list.get(place)) {
-        Some(text) => call.reply.bulk(text),
+        Some(element) => call.reply.bulk(element),
         None => call.reply.null(),
     }
     Ok(())

@@ -13,7 +13,7 @@ pub(super) fn lmove(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn transfer(call: &mut Call<'_, '_>, from: End, to: End) -> Result<(), CommandError> {
     let (source, destination) = (call.key(1), call.key(2));
     match move_element(call.keys, source, from, destination, to)? {
-        Some(text) => call.reply.bulk(&text),
+        Some(element) => call.reply.bulk(&element),
         None => call.reply.null(),
     }
     Ok(())

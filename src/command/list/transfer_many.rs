@@ -76,35 +76,35 @@ fn lmovem(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.keys.list(destination)?;
     let is_reversed = if amount.keeps_order { from == End::Right } else { to == End::Left };
     let take = |list: &mut ListEdit<'_>| {
-        let mut texts: Vec<_> = (0..count).map_while(|_| list.pop(from)).collect();
+        let mut moved: Vec<_> = (0..count).map_while(|_| list.pop(from)).collect();
         if is_reversed {
-            texts.reverse();
+            moved.reverse();
         }
-        texts
+        moved
     };
-    let texts = if source == destination {
+    let moved = if source == destination {
         let turned = call.keys.edit_list(source, Missing::Skip, |list| {
-            let texts = take(list);
-            push_all(list, to, &texts);
-            texts
+            let moved = take(list);
+            push_all(list, to, &moved);
+            moved
         })?;
         turned.unwrap_or_default()
     } else {
-        let texts = call.keys.edit_list(source, Missing::Skip, take)?.unwrap_or_default();
-        call.keys.edit_list(destination, Missing::Create, |list| push_all(list, to, &texts))?;
-        texts
+        let moved = call.keys.edit_list(source, Missing::Skip, take)?.unwrap_or_default();
+        call.keys.edit_list(destination, Missing::Create, |list| push_all(list, to, &moved))?;
+        moved
     };
     call.keys.notify(EventClasses::LIST, pushed(to), destination);
     notify_removed(call.keys, popped(from), source)?;
-    call.reply.array(texts.len());
-    texts.iter().for_each(|text| call.reply.bulk(text));
+    call.reply.array(moved.len());
+    moved.iter().for_each(|element| call.reply.bulk(element));
     Ok(())
 }
 
 /// Adds the elements at an end of the list, where they keep their order.
-fn push_all(list: &mut ListEdit<'_>, to: End, texts: &[Vec<u8>]) {
+fn push_all(list: &mut ListEdit<'_>, to: End, moved: &[Vec<u8>]) {
     match to {
-        End::Left => texts.iter().rev().for_each(|text| list.push(to, text)),
-        End::Right => texts.iter().for_each(|text| list.push(to, text)),
+        End::Left => moved.iter().rev().for_each(|element| list.push(to, element)),
+        End::Right => moved.iter().for_each(|element| list.push(to, element)),
     }
 }

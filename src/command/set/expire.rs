@@ -2,7 +2,7 @@
 //! as in Redis 8.12.
 
 use super::{BASE, READ_FAST, READS, UPDATES, WRITE_FAST, members};
-use crate::shared::member_deadline::{self, Condition, counted, deadline_of, reply_times};
+use crate::shared::member_deadline::{self, MemberCondition, counted, deadline_of, reply_times};
 use crate::shared::time_unit::TimeOption;
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
@@ -136,7 +136,7 @@ fn spersist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Parses the condition and the members, which follow the time in any order.
-fn parse(args: Args<'_>) -> Result<(Condition, Args<'_>), CommandError> {
+fn parse(args: Args<'_>) -> Result<(MemberCondition, Args<'_>), CommandError> {
     let (mut condition, mut conflict, mut names) = (None, false, None);
     let mut at = 3;
     while let Some(word) = args.get(at) {
@@ -151,7 +151,7 @@ fn parse(args: Args<'_>) -> Result<(Condition, Args<'_>), CommandError> {
             let counted = members::counted(args, at, NOT_ABOVE_0)?;
             at += 1 + counted.len();
             names = Some(counted);
-        } else if let Some(given) = Condition::parse(word) {
+        } else if let Some(given) = MemberCondition::parse(word) {
             conflict |= condition.replace(given).is_some_and(|before| before != given);
         } else {
             return Err(members::unknown(word));
@@ -160,6 +160,6 @@ fn parse(args: Args<'_>) -> Result<(Condition, Args<'_>), CommandError> {
     let names = names.ok_or(members::MISSING)?;
     match conflict {
         true => Err(TWO_CONDITIONS),
-        false => Ok((condition.unwrap_or(Condition::Always), names)),
+        false => Ok((condition.unwrap_or(MemberCondition::Always), names)),
     }
 }

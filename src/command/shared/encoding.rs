@@ -23,7 +23,7 @@ pub fn encoding(
         let form = keys.text_form(key)?.unwrap_or(TextForm::Plain);
         // The encoding of a long string follows from its length.
         let start = keys.text_part(key, |len| 0..len.min(EMBSTR_MAX_BYTES + 1))?;
-        start.map(|start| of_text(&start, form))
+        start.map(|start| of_string(&start, form))
     } else if kind == Kind::Set {
         let limits = SetThresholds::of(config);
         keys.set(key)?.map(|set| of_set(set.len(), || set.iter(), limits))
@@ -134,7 +134,7 @@ fn listpack_bytes(element: &[u8]) -> usize {
         }
 }
 
-fn of_text(text: &[u8], form: TextForm) -> &'static str {
+fn of_string(text: &[u8], form: TextForm) -> &'static str {
     if form == TextForm::Plain && parse_i64(text).is_some() {
         "int"
     } else if form != TextForm::Grown && text.len() <= EMBSTR_MAX_BYTES {
@@ -184,16 +184,16 @@ mod tests {
     fn strings_are_named_as_redis_names_them() {
         let integers = ["0", "-1", "12", "9223372036854775807", "-9223372036854775808"];
         for text in integers {
-            assert_eq!(of_text(text.as_bytes(), TextForm::Plain), "int", "{text}");
+            assert_eq!(of_string(text.as_bytes(), TextForm::Plain), "int", "{text}");
         }
-        assert_eq!(of_text(b"2", TextForm::Float), "embstr");
-        assert_eq!(of_text(b"2", TextForm::Grown), "raw");
+        assert_eq!(of_string(b"2", TextForm::Float), "embstr");
+        assert_eq!(of_string(b"2", TextForm::Grown), "raw");
         let short = ["", "a", "-0", "09", "+1", " 1", "12345678901234567890"];
         for text in short {
-            assert_eq!(of_text(text.as_bytes(), TextForm::Plain), "embstr", "{text}");
+            assert_eq!(of_string(text.as_bytes(), TextForm::Plain), "embstr", "{text}");
         }
-        assert_eq!(of_text(&[b'a'; 44], TextForm::Plain), "embstr");
-        assert_eq!(of_text(&[b'a'; 45], TextForm::Plain), "raw");
+        assert_eq!(of_string(&[b'a'; 44], TextForm::Plain), "embstr");
+        assert_eq!(of_string(&[b'a'; 45], TextForm::Plain), "raw");
     }
 
     fn of_strings(members: &[String]) -> &'static str {

@@ -40,11 +40,11 @@ fn raise_string(
     key: KeyRef<'_>,
     mut raised: Vec<(u16, u8)>,
 ) -> Result<bool, CommandError> {
-    if let Some(text) = call.keys.text(key)? {
-        hll::form(&text)?;
+    if let Some(string) = call.keys.text(key)? {
+        hll::form(&string)?;
         let mut rising = Vec::with_capacity(raised.len());
         for (register, rank) in raised {
-            if hll::rank(&text, register)? < rank {
+            if hll::rank(&string, register)? < rank {
                 rising.push((register, rank));
             }
         }
@@ -119,6 +119,6 @@ pub fn ranks(
     }
     match call.keys.text(key)? {
         None => Ok(None),
-        Some(text) => Ok(Some((hll::ranks(&text)?, hll::form(&text)?))),
+        Some(string) => Ok(Some((hll::ranks(&string)?, hll::form(&string)?))),
     }
 }

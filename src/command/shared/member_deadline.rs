@@ -27,7 +27,7 @@ const DELETED: i64 = 2;
 
 /// The condition under which a member's deadline is replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub enum MemberCondition {
     Always,
     /// NX: only if the member has no deadline.
     None,
@@ -39,25 +39,25 @@ pub enum Condition {
     Earlier,
 }
 
-impl Condition {
+impl MemberCondition {
     /// Parses a condition. Returns `None` for any other word.
-    pub fn parse(word: &[u8]) -> Option<Condition> {
+    pub fn parse(word: &[u8]) -> Option<MemberCondition> {
         match word.to_ascii_lowercase().as_slice() {
-            b"nx" => Some(Condition::None),
-            b"xx" => Some(Condition::Some),
-            b"gt" => Some(Condition::Later),
-            b"lt" => Some(Condition::Earlier),
+            b"nx" => Some(MemberCondition::None),
+            b"xx" => Some(MemberCondition::Some),
+            b"gt" => Some(MemberCondition::Later),
+            b"lt" => Some(MemberCondition::Earlier),
             _ => None,
         }
     }
 
     fn allows(self, current_ms: Option<u64>, at_ms: u64) -> bool {
         match self {
-            Condition::Always => true,
-            Condition::None => current_ms.is_none(),
-            Condition::Some => current_ms.is_some(),
-            Condition::Later => current_ms.is_some_and(|current_ms| at_ms > current_ms),
-            Condition::Earlier => current_ms.is_none_or(|current_ms| at_ms < current_ms),
+            MemberCondition::Always => true,
+            MemberCondition::None => current_ms.is_none(),
+            MemberCondition::Some => current_ms.is_some(),
+            MemberCondition::Later => current_ms.is_some_and(|current_ms| at_ms > current_ms),
+            MemberCondition::Earlier => current_ms.is_none_or(|current_ms| at_ms < current_ms),
         }
     }
 }
@@ -117,7 +117,7 @@ pub fn set_if(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
     at_ms: u64,
-    condition: Condition,
+    condition: MemberCondition,
 ) -> Result<(), CommandError> {
     let (key, now_ms) = (call.key(1), call.now_ms());
     let edited = call.keys.edit_deadlines(key, |members| {
@@ -142,7 +142,7 @@ fn set_deadline(
     members: &mut dyn MemberDeadlines,
     name: &[u8],
     at_ms: u64,
-    condition: Condition,
+    condition: MemberCondition,
     now_ms: u64,
 ) -> i64 {
     let is_allowed = match members.end(name) {

@@ -60,13 +60,13 @@ pub enum Popped {
     Many,
 }
 
-pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], texts: &[Vec<u8>], how: Popped) {
+pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], elements: &[Vec<u8>], how: Popped) {
     reply.array(2);
     reply.bulk(name);
     if how == Popped::Many {
-        reply.array(texts.len());
+        reply.array(elements.len());
     }
-    texts.iter().for_each(|text| reply.bulk(text));
+    elements.iter().for_each(|element| reply.bulk(element));
 }
 
 /// Moves an element from the end `from` of one list to the end `to` of another, which may be the
@@ -80,14 +80,14 @@ pub fn move_element(
 ) -> Result<Option<Vec<u8>>, CommandError> {
     if source == destination {
         let turned = keys.edit_list(source, Missing::Skip, |list| {
-            let text = list.pop(from)?;
-            list.push(to, &text);
-            Some(text)
+            let element = list.pop(from)?;
+            list.push(to, &element);
+            Some(element)
         })?;
-        let Some(text) = turned.flatten() else { return Ok(None) };
+        let Some(element) = turned.flatten() else { return Ok(None) };
         keys.notify(EventClasses::LIST, pushed(to), destination);
         notify_removed(keys, popped(from), source)?;
-        return Ok(Some(text));
+        return Ok(Some(element));
     }
     // As in Redis, the destination's type does not matter if the source is missing. Otherwise both
     // types are checked before anything changes.
@@ -96,9 +96,9 @@ pub fn move_element(
     }
     keys.list(destination)?;
     let taken = keys.edit_list(source, Missing::Skip, |list| list.pop(from))?;
-    let Some(text) = taken.flatten() else { return Ok(None) };
-    keys.edit_list(destination, Missing::Create, |list| list.push(to, &text))?;
+    let Some(element) = taken.flatten() else { return Ok(None) };
+    keys.edit_list(destination, Missing::Create, |list| list.push(to, &element))?;
     keys.notify(EventClasses::LIST, pushed(to), destination);
     notify_removed(keys, popped(from), source)?;
-    Ok(Some(text))
+    Ok(Some(element))
 }

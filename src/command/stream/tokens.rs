@@ -68,8 +68,8 @@ impl<'a> Token<'a> {
         let settings = edit_settings(stream, |it| it.added = it.added.saturating_add(1));
         let token = self.text(body);
         let part = PartName::Token { producer: self.producer, token: &token };
-        let ends_ms = now_ms.saturating_add(settings.duration_s.saturating_mul(1_000));
-        stream.put_until(part, &id.to_bytes(), Some(ends_ms));
+        let expires_at_ms = now_ms.saturating_add(settings.duration_s.saturating_mul(1_000));
+        stream.put_until(part, &id.to_bytes(), Some(expires_at_ms));
         let oldest: Vec<_> = {
             let view = stream.view();
             let mine = view.all().index().tokens().of_producer(self.producer);

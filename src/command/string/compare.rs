@@ -1,7 +1,7 @@
 //! DELIFEQ and DELEX, which compare the value before they delete the key, and DIGEST, which returns
 //! what they can compare instead of a large value.
 
-use super::condition::{Condition, owned};
+use super::condition::{SetCondition, owned};
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, Translated,
 };
@@ -17,7 +17,7 @@ const INVALID_CONDITION: CommandError =
     CommandError::fixed("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
 
 pub(super) fn delifeq(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let holds = Condition::IfValue(equal_to(call.args)).holds(call.keys, call.key(1))?;
+    let holds = SetCondition::IfValue(equal_to(call.args)).holds(call.keys, call.key(1))?;
     delete_if(call, holds);
     Ok(())
 }
@@ -31,7 +31,7 @@ pub(super) fn delex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         4 => match call.keys.kind(key)? {
             None => false,
             Some(Kind::String) => {
-                Condition::IfValue(comparison(call.args)?).holds(call.keys, key)?
+                SetCondition::IfValue(comparison(call.args)?).holds(call.keys, key)?
             }
             Some(_) => return Err(NOT_A_STRING),
         },
@@ -56,7 +56,7 @@ fn delete_if(call: &mut Call<'_, '_>, holds: bool) {
 /// Replies with the digest of the value, or null if the key is missing.
 pub(super) fn reply_digest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match call.keys.text(call.key(1))? {
-        Some(text) => call.reply.bulk(digest(&text).as_bytes()),
+        Some(string) => call.reply.bulk(digest(&string).as_bytes()),
         None => call.reply.null(),
     }
     Ok(())

@@ -13,7 +13,7 @@ const NOT_A_DIGEST: CommandError =
 
 /// The condition of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Condition<'a> {
+pub(super) enum SetCondition<'a> {
     Always,
     /// NX: only if the key does not exist.
     IfMissing,
@@ -23,7 +23,7 @@ pub(super) enum Condition<'a> {
     IfValue(Comparison<&'a [u8]>),
 }
 
-impl<'a> Condition<'a> {
+impl<'a> SetCondition<'a> {
     /// Parses the option `word`, taking its value from `following`. Returns `None` if `word` is
     /// another option.
     ///
@@ -32,23 +32,25 @@ impl<'a> Condition<'a> {
     pub(super) fn parse(
         word: &[u8],
         following: &mut impl Iterator<Item = &'a [u8]>,
-    ) -> Result<Option<Condition<'a>>, CommandError> {
+    ) -> Result<Option<SetCondition<'a>>, CommandError> {
         if word.eq_ignore_ascii_case(b"NX") {
-            return Ok(Some(Condition::IfMissing));
+            return Ok(Some(SetCondition::IfMissing));
         }
         if word.eq_ignore_ascii_case(b"XX") {
-            return Ok(Some(Condition::IfPresent));
+            return Ok(Some(SetCondition::IfPresent));
         }
         let Some(relation) = Relation::named(word) else { return Ok(None) };
         let expected = following.next().ok_or(CommandError::SYNTAX)?;
-        Ok(Some(Condition::IfValue(Comparison { relation, expected })))
+        Ok(Some(SetCondition::IfValue(Comparison { relation, expected })))
     }
 
     /// Whether both are the same option. Only such options may be used together, and then the last
     /// one counts, as in Redis.
-    pub(super) fn has_option_of(&self, other: &Condition<'_>) -> bool {
+    pub(super) fn has_option_of(&self, other: &SetCondition<'_>) -> bool {
         match (self, other) {
-            (Condition::IfValue(one), Condition::IfValue(other)) => one.relation == other.relation,
+            (SetCondition::IfValue(one), SetCondition::IfValue(other)) => {
+                one.relation == other.relation
+            }
             _ => discriminant(self) == discriminant(other),
         }
     }
@@ -59,10 +61,10 @@ impl<'a> Condition<'a> {
     /// The expected digest is invalid.
     pub(super) fn to_operation(self) -> Result<SetIf, CommandError> {
         Ok(match self {
-            Condition::Always => SetIf::Always,
-            Condition::IfMissing => SetIf::Missing,
-            Condition::IfPresent => SetIf::Present,
-            Condition::IfValue(comparison) => SetIf::Value(owned(comparison)?),
+            SetCondition::Always => SetIf::Always,
+            SetCondition::IfMissing => SetIf::Missing,
+            SetCondition::IfPresent => SetIf::Present,
+            SetCondition::IfValue(comparison) => SetIf::Value(owned(comparison)?),
         })
     }
 
@@ -73,14 +75,14 @@ impl<'a> Condition<'a> {
     /// A value should be compared, but the key is no string, or the expected digest is invalid.
     pub(super) fn holds(self, keys: &Keys<'_>, key: KeyRef<'_>) -> Result<bool, CommandError> {
         match self {
-            Condition::Always => Ok(true),
-            Condition::IfMissing => Ok(!keys.exists(key)?),
-            Condition::IfPresent => Ok(keys.exists(key)?),
-            Condition::IfValue(comparison) if keys.exists(key)? => {
-                let text = keys.text(key)?;
-                Ok(checked(comparison)?.holds(text.as_deref()))
+            SetCondition::Always => Ok(true),
+            SetCondition::IfMissing => Ok(!keys.exists(key)?),
+            SetCondition::IfPresent => Ok(keys.exists(key)?),
+            SetCondition::IfValue(comparison) if keys.exists(key)? => {
+                let string = keys.text(key)?;
+                Ok(checked(comparison)?.holds(string.as_deref()))
             }
-            Condition::IfValue(comparison) => Ok(comparison.holds(None)),
+            SetCondition::IfValue(comparison) => Ok(comparison.holds(None)),
         }
     }
 }

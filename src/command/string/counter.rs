@@ -30,7 +30,7 @@ pub(super) fn add(call: &mut Call<'_, '_>, by: i64) -> Result<(), CommandError> 
 pub(super) fn incrbyfloat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let value = match call.keys.text(key)? {
-        Some(text) => LongDouble::parse(&text).ok_or(CommandError::NOT_FLOAT)?,
+        Some(string) => LongDouble::parse(&string).ok_or(CommandError::NOT_FLOAT)?,
         None => LongDouble::from_i64(0),
     };
     let by = LongDouble::parse(&call.args[2]).ok_or(CommandError::NOT_FLOAT)?;

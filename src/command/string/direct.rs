@@ -34,12 +34,12 @@ fn parameter(call: &DirectCall<'_, '_>) -> Result<i64, AccessError> {
 }
 
 pub fn get(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
-    let text = call.key.text()?;
-    match &text {
-        Some(text) => call.reply.bulk(text),
+    let string = call.key.text()?;
+    match &string {
+        Some(string) => call.reply.bulk(string),
         None => call.reply.null(),
     }
-    Ok(DirectEffect::of_read(text.is_some()))
+    Ok(DirectEffect::of_read(string.is_some()))
 }
 
 /// Reads one of the keys of MGET, which shows a key of another type as missing.

@@ -79,7 +79,7 @@ pub fn mset(request: &LinearizableRequest<'_>) -> Translated {
     let values = pairs.iter().skip(1).step_by(2);
     let operations = keys
         .zip(values)
-        .map(|(key, text)| (Name::from_slice(key), write(text, SetIf::Always, false)));
+        .map(|(key, string)| (Name::from_slice(key), write(string, SetIf::Always, false)));
     let operations = operations.collect();
     Ok(LinearizableCommand { operations, shape: ReplyShape::AllOk, token: None })
 }
@@ -89,8 +89,8 @@ fn plain(request: &LinearizableRequest<'_>, operation: Operation) -> Translated 
     Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Plain))
 }
 
-fn write(text: &[u8], condition: SetIf, returns_old: bool) -> Operation {
-    Operation::Set { value: value(text), condition, returns_old, deadline: Deadline::Clear }
+fn write(string: &[u8], condition: SetIf, returns_old: bool) -> Operation {
+    Operation::Set { value: value(string), condition, returns_old, deadline: Deadline::Clear }
 }
 
 fn amount(args: Args<'_>) -> Result<i64, CommandError> {

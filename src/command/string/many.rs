@@ -1,6 +1,6 @@
 //! MGET, MSET, MSETNX and MSETEX.
 
-use super::condition::Condition;
+use super::condition::SetCondition;
 use super::set::{SetOptions, write};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
@@ -15,7 +15,7 @@ pub(super) fn mget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(call.args.len() - 1);
     for index in 1..call.args.len() {
         match call.keys.text(call.key(index)) {
-            Ok(Some(text)) => call.reply.bulk(&text),
+            Ok(Some(string)) => call.reply.bulk(&string),
             Ok(None) | Err(AccessError::WrongType) => call.reply.null(),
             Err(error) => return Err(error.into()),
         }
@@ -47,7 +47,7 @@ pub(super) fn msetnx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn msetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let pairs = counted_pairs(call.args)?;
     let options = SetOptions::parse(call.args.from(2 + pairs.len()))?;
-    if options.get || matches!(options.condition, Condition::IfValue(_)) {
+    if options.get || matches!(options.condition, SetCondition::IfValue(_)) {
         return Err(CommandError::SYNTAX);
     }
     let deadline = options.expiry.deadline("msetex", call.now_ms())?;

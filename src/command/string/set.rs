@@ -1,6 +1,6 @@
 //! SET and its older variants SETNX, SETEX and PSETEX.
 
-use super::condition::Condition;
+use super::condition::SetCondition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
 use super::value::reply_string;
 use crate::shared::time_unit::TimeOption;
@@ -12,7 +12,7 @@ use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 /// The options after the value.
 #[derive(Debug)]
 pub(super) struct SetOptions<'a> {
-    pub condition: Condition<'a>,
+    pub condition: SetCondition<'a>,
     /// GET: the reply is the old value.
     pub get: bool,
     pub expiry: ExpiryOptions<'a>,
@@ -21,13 +21,13 @@ pub(super) struct SetOptions<'a> {
 impl<'a> SetOptions<'a> {
     pub(super) fn parse(words: Args<'a>) -> Result<SetOptions<'a>, CommandError> {
         let mut options = SetOptions {
-            condition: Condition::Always,
+            condition: SetCondition::Always,
             get: false,
             expiry: ExpiryOptions::of_set(),
         };
         let mut words = words.iter();
         while let Some(word) = words.next() {
-            if let Some(condition) = Condition::parse(word, &mut words)? {
+            if let Some(condition) = SetCondition::parse(word, &mut words)? {
                 options.restrict(condition)?;
             } else if word.eq_ignore_ascii_case(b"GET") {
                 options.get = true;
@@ -38,8 +38,8 @@ impl<'a> SetOptions<'a> {
         Ok(options)
     }
 
-    fn restrict(&mut self, to: Condition<'a>) -> Result<(), CommandError> {
-        if self.condition != Condition::Always && !self.condition.has_option_of(&to) {
+    fn restrict(&mut self, to: SetCondition<'a>) -> Result<(), CommandError> {
+        if self.condition != SetCondition::Always && !self.condition.has_option_of(&to) {
             return Err(CommandError::SYNTAX);
         }
         self.condition = to;
@@ -104,7 +104,7 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
 
 pub(super) fn setnx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    let holds = Condition::IfMissing.holds(call.keys, key)?;
+    let holds = SetCondition::IfMissing.holds(call.keys, key)?;
     if holds {
         write(call.keys, key, &call.args[2], Deadline::Clear);
     }
@@ -144,7 +144,7 @@ mod tests {
         with_words(words, |words| {
             let options = SetOptions::parse(words)?;
             let condition = match options.condition {
-                Condition::IfValue(Comparison { relation, expected }) => {
+                SetCondition::IfValue(Comparison { relation, expected }) => {
                     format!("{relation:?} {}", String::from_utf8_lossy(expected))
                 }
                 other => format!("{other:?}"),

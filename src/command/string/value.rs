@@ -10,12 +10,12 @@ use headcount_store::{Deadline, EventClasses, KeyRef};
 /// # Errors
 /// The key has another type. Nothing has been written to the reply then.
 pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
-    let text = call.keys.text(key)?;
-    match &text {
-        Some(text) => call.reply.bulk(text),
+    let string = call.keys.text(key)?;
+    match &string {
+        Some(string) => call.reply.bulk(string),
         None => call.reply.null(),
     }
-    Ok(text.is_some())
+    Ok(string.is_some())
 }
 
 pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -162,13 +162,13 @@ impl Cluster {
     }
 
     /// Sends this node's health report to all connected peers.
-    pub fn send_vitals(&self, vitals: &Vitals) {
-        self.engine.lock().send_vitals(vitals);
+    pub fn send_health_report(&self, report: &Vitals) {
+        self.engine.lock().send_vitals(report);
         self.wake.notify_one();
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
-    pub fn vitals(&self) -> Option<BTreeMap<u32, Vitals>> {
+    pub fn health_reports(&self) -> Option<BTreeMap<u32, Vitals>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.vitals(self.now()))
     }
 

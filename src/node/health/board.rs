@@ -54,8 +54,8 @@ impl Board {
         self.0.lock().measured.free_bytes = free_bytes;
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
         let report = self.0.lock().next_report(&facts);
-        if let Some((cluster, vitals)) = node.cluster.as_ref().zip(report) {
-            cluster.send_vitals(&vitals);
+        if let Some((cluster, report)) = node.cluster.as_ref().zip(report) {
+            cluster.send_health_report(&report);
         }
     }
 
@@ -69,10 +69,10 @@ impl Board {
         // Measurements that may block are made before the lock is taken, because the HTTP thread
         // takes it too.
         let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
-        let vitals = node.cluster.as_ref().and_then(|cluster| cluster.vitals());
+        let reports = node.cluster.as_ref().and_then(|cluster| cluster.health_reports());
         let keys = key_counts::count(&node.keyspace, status.as_ref(), script_wait);
         let mut state = self.0.lock();
-        state.measured.update(status.as_ref(), vitals, keys);
+        state.measured.update(status.as_ref(), reports, keys);
         let mut facts = Facts::of(node, status, &state.measured);
         (facts.moves, facts.stall) = state.moves.follow(&facts);
         state.update(&facts);
@@ -134,26 +134,26 @@ impl State {
     /// Returns this node's report to its peers, if they need one.
     fn next_report(&mut self, facts: &Facts) -> Option<Vitals> {
         let status = facts.cluster.as_ref()?;
-        let mut vitals = facts.vitals.get(&status.node)?.clone();
+        let mut report = facts.reports.get(&status.node)?.clone();
         let is_own = |it: &&Problem| it.is_own && it.severity > Severity::Hint;
         if let Some(problem) = self.problems.list.iter().find(is_own).cloned() {
             let Problem { kind, severity, title, effect, advice, command, docs, since_ms, .. } =
                 problem;
-            vitals.problem =
+            report.problem =
                 Some(Worst { is_critical: severity == Severity::Critical, title, since_ms });
             let remedy = Remedy { kind: kind.into(), effect, advice, command, docs: docs.into() };
-            vitals.details.iter_mut().for_each(|details| details.remedy = Some(remedy.clone()));
+            report.details.iter_mut().for_each(|details| details.remedy = Some(remedy.clone()));
         }
         let (last, last_ms) = &self.reported;
         // The memory of an idle node changes all the time, by a few bytes.
-        let has_changed = *last != Vitals { memory_bytes: last.memory_bytes, ..vitals.clone() };
+        let has_changed = *last != Vitals { memory_bytes: last.memory_bytes, ..report.clone() };
         let mut ages_ms = status.peers.iter().filter_map(|peer| peer.out_age_ms);
-        let is_due = has_changed
+        let must_send = has_changed
             || facts.now_ms.abs_diff(*last_ms) >= REPORTED_EVERY_MS
             || ages_ms.any(|age_ms| age_ms < NEW_CONNECTION_MS);
-        is_due.then(|| {
-            self.reported = (vitals.clone(), facts.now_ms);
-            vitals
+        must_send.then(|| {
+            self.reported = (report.clone(), facts.now_ms);
+            report
         })
     }
 }
@@ -170,17 +170,18 @@ mod tests {
     #[test]
     fn an_idle_node_reports_every_five_seconds() {
         let mut state = State::default();
-        let mut is_due = |now_s: u64, memory_bytes, clients, connected_ms| {
+        let mut must_send = |now_s: u64, memory_bytes, clients, connected_ms| {
             let mut peer = peers::tests::peer(1);
             peer.out_age_ms = Some(connected_ms);
             let mut facts = Facts { now_ms: now_s * 1000, ..peers::tests::facts(vec![peer]) };
-            facts.vitals.insert(0, Vitals { memory_bytes, clients, ..Vitals::default() });
+            facts.reports.insert(0, Vitals { memory_bytes, clients, ..Vitals::default() });
             state.next_report(&facts).is_some()
         };
-        let due: Vec<u64> = (10..=20).filter(|now_s| is_due(*now_s, *now_s, 1, 60_000)).collect();
-        assert_eq!(due, [10, 15, 20]);
-        assert!(is_due(21, 0, 2, 60_000), "something has changed");
-        assert!(is_due(22, 0, 2, 500), "the peer has just connected");
+        let sent: Vec<u64> =
+            (10..=20).filter(|now_s| must_send(*now_s, *now_s, 1, 60_000)).collect();
+        assert_eq!(sent, [10, 15, 20]);
+        assert!(must_send(21, 0, 2, 60_000), "something has changed");
+        assert!(must_send(22, 0, 2, 500), "the peer has just connected");
     }
 
     #[test]

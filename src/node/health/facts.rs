@@ -23,7 +23,7 @@ pub struct Measured {
     pub free_bytes: Option<u64>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
-    vitals: BTreeMap<u32, Vitals>,
+    reports: BTreeMap<u32, Vitals>,
     /// The last details of each member, however old.
     details: BTreeMap<u32, Details>,
 }
@@ -33,22 +33,22 @@ impl Measured {
     pub fn update(
         &mut self,
         status: Option<&Status>,
-        vitals: Option<BTreeMap<u32, Vitals>>,
+        reports: Option<BTreeMap<u32, Vitals>>,
         keys: Option<KeyCounts>,
     ) {
         if let Some(keys) = keys {
             self.keys = keys;
         }
-        let Some((status, vitals)) = status.zip(vitals) else { return };
+        let Some((status, reports)) = status.zip(reports) else { return };
         let details = status.peers.iter().filter_map(|peer| {
-            let details = match vitals.get(&peer.node) {
-                Some(vitals) => vitals.details.as_ref(),
+            let details = match reports.get(&peer.node) {
+                Some(report) => report.details.as_ref(),
                 None => self.details.get(&peer.node).filter(|_| !peer.is_reached()),
             };
             Some((peer.node, details?.clone()))
         });
         self.details = details.collect();
-        self.vitals = vitals;
+        self.reports = reports;
     }
 }
 
@@ -87,7 +87,7 @@ pub struct Facts {
     pub cluster: Option<Status>,
     /// The recent health reports of the nodes, by node id. This node is among them, with id 0 if it
     /// has no `cluster-port`.
-    pub vitals: BTreeMap<u32, Vitals>,
+    pub reports: BTreeMap<u32, Vitals>,
     /// The details in the nodes' health reports, and the last ones of members that are away.
     pub details: BTreeMap<u32, Details>,
     /// The moves of slots, and why they have stalled. The board fills in both.
@@ -110,8 +110,10 @@ impl Facts {
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
         let errors = node.stats.errors().1;
-        let (me, own) =
-            (cluster.as_ref().map_or(0, |it| it.node), vitals(node, cluster.as_ref(), measured));
+        let (me, own) = (
+            cluster.as_ref().map_or(0, |it| it.node),
+            own_report(node, cluster.as_ref(), measured),
+        );
         let mut details = measured.details.clone();
         details.extend(own.details.clone().map(|own| (me, own)));
         let consensus = node.consensus.as_ref().map(|consensus| consensus.stats());
@@ -142,7 +144,7 @@ impl Facts {
                 .last_backup_s
                 .load(Relaxed)
                 .max(node.backup_unneeded_s.load(Relaxed)),
-            vitals: measured.vitals.clone().into_iter().chain([(me, own)]).collect(),
+            reports: measured.reports.clone().into_iter().chain([(me, own)]).collect(),
             details,
             moves: Vec::new(),
             stall: None,
@@ -199,7 +201,7 @@ impl Facts {
             has_backup_failed: false,
             last_backup_s: 0,
             cluster: None,
-            vitals: BTreeMap::new(),
+            reports: BTreeMap::new(),
             details: BTreeMap::new(),
             moves: Vec::new(),
             stall: None,
@@ -212,7 +214,7 @@ impl Facts {
 }
 
 /// The statistics that this node reports to its peers.
-fn vitals(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals {
+fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals {
     let peers = cluster.iter().flat_map(|status| &status.peers);
     let late = peers.filter(|peer| !is_away(peer) && peer.lag_ms >= REPORTED_LAG_MS);
     let details = Details {

@@ -158,7 +158,8 @@ impl Overview {
 /// tells its version and its last backup.
 fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress) -> NodeView {
     let answers = matches!(state, NodeState::Up | NodeState::Loading);
-    let (vitals, details) = (facts.vitals.get(&node).filter(|_| answers), facts.details.get(&node));
+    let (report, details) =
+        (facts.reports.get(&node).filter(|_| answers), facts.details.get(&node));
     let address = |port: u16| match &clients.host {
         host if port == 0 || host.is_empty() => None,
         host if host.contains(':') => Some(format!("[{host}]:{port}")),
@@ -170,11 +171,11 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
         address: address(clients.port),
         tls_address: address(clients.tls_port),
         state,
-        keys: vitals.and(details).map(|it| it.keys.held),
-        memory_bytes: vitals.map(|it| it.memory_bytes),
-        memory_max_bytes: vitals.map(|it| it.memory_max_bytes),
-        commands_per_second: vitals.map(|it| it.commands_per_second),
-        clients: vitals.map(|it| it.clients),
+        keys: report.and(details).map(|it| it.keys.held),
+        memory_bytes: report.map(|it| it.memory_bytes),
+        memory_max_bytes: report.map(|it| it.memory_max_bytes),
+        commands_per_second: report.map(|it| it.commands_per_second),
+        clients: report.map(|it| it.clients),
         version: details.map(|it| it.version.clone()),
         last_backup_ms: details.map(|it| it.last_backup_s.saturating_mul(1000)),
         ..NodeView::default()

@@ -37,8 +37,7 @@ fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
     let awaited = &facts.cluster.as_ref()?.awaited;
     let names: Vec<String> = awaited.iter().map(|node| format!("{node:08x}")).collect();
     let names = names.join(", ");
-    let title =
-        format!("The cluster has removed this node, and it cannot rejoin without {names}");
+    let title = format!("The cluster has removed this node, and it cannot rejoin without {names}");
     let problem = Problem::new(Severity::Critical, "forgotten", title)
         .effect("Until it has rejoined, clients see other counts here than on the other nodes.")
         .advice(format!("Start {names}. For each that is gone for good, run this on another node:"))
@@ -60,9 +59,9 @@ fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
     // A peer announces that it is loading sooner than its health report says so.
     let serving = peers.iter().filter(|peer| !is_away(peer) && peer.service != Service::Loading);
     let reported = serving.filter_map(|peer| {
-        let vitals = facts.vitals.get(&peer.node)?;
-        let remedy = vitals.details.as_ref().and_then(|details| details.remedy.as_ref());
-        let reported = Reported { peer, worst: vitals.problem.as_ref()?, remedy };
+        let report = facts.reports.get(&peer.node)?;
+        let remedy = report.details.as_ref().and_then(|details| details.remedy.as_ref());
+        let reported = Reported { peer, worst: report.problem.as_ref()?, remedy };
         remedy.is_none_or(|remedy| remedy.kind != "loading").then_some(reported)
     });
     let reported: Vec<Reported<'_>> = reported.collect();
@@ -309,13 +308,13 @@ pub(super) mod tests {
             let title = "Memory is full".to_owned();
             Some(Worst { is_critical, title, since_ms: 50_000 })
         };
-        facts.vitals.insert(1, Vitals::default());
+        facts.reports.insert(1, Vitals::default());
         assert!(found(&facts).is_empty());
-        facts.vitals.insert(2, Vitals { problem: problem(false), ..Vitals::default() });
+        facts.reports.insert(2, Vitals { problem: problem(false), ..Vitals::default() });
         let problems = found(&facts);
         assert_eq!(problems[0].title, "10.0.0.2:8001 (00000002): Memory is full");
         assert_eq!((problems[0].severity, problems[0].since_ms), (Severity::Warning, 50_000));
-        facts.vitals.insert(3, Vitals { problem: problem(true), ..Vitals::default() });
+        facts.reports.insert(3, Vitals { problem: problem(true), ..Vitals::default() });
         let problems = found(&facts);
         assert_eq!(problems[0].title, "2 of 3 other nodes have problems");
         assert_eq!((problems.len(), problems[0].severity), (1, Severity::Critical));

@@ -247,8 +247,8 @@ impl Work {
             for requested_change in inbox.changes {
                 self.change(requested_change);
             }
-            let is_due = Instant::now() >= next_tick;
-            if is_due {
+            let must_tick = Instant::now() >= next_tick;
+            if must_tick {
                 self.router.tick(now(&self.consensus));
             }
             self.router.flush(now(&self.consensus));
@@ -257,7 +257,7 @@ impl Work {
             self.answer_changes();
             self.update_stats();
             let latest = Instant::now() + self.pause();
-            next_tick = if is_due { latest } else { latest.min(next_tick) };
+            next_tick = if must_tick { latest } else { latest.min(next_tick) };
         }
     }
 

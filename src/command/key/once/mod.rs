@@ -61,15 +61,15 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut reply = Vec::new();
     run(call, entry, &mut reply)?;
     let record = Record { protocol, request: hash, reply: &reply };
-    let ends_ms = now_ms.saturating_add(u64::from(config.once.retention_s) * 1000);
-    token.store(call.keys, &record.to_bytes(), ends_ms)?;
+    let expires_at_ms = now_ms.saturating_add(u64::from(config.once.retention_s) * 1000);
+    token.store(call.keys, &record.to_bytes(), expires_at_ms)?;
     if call.node.keyspace.has_peers()
         && let Some(amount) = counted::amount_of(entry.command.name, request, &reply)
     {
         let (key, user) = (KeyRef::new(call.session.db, &request[1]), token.user);
-        call.keys.note_count(&args[1], user.unwrap_or_default(), key, amount, ends_ms);
+        call.keys.note_count(&args[1], user.unwrap_or_default(), key, amount, expires_at_ms);
     }
-    call.node.tokens.note(&account.name, now_ms, ends_ms);
+    call.node.tokens.note(&account.name, now_ms, expires_at_ms);
     call.reply.written(&reply);
     Ok(())
 }

@@ -11,19 +11,19 @@ pub fn transcode(reply: &[u8], from: Protocol, to: Protocol) -> Cow<'_, [u8]> {
     }
     let mut out = Vec::with_capacity(reply.len());
     let mut rest = reply;
-    while let Some((line, behind)) = split_line(rest) {
+    while let Some((line, after)) = split_line(rest) {
         let (kind, text) = line.split_first().map_or((0, line), |(kind, text)| (*kind, text));
         let number = std::str::from_utf8(text).ok().and_then(|text| text.parse::<i64>().ok());
         let body_bytes = match (kind, number.map(usize::try_from)) {
-            (b'$' | b'=' | b'!', Some(Ok(len))) => (len + 2).min(behind.len()),
+            (b'$' | b'=' | b'!', Some(Ok(len))) => (len + 2).min(after.len()),
             _ => 0,
         };
-        let (body, behind) = behind.split_at(body_bytes);
+        let (body, after) = after.split_at(body_bytes);
         match to {
             Protocol::Resp3 => to_newer(kind, line, body, &mut out),
             Protocol::Resp2 => to_older(kind, text, number, line, body, &mut out),
         }
-        rest = behind;
+        rest = after;
     }
     out.extend_from_slice(rest);
     Cow::Owned(out)

@@ -57,17 +57,19 @@ impl<'a> UserToken<'a> {
         &self,
         keys: &mut Keys<'_>,
         record: &[u8],
-        ends_ms: u64,
+        expires_at_ms: u64,
     ) -> Result<(), CommandError> {
         let shared = once_tokens::shared(self.token);
         if let Some(user) = self.user {
-            let ends = MemberDeadline::Set(Some(ends_ms));
-            keys.edit_hash(self.of_users(), Missing::Create, |all| all.set(user, record, ends))?;
+            let deadline = MemberDeadline::Set(Some(expires_at_ms));
+            keys.edit_hash(self.of_users(), Missing::Create, |all| {
+                all.set(user, record, deadline)
+            })?;
             if keys.exists(shared)? {
                 return Ok(());
             }
         }
-        keys.set_text(shared, record, Deadline::At(ends_ms));
+        keys.set_text(shared, record, Deadline::At(expires_at_ms));
         Ok(())
     }
 

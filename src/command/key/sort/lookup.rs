@@ -29,13 +29,13 @@ pub fn lookup(
     if keys.are_exclusive() {
         keys.purge_expired(key);
     }
-    let text = match field {
-        None => keys.text(key).map(|text| text.map(|text| text.to_vec())),
-        Some(field) => keys.hash(key).map(|hash| hash?.get(field).map(|text| text.to_vec())),
+    let string = match field {
+        None => keys.text(key).map(|string| string.map(|string| string.to_vec())),
+        Some(field) => keys.hash(key).map(|hash| hash?.get(field).map(|string| string.to_vec())),
     };
-    match text {
+    match string {
         // The pattern refers to a key of another type, which counts as missing.
         Err(AccessError::WrongType) => Ok(None),
-        text => text,
+        string => string,
     }
 }

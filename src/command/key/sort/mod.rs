@@ -114,8 +114,8 @@ fn run(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandErro
         return Ok(());
     };
     let destination = KeyRef::new(call.session.db, destination);
-    let texts = rows.iter().map(|text| text.as_deref().unwrap_or_default());
-    let was_there = call.keys.replace_list(destination, texts);
+    let strings = rows.iter().map(|text| text.as_deref().unwrap_or_default());
+    let was_there = call.keys.replace_list(destination, strings);
     match rows.is_empty() {
         true => call.keys.notify_deleted(was_there, destination),
         false => call.keys.notify(EventClasses::LIST, "sortstore", destination),
@@ -188,8 +188,8 @@ fn elements(
         None => Vec::new(),
         Some(Kind::List) => {
             let list = call.keys.list(key)?;
-            let texts = list.iter().flat_map(|list| list.range(places(list.len())));
-            texts.map(<[u8]>::to_vec).collect()
+            let strings = list.iter().flat_map(|list| list.range(places(list.len())));
+            strings.map(<[u8]>::to_vec).collect()
         }
         Some(Kind::Set) => {
             let set = call.keys.set(key)?;

@@ -87,11 +87,11 @@ fn latest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let events = call.args.from(2);
-    let forgotten = if events.is_empty() {
+    let removed = if events.is_empty() {
         call.node.latency.reset_all()
     } else {
         events.iter().filter(|event| call.node.latency.reset(event)).count()
     };
-    call.reply.integer(forgotten as i64);
+    call.reply.integer(removed as i64);
     Ok(())
 }

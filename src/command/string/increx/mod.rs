@@ -42,7 +42,7 @@ fn run<A: Counted>(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(),
 
 fn current<A: Counted>(call: &Call<'_, '_>) -> Result<A, CommandError> {
     match call.keys.text(call.key(1))? {
-        Some(text) => amount::parse_stored(&text),
+        Some(string) => amount::parse_stored(&string),
         None => Ok(A::from_integer(0)),
     }
 }
