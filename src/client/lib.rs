@@ -1,11 +1,11 @@
 //! A small blocking client for the subcommands, the tests and the benchmarks.
 //!
-//! Requests are encoded and replies decoded with the crate `redis-protocol`. The module `reply`
-//! limits what a server can make that decoder do.
+//! Requests are encoded by the crate `redis-protocol`. Replies are assembled from the tokens of
+//! [`headcount_resp::ReplyToken`].
 
 mod reply;
 
-pub use reply::{Limits, Reply, read_reply};
+pub use reply::{Reply, read_reply};
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -26,8 +26,7 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection to a server. It uses RESP2, or RESP3 after [`Client::hello3`].
 pub struct Client {
-    stream: BufReader<Stream>,
-    limits: Limits,
+    stream: BufReader<ClientSocket>,
     pushes: VecDeque<Reply>,
 }
 
@@ -39,7 +38,7 @@ impl Client {
     pub fn connect(address: impl ToSocketAddrs) -> io::Result<Client> {
         let stream = TcpStream::connect(address)?;
         stream.set_nodelay(true)?;
-        Client::over(Stream::Tcp(stream))
+        Client::over(ClientSocket::Tcp(stream))
     }
 
     /// Connects over TCP to the first address that accepts the connection. Each attempt may take up
@@ -53,7 +52,7 @@ impl Client {
             match TcpStream::connect_timeout(&address, timeout) {
                 Ok(stream) => {
                     stream.set_nodelay(true)?;
-                    return Client::over(Stream::Tcp(stream));
+                    return Client::over(ClientSocket::Tcp(stream));
                 }
                 Err(error) => failure = error,
             }
@@ -66,7 +65,7 @@ impl Client {
     /// # Errors
     /// Returns the error of connecting.
     pub fn connect_unix(path: impl AsRef<Path>) -> io::Result<Client> {
-        Client::over(Stream::Unix(UnixStream::connect(path)?))
+        Client::over(ClientSocket::Unix(UnixStream::connect(path)?))
     }
 
     /// Continues with TLS on a connection on which nothing was sent. `name` has to be one of those
@@ -75,7 +74,7 @@ impl Client {
     /// # Errors
     /// The handshake fails, or the connection is a Unix socket.
     pub fn start_tls(self, name: &str, config: Arc<ClientConfig>) -> io::Result<Client> {
-        let Stream::Tcp(mut stream) = self.stream.into_inner() else {
+        let ClientSocket::Tcp(mut stream) = self.stream.into_inner() else {
             return Err(io::ErrorKind::Unsupported.into());
         };
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
@@ -83,13 +82,13 @@ impl Client {
         while session.is_handshaking() {
             session.complete_io(&mut stream)?;
         }
-        Client::over(Stream::Tls(Box::new(StreamOwned::new(session, stream))))
+        Client::over(ClientSocket::Tls(Box::new(StreamOwned::new(session, stream))))
     }
 
-    fn over(stream: Stream) -> io::Result<Client> {
+    fn over(stream: ClientSocket) -> io::Result<Client> {
         stream.set_timeout(Some(DEFAULT_TIMEOUT))?;
         let stream = BufReader::new(stream);
-        Ok(Client { stream, limits: Limits::default(), pushes: VecDeque::new() })
+        Ok(Client { stream, pushes: VecDeque::new() })
     }
 
     /// Sets how long a read or write may block. `None` removes the limit.
@@ -144,7 +143,7 @@ impl Client {
     /// Fails in the same cases as [`Client::call`]. The error is `UnexpectedEof` if the server
     /// closed the connection.
     pub fn receive(&mut self) -> io::Result<Reply> {
-        read_reply(&mut self.stream, self.limits)
+        read_reply(&mut self.stream)
     }
 
     /// The bytes that the server sends, for what is not RESP. No reply may be outstanding.
@@ -174,18 +173,18 @@ fn encode_command<A: AsRef<[u8]>>(request: &mut BytesMut, command: &[A]) -> io::
     Ok(())
 }
 
-enum Stream {
+enum ClientSocket {
     Tcp(TcpStream),
     Unix(UnixStream),
     Tls(Box<StreamOwned<ClientConnection, TcpStream>>),
 }
 
-impl Stream {
+impl ClientSocket {
     fn set_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
         let tcp = match self {
-            Stream::Tcp(stream) => stream,
-            Stream::Tls(stream) => &stream.sock,
-            Stream::Unix(stream) => {
+            ClientSocket::Tcp(stream) => stream,
+            ClientSocket::Tls(stream) => &stream.sock,
+            ClientSocket::Unix(stream) => {
                 stream.set_read_timeout(timeout)?;
                 return stream.set_write_timeout(timeout);
             }
@@ -195,30 +194,30 @@ impl Stream {
     }
 }
 
-impl Read for Stream {
+impl Read for ClientSocket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
-            Stream::Tcp(stream) => stream.read(buffer),
-            Stream::Unix(stream) => stream.read(buffer),
-            Stream::Tls(stream) => stream.read(buffer),
+            ClientSocket::Tcp(stream) => stream.read(buffer),
+            ClientSocket::Unix(stream) => stream.read(buffer),
+            ClientSocket::Tls(stream) => stream.read(buffer),
         }
     }
 }
 
-impl Write for Stream {
+impl Write for ClientSocket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Stream::Tcp(stream) => stream.write(bytes),
-            Stream::Unix(stream) => stream.write(bytes),
-            Stream::Tls(stream) => stream.write(bytes),
+            ClientSocket::Tcp(stream) => stream.write(bytes),
+            ClientSocket::Unix(stream) => stream.write(bytes),
+            ClientSocket::Tls(stream) => stream.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Stream::Tcp(stream) => stream.flush(),
-            Stream::Unix(stream) => stream.flush(),
-            Stream::Tls(stream) => stream.flush(),
+            ClientSocket::Tcp(stream) => stream.flush(),
+            ClientSocket::Unix(stream) => stream.flush(),
+            ClientSocket::Tls(stream) => stream.flush(),
         }
     }
 }

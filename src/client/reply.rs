@@ -1,19 +1,17 @@
-//! Reads one reply from a byte stream within limits.
+//! Reads one reply from a byte stream, within limits that protect against a hostile server.
 //!
-//! `redis-protocol` decodes only single values here, and this module assembles arrays, maps and
-//! sets on a stack of its own. The crate's decoder recurses at every level, so that a few kB of
-//! `*1\r\n` overflow the thread's stack. It also decodes an incomplete reply again from the
-//! beginning, loses the order of maps and sets, and refuses a set of maps, which is the reply of
-//! COMMAND INFO in RESP3.
+//! Aggregates are assembled on a stack of their own, so nesting does not use the thread's stack.
 
-use std::io::{self, BufRead, ErrorKind, Read};
+use headcount_resp::{MissingPart, ReplyToken};
+use std::io::ErrorKind::{self, UnexpectedEof};
+use std::io::{self, BufRead, Read, Take};
 
-use redis_protocol::error::RedisProtocolError;
-use redis_protocol::resp2::{decode as resp2, types::RangeFrame as Frame2};
-use redis_protocol::resp3::{decode::complete as resp3, types::RangeFrame as Frame3};
-
-/// Length of the shortest item, the null of RESP3.
-const SHORTEST_ITEM_BYTES: usize = "_\r\n".len();
+/// Maximum nesting depth of a reply. The deepest one, that of COMMAND DOCS, has 8 levels.
+const DEPTH_MAX: usize = 32;
+/// Maximum length of an encoded reply. The longest string has 512 MiB.
+const BYTES_MAX: u64 = 513 << 20;
+/// Length of the shortest value, the null of RESP3.
+const SHORTEST_VALUE_BYTES: u64 = "_\r\n".len() as u64;
 
 /// A reply or push message. Order and duplicates are preserved.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,205 +38,116 @@ pub enum Reply {
     Verbatim(Vec<u8>),
 }
 
-/// Limits on a single reply.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// Maximum nesting depth of arrays, maps and sets.
-    pub depth: usize,
-    /// Maximum length of an encoded reply in bytes.
-    pub bytes: usize,
-}
-
-impl Default for Limits {
-    /// Returns limits that no valid reply exceeds: COMMAND DOCS nests 8 levels deep, and the
-    /// longest string has 512 MiB.
-    fn default() -> Limits {
-        Limits { depth: 32, bytes: 513 << 20 }
-    }
-}
-
 /// Reads one reply.
 ///
 /// # Errors
-/// Returns `InvalidData` if the reply is not valid RESP or exceeds the limits, after which the
-/// connection cannot be used. Returns `UnexpectedEof` if the stream ends within the reply, and any
-/// error of the stream.
-pub fn read_reply(input: &mut impl BufRead, limits: Limits) -> io::Result<Reply> {
-    let mut wire = Wire { input, bytes_left: limits.bytes };
-    let mut open: Vec<Aggregate> = Vec::new();
+/// Returns `InvalidData` if the reply is not valid RESP, is too long or nests too deeply, after
+/// which the connection cannot be used. Returns `UnexpectedEof` if the stream ends within the
+/// reply, and any error of the stream.
+pub fn read_reply(input: &mut impl BufRead) -> io::Result<Reply> {
+    read_within(input, BYTES_MAX)
+}
+
+/// Reads one reply whose encoding has at most `bytes_max` bytes.
+fn read_within(input: &mut impl BufRead, bytes_max: u64) -> io::Result<Reply> {
+    let (mut input, mut encoded) = (input.take(bytes_max), Vec::new());
+    let mut open: Vec<OpenAggregate> = Vec::new();
     loop {
-        let mut done = match wire.item()? {
-            Item::Whole(reply) => Some(reply),
-            Item::Start(aggregate) if open.len() == limits.depth => {
-                return Err(invalid(format!(
-                    "a reply nests deeper than {} in {aggregate:?}",
-                    open.len()
-                )));
+        let token = read_token(&mut input, &mut encoded)?;
+        let mut done = match OpenAggregate::of(token) {
+            None => match scalar(token) {
+                None => return Err(invalid(format!("not a reply: {}", encoded.escape_ascii()))),
+                reply => reply,
+            },
+            Some(_) if open.len() == DEPTH_MAX => {
+                return Err(invalid(format!("a reply nests deeper than {DEPTH_MAX} levels")));
             }
-            Item::Start(aggregate) if aggregate.missing == 0 => aggregate.finish(),
-            Item::Start(aggregate) => {
+            Some(aggregate) if aggregate.len as u64 > input.limit() / SHORTEST_VALUE_BYTES => {
+                return Err(too_long());
+            }
+            Some(aggregate) => {
                 open.push(aggregate);
-                continue;
+                None
             }
         };
-        // A completed item may also complete the aggregate that contains it, and so on.
-        while let Some(reply) = done.take() {
-            let Some(outer) = open.last_mut() else { return Ok(reply) };
-            outer.items.push(reply);
-            outer.missing -= 1;
-            if outer.missing == 0 {
-                done = open.pop().and_then(Aggregate::finish);
+        // A complete value may complete the aggregate that contains it, and so on.
+        while let Some(innermost) = open.last_mut() {
+            innermost.elements.extend(done.take());
+            if innermost.elements.len() < innermost.len {
+                break;
             }
+            done = open.pop().and_then(|aggregate| (aggregate.finish)(aggregate.elements));
+        }
+        if let Some(reply) = done {
+            return Ok(reply);
         }
     }
 }
 
-enum Item {
-    Whole(Reply),
-    Start(Aggregate),
-}
-
-/// An array, map, set, push or attribute that still lacks `missing` items.
-#[derive(Debug)]
-struct Aggregate {
-    kind: u8,
-    missing: usize,
-    items: Vec<Reply>,
-}
-
-impl Aggregate {
-    /// Returns the completed reply, or `None` for attributes, which are skipped because they only
-    /// describe the next reply.
-    fn finish(self) -> Option<Reply> {
-        match self.kind {
-            b'%' => Some(Reply::Map(pairs(self.items))),
-            b'~' => Some(Reply::Set(self.items)),
-            b'>' => Some(Reply::Push(self.items)),
-            b'|' => None,
-            _ => Some(Reply::Array(self.items)),
+/// Reads the next token into `encoded`. Memory is allocated only for bytes that have arrived.
+fn read_token<'e>(
+    input: &mut Take<impl BufRead>,
+    encoded: &'e mut Vec<u8>,
+) -> io::Result<ReplyToken<'e>> {
+    encoded.clear();
+    while !encoded.ends_with(b"\r\n") {
+        if input.read_until(b'\n', encoded)? == 0 {
+            return Err(if input.limit() == 0 { too_long() } else { UnexpectedEof.into() });
         }
+    }
+    if let Err(MissingPart::Bytes(count)) = ReplyToken::split(encoded) {
+        if count as u64 > input.limit() {
+            return Err(too_long());
+        }
+        input.by_ref().take(count as u64).read_to_end(encoded)?;
+    }
+    ReplyToken::split(encoded).map(|(token, _)| token).map_err(|_| UnexpectedEof.into())
+}
+
+/// An aggregate whose elements are still being read.
+struct OpenAggregate {
+    /// Number of elements that the header announces.
+    len: usize,
+    elements: Vec<Reply>,
+    /// Builds the reply from all elements. Attributes are skipped, and yield `None`.
+    finish: fn(Vec<Reply>) -> Option<Reply>,
+}
+
+impl OpenAggregate {
+    /// Returns the aggregate that a header begins, or `None` for any other token.
+    fn of(header: ReplyToken<'_>) -> Option<OpenAggregate> {
+        let finish: fn(Vec<Reply>) -> Option<Reply> = match header {
+            ReplyToken::Array(_) => |elements| Some(Reply::Array(elements)),
+            ReplyToken::Set(_) => |elements| Some(Reply::Set(elements)),
+            ReplyToken::Push(_) => |elements| Some(Reply::Push(elements)),
+            ReplyToken::Map(_) => |elements| Some(Reply::Map(pairs(elements))),
+            ReplyToken::Attributes(_) => |_| None,
+            _ => return None,
+        };
+        Some(OpenAggregate { len: header.element_count(), elements: Vec::new(), finish })
     }
 }
 
-fn pairs(items: Vec<Reply>) -> Vec<(Reply, Reply)> {
-    let mut items = items.into_iter();
-    std::iter::from_fn(|| items.next().zip(items.next())).collect()
+fn pairs(elements: Vec<Reply>) -> Vec<(Reply, Reply)> {
+    let mut elements = elements.into_iter();
+    std::iter::from_fn(|| elements.next().zip(elements.next())).collect()
 }
 
-struct Wire<'a, R> {
-    input: &'a mut R,
-    bytes_left: usize,
-}
-
-impl<R: BufRead> Wire<'_, R> {
-    fn item(&mut self) -> io::Result<Item> {
-        let mut raw = Vec::new();
-        self.line(&mut raw)?;
-        match raw.first() {
-            Some(b'*' | b'%' | b'~' | b'>' | b'|') => self.start(&raw),
-            Some(b'$' | b'=' | b'!') => {
-                self.body(&mut raw)?;
-                value(&raw).map(Item::Whole)
-            }
-            _ => value(&raw).map(Item::Whole),
-        }
-    }
-
-    /// Appends the input up to and including the next CRLF.
-    fn line(&mut self, raw: &mut Vec<u8>) -> io::Result<()> {
-        while !raw.ends_with(b"\r\n") {
-            let limit = self.bytes_left as u64;
-            let read = self.input.by_ref().take(limit).read_until(b'\n', raw)?;
-            self.spend(read)?;
-        }
-        Ok(())
-    }
-
-    /// Appends the body whose length is stated by the header in `raw`. Memory is allocated only as
-    /// data arrives.
-    fn body(&mut self, raw: &mut Vec<u8>) -> io::Result<()> {
-        let length = announced(raw)?;
-        if length < 0 {
-            return Ok(());
-        }
-        let length = usize::try_from(length).ok().and_then(|length| length.checked_add(2));
-        let length = length.filter(|length| *length <= self.bytes_left).ok_or_else(too_long)?;
-        let read = self.input.by_ref().take(length as u64).read_to_end(raw)?;
-        if read < length {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
-        // The codec does not verify the line ending. Without this check, a wrong length would shift
-        // everything that follows.
-        if !raw.ends_with(b"\r\n") {
-            return Err(invalid("a body does not end where its header says"));
-        }
-        self.spend(read)
-    }
-
-    fn start(&self, header: &[u8]) -> io::Result<Item> {
-        let length = announced(header)?;
-        if length < 0 {
-            return Ok(Item::Whole(Reply::NullArray));
-        }
-        let kind = header.first().copied().unwrap_or_default();
-        let items = if matches!(kind, b'%' | b'|') { 2 } else { 1 };
-        let missing = usize::try_from(length).ok().and_then(|length| length.checked_mul(items));
-        let most = self.bytes_left / SHORTEST_ITEM_BYTES;
-        let missing = missing.filter(|missing| *missing <= most).ok_or_else(too_long)?;
-        Ok(Item::Start(Aggregate { kind, missing, items: Vec::new() }))
-    }
-
-    fn spend(&mut self, read: usize) -> io::Result<()> {
-        if read == 0 {
-            let full = self.bytes_left == 0;
-            return Err(if full { too_long() } else { ErrorKind::UnexpectedEof.into() });
-        }
-        self.bytes_left = self.bytes_left.saturating_sub(read);
-        Ok(())
-    }
-}
-
-/// Parses the number in a header such as `$12\r\n`.
-fn announced(header: &[u8]) -> io::Result<i64> {
-    let digits = header.get(1..).and_then(|rest| rest.strip_suffix(b"\r\n"));
-    let digits = digits.and_then(|digits| std::str::from_utf8(digits).ok());
-    digits
-        .and_then(|digits| digits.parse().ok())
-        .ok_or_else(|| invalid(format!("header {header:?}")))
-}
-
-/// Decodes a value that is not an aggregate.
-fn value(raw: &[u8]) -> io::Result<Reply> {
-    let reply = match raw.first() {
-        Some(b'+' | b'-' | b':' | b'$') => resp2_value(raw),
-        _ => resp3_value(raw),
-    };
-    reply.map_err(invalid)?.ok_or_else(|| invalid(format!("not a reply: {}", raw.escape_ascii())))
-}
-
-fn resp2_value(raw: &[u8]) -> Result<Option<Reply>, RedisProtocolError> {
-    let text = |(from, to): (usize, usize)| raw.get(from..to).map(<[u8]>::to_vec);
-    Ok(resp2::decode_range(raw)?.and_then(|(frame, _)| match frame {
-        Frame2::SimpleString(range) => text(range).map(Reply::Simple),
-        Frame2::Error(range) => text(range).map(error),
-        Frame2::Integer(number) => Some(Reply::Integer(number)),
-        Frame2::BulkString(range) => text(range).map(Reply::Bulk),
-        Frame2::Null => Some(Reply::Null),
-        Frame2::Array(_) => None,
-    }))
-}
-
-fn resp3_value(raw: &[u8]) -> Result<Option<Reply>, RedisProtocolError> {
-    let text = |(from, to): (usize, usize)| raw.get(from..to).map(<[u8]>::to_vec);
-    Ok(resp3::decode_range(raw)?.and_then(|(frame, _)| match frame {
-        Frame3::Null => Some(Reply::Null),
-        Frame3::Boolean { data, .. } => Some(Reply::Boolean(data)),
-        Frame3::Double { data, .. } => Some(Reply::Double(data)),
-        Frame3::BigNumber { data, .. } => text(data).map(Reply::BigNumber),
-        Frame3::VerbatimString { data, .. } => text(data).map(Reply::Verbatim),
-        Frame3::BlobError { data, .. } => text(data).map(error),
-        _ => None,
-    }))
+/// Decodes a token that is not a header. Returns `None` if the token is invalid.
+fn scalar(token: ReplyToken<'_>) -> Option<Reply> {
+    Some(match token {
+        ReplyToken::Simple(text) => Reply::Simple(text.to_vec()),
+        ReplyToken::Error(text) => error(text.to_vec()),
+        ReplyToken::Integer(number) => Reply::Integer(number),
+        ReplyToken::Bulk(bytes) => Reply::Bulk(bytes.to_vec()),
+        ReplyToken::Null | ReplyToken::NullBulk => Reply::Null,
+        ReplyToken::NullArray => Reply::NullArray,
+        ReplyToken::Boolean(value) => Reply::Boolean(value),
+        ReplyToken::Double(text) => Reply::Double(std::str::from_utf8(text).ok()?.parse().ok()?),
+        ReplyToken::BigNumber(digits) => Reply::BigNumber(digits.to_vec()),
+        ReplyToken::Verbatim { text, .. } => Reply::Verbatim(text.to_vec()),
+        _ => return None,
+    })
 }
 
 /// Escapes control characters, because errors are shown on terminals, which would interpret them.
@@ -267,7 +176,7 @@ mod tests {
     use super::*;
 
     fn read(bytes: &[u8]) -> io::Result<Reply> {
-        read_reply(&mut &bytes[..], Limits { depth: 8, bytes: 1_000 })
+        read_within(&mut &bytes[..], 1_000)
     }
 
     fn bulk(text: &str) -> Reply {
@@ -322,8 +231,8 @@ mod tests {
         let error = read(&b"*1\r\n".repeat(100_000)).expect_err("too deep");
         assert_eq!(error.kind(), ErrorKind::InvalidData);
         assert!(
-            read(format!("{}:1\r\n", "*1\r\n".repeat(8)).as_bytes()).is_ok(),
-            "8 levels are within"
+            read(format!("{}:1\r\n", "*1\r\n".repeat(DEPTH_MAX)).as_bytes()).is_ok(),
+            "the limit itself is allowed"
         );
     }
 

@@ -4,9 +4,9 @@
 use super::access::Credentials;
 use super::error::Failure;
 use axum::http::StatusCode;
-use headcount_client::{Limits, Reply, read_reply};
+use headcount_client::{Reply, read_reply};
 use headcount_node::InternalConnector;
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{Protocol, ReplyScanner, ReplyWriter};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -91,19 +91,12 @@ impl Link {
     }
 
     async fn receive(&mut self) -> io::Result<Reply> {
+        let mut scanner = ReplyScanner::default();
         loop {
-            let mut rest = &self.input[..];
-            match read_reply(&mut rest, Limits::default()) {
-                Ok(reply) => {
-                    let taken = self.input.len() - rest.len();
-                    self.input.drain(..taken);
-                    return Ok(reply);
-                }
-                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
-                Err(error) => return Err(error),
+            if let Some(len) = scanner.find_end(&self.input) {
+                return read_reply(&mut self.input.drain(..len).as_slice());
             }
-            // Replies are read again from their beginning, so larger reads keep that rare.
-            self.input.reserve(READ_BYTES.max(self.input.len()));
+            self.input.reserve(READ_BYTES);
             if self.stream.read_buf(&mut self.input).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

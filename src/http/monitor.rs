@@ -6,7 +6,7 @@
 
 use super::access::Credentials;
 use super::error::Failure;
-use headcount_client::{Limits, Reply, read_reply};
+use headcount_client::{Reply, read_reply};
 use headcount_command::{Args, Batch, Plan, Session};
 use headcount_node::clock::unix_ms;
 use headcount_node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder, client_flag};
@@ -66,7 +66,7 @@ impl Monitor {
         batch.plan(session, std::iter::once(args), &mut plan);
         batch.execute(plan.take(), session, args, &mut reply);
         batch.finish();
-        match read_reply(&mut &reply[..], Limits::default())? {
+        match read_reply(&mut &reply[..])? {
             Reply::Error(text) => Err(Failure::of_reply(&text)),
             reply => Ok(reply),
         }

@@ -1,13 +1,14 @@
-//! Server side of the Redis serialization protocol (RESP). Requests are parsed in place, and
-//! replies are written directly to the connection's output buffer.
+//! The Redis serialization protocol (RESP). Requests are parsed in place, replies are written
+//! directly to the connection's output buffer, and encoded replies are read as tokens.
 //!
-//! The module has no knowledge of sockets and commands, and depends only on `base`.
+//! The crate has no knowledge of sockets and commands.
 
 mod error;
 pub mod info_text;
 mod inline;
 mod limits;
 mod reply_scanner;
+mod reply_token;
 pub mod request;
 mod whole;
 mod words;
@@ -16,6 +17,7 @@ pub mod writer;
 pub use error::ProtocolError;
 pub use limits::Limits;
 pub use reply_scanner::{ReplyScanner, items};
+pub use reply_token::{MissingPart, ReplyToken};
 pub use request::{Request, RequestParser, Span};
 pub use words::Words;
 pub use writer::{Deferred, Protocol, ReplyWriter};

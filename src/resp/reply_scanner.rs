@@ -1,61 +1,51 @@
 //! Finds where replies end, so that they can be forwarded without being decoded.
 
-use headcount_base::number::parse_i64;
+use super::ReplyToken;
 
-/// Finds the end of a reply that arrives in pieces.
+/// Finds the end of each reply in a stream that arrives in pieces.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplyScanner {
-    /// Length of what was read so far.
-    at: usize,
-    /// Number of values that are still missing.
-    missing: u64,
+    /// Length of the complete tokens of the current reply.
+    scanned_len: usize,
+    /// Number of values that the current reply still lacks.
+    missing: usize,
 }
 
 impl Default for ReplyScanner {
     fn default() -> ReplyScanner {
-        ReplyScanner { at: 0, missing: 1 }
+        ReplyScanner { scanned_len: 0, missing: 1 }
     }
 }
 
 impl ReplyScanner {
-    /// Returns the length of the reply at the start of `bytes`; `None` if it is incomplete. The
-    /// next call then has to begin with the same bytes.
+    /// Returns the length of the reply at the start of `bytes`, and resets the scanner for the next
+    /// reply. Returns `None` if the reply is incomplete; the next call then has to begin with the
+    /// same bytes.
     pub fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
-        while self.missing > 0 {
-            let rest = bytes.get(self.at..)?;
-            let line = memchr::memchr(b'\n', rest)? + 1;
-            let number = rest.get(1..line.saturating_sub(2)).and_then(parse_i64);
-            let length = number.and_then(|number| u64::try_from(number).ok());
-            let (behind, inside) = match (rest.first(), length) {
-                // The text and its line end.
-                (Some(b'$' | b'=' | b'!'), Some(length)) => (length + 2, 0),
-                (Some(b'*' | b'~' | b'>'), Some(length)) => (0, length),
-                (Some(b'%'), Some(pairs)) => (0, pairs.saturating_mul(2)),
-                // Attributes precede the value that they describe.
-                (Some(b'|'), Some(pairs)) => (0, pairs.saturating_mul(2).saturating_add(1)),
-                _ => (0, 0),
-            };
-            let end = self.at.checked_add(line)?.checked_add(usize::try_from(behind).ok()?)?;
-            if end > bytes.len() {
+        let (mut rest, mut missing) = (bytes.get(self.scanned_len..)?, self.missing);
+        while missing > 0 {
+            let Ok((token, after)) = ReplyToken::split(rest) else {
+                *self = ReplyScanner { scanned_len: bytes.len() - rest.len(), missing };
                 return None;
-            }
-            self.at = end;
-            self.missing = (self.missing - 1).saturating_add(inside);
+            };
+            let is_value = !matches!(token, ReplyToken::Attributes(_));
+            missing = (missing - usize::from(is_value)).saturating_add(token.element_count());
+            rest = after;
         }
-        Some(self.at)
+        *self = ReplyScanner::default();
+        Some(bytes.len() - rest.len())
     }
 }
 
-/// The replies in an array, each as it was encoded; none if the reply is not an array.
+/// Returns the encoded elements of an array or set. Any other reply has none.
 pub fn items(reply: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let line = memchr::memchr(b'\n', reply).map_or(reply.len(), |end| end + 1);
-    let mut rest = match reply.first() {
-        Some(b'*' | b'~') => reply.get(line..).unwrap_or_default(),
+    let mut rest = match ReplyToken::split(reply) {
+        Ok((ReplyToken::Array(_) | ReplyToken::Set(_), elements)) => elements,
         _ => &[],
     };
     std::iter::from_fn(move || {
-        let (item, behind) = rest.split_at_checked(ReplyScanner::default().find_end(rest)?)?;
-        rest = behind;
+        let (item, after) = rest.split_at_checked(ReplyScanner::default().find_end(rest)?)?;
+        rest = after;
         Some(item)
     })
 }

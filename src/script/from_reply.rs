@@ -1,6 +1,7 @@
 //! Converts replies of commands to Lua values, by the rules of Redis.
 
-use mlua::{Lua, Result, Table, Value};
+use headcount_resp::ReplyToken;
+use mlua::{IntoLua, Lua, Result, Table, Value};
 
 /// Reads a sequence of encoded replies.
 pub struct Replies<'a> {
@@ -9,65 +10,44 @@ pub struct Replies<'a> {
 }
 
 impl<'a> Replies<'a> {
-    /// Creates a reader. `bytes` must contain complete replies of this server.
+    /// Creates a reader. `bytes` must contain complete replies of this server's commands, which
+    /// nest only a few levels deep.
     pub fn new(lua: &'a Lua, bytes: &'a [u8]) -> Replies<'a> {
         Replies { lua, rest: bytes }
     }
 
     /// Converts the next reply. Anything that cannot be converted becomes nil.
     pub fn next(&mut self) -> Result<Value> {
-        let line = self.line();
-        let Some((kind, text)) = line.split_first() else { return Ok(Value::Nil) };
-        match kind {
-            b':' => Ok(Value::Number(decimal(text) as f64)),
-            b'$' => self.bulk(text),
-            b'+' => self.field("ok", text),
-            b'-' => self.field("err", text),
-            b'*' => self.array(text),
-            b'%' => self.map(text),
-            b'~' => self.set(text),
-            b'#' => Ok(Value::Boolean(text == b"t")),
-            b',' => self.double(text),
-            b'(' => self.field("big_number", text),
-            b'=' => self.verbatim(text),
-            b'|' => self.behind_attribute(text),
-            // A null of RESP3 becomes nil, while the nulls of RESP2 become false. Push messages are
-            // not replies, and become nil too.
-            _ => Ok(Value::Nil),
-        }
-    }
-
-    fn line(&mut self) -> &'a [u8] {
-        let end = memchr::memmem::find(self.rest, b"\r\n").unwrap_or(self.rest.len());
-        let line = &self.rest[..end];
-        self.rest = self.rest.get(end + 2..).unwrap_or_default();
-        line
-    }
-
-    fn bytes(&mut self, len: usize) -> &'a [u8] {
-        let bytes = self.rest.get(..len).unwrap_or_default();
-        self.rest = self.rest.get(len + 2..).unwrap_or_default();
-        bytes
-    }
-
-    fn bulk(&mut self, len: &[u8]) -> Result<Value> {
-        match usize::try_from(decimal(len)) {
-            Ok(len) => {
-                let bytes = self.bytes(len);
-                self.lua.create_string(bytes).map(Value::String)
+        let Ok((token, rest)) = ReplyToken::split(self.rest) else { return Ok(Value::Nil) };
+        self.rest = rest;
+        match token {
+            ReplyToken::Integer(number) => Ok(Value::Number(number as f64)),
+            ReplyToken::Bulk(bytes) => self.lua.create_string(bytes).map(Value::String),
+            ReplyToken::Simple(text) => self.wrapped("ok", self.lua.create_string(text)?),
+            ReplyToken::Error(text) => self.wrapped("err", self.lua.create_string(text)?),
+            ReplyToken::NullBulk | ReplyToken::NullArray => Ok(Value::Boolean(false)),
+            ReplyToken::Array(len) => self.array(len),
+            ReplyToken::Map(pairs) => self.map(pairs),
+            ReplyToken::Set(len) => self.set(len),
+            ReplyToken::Boolean(value) => Ok(Value::Boolean(value)),
+            ReplyToken::Double(text) => {
+                let text = std::str::from_utf8(text).unwrap_or_default();
+                self.wrapped("double", text.parse().unwrap_or(f64::NAN))
             }
-            Err(_) => Ok(Value::Boolean(false)),
+            ReplyToken::BigNumber(digits) => {
+                self.wrapped("big_number", self.lua.create_string(digits)?)
+            }
+            ReplyToken::Verbatim { format, text } => self.verbatim(format, text),
+            // Scripts cannot see attributes.
+            ReplyToken::Attributes(_) => {
+                (0..token.element_count()).try_for_each(|_| self.next().map(drop))?;
+                self.next()
+            }
+            ReplyToken::Null | ReplyToken::Push(_) | ReplyToken::Invalid => Ok(Value::Nil),
         }
     }
 
-    fn field(&self, name: &str, text: &[u8]) -> Result<Value> {
-        let table = self.lua.create_table_with_capacity(0, 1)?;
-        table.raw_set(name, self.lua.create_string(text)?)?;
-        Ok(Value::Table(table))
-    }
-
-    fn array(&mut self, len: &[u8]) -> Result<Value> {
-        let Ok(len) = usize::try_from(decimal(len)) else { return Ok(Value::Boolean(false)) };
+    fn array(&mut self, len: usize) -> Result<Value> {
         let table = self.lua.create_table_with_capacity(len, 0)?;
         for at in 1..=len {
             table.raw_set(at, self.next()?)?;
@@ -75,49 +55,33 @@ impl<'a> Replies<'a> {
         Ok(Value::Table(table))
     }
 
-    fn map(&mut self, len: &[u8]) -> Result<Value> {
+    fn map(&mut self, pairs: usize) -> Result<Value> {
         let map = self.lua.create_table()?;
-        for _ in 0..decimal(len) {
+        for _ in 0..pairs {
             let (name, value) = (self.next()?, self.next()?);
             put(&map, name, value)?;
         }
         self.wrapped("map", map)
     }
 
-    fn set(&mut self, len: &[u8]) -> Result<Value> {
+    fn set(&mut self, len: usize) -> Result<Value> {
         let set = self.lua.create_table()?;
-        for _ in 0..decimal(len) {
+        for _ in 0..len {
             let member = self.next()?;
             put(&set, member, Value::Boolean(true))?;
         }
         self.wrapped("set", set)
     }
 
-    fn double(&self, text: &[u8]) -> Result<Value> {
-        let text = std::str::from_utf8(text).unwrap_or_default();
-        let double = self.lua.create_table_with_capacity(0, 1)?;
-        double.raw_set("double", text.parse::<f64>().unwrap_or(f64::NAN))?;
-        Ok(Value::Table(double))
-    }
-
-    fn verbatim(&mut self, len: &[u8]) -> Result<Value> {
-        let bytes = self.bytes(usize::try_from(decimal(len)).unwrap_or(0));
-        let (format, text) = bytes.split_at_checked(4).unwrap_or((b"txt:", bytes));
+    fn verbatim(&self, format: &[u8], text: &[u8]) -> Result<Value> {
         let verbatim = self.lua.create_table_with_capacity(0, 2)?;
         verbatim.raw_set("string", self.lua.create_string(text)?)?;
-        verbatim.raw_set("format", self.lua.create_string(&format[..3])?)?;
+        verbatim.raw_set("format", self.lua.create_string(format)?)?;
         self.wrapped("verbatim_string", verbatim)
     }
 
-    /// Skips an attribute, which scripts cannot see, and converts the reply that follows it.
-    fn behind_attribute(&mut self, len: &[u8]) -> Result<Value> {
-        for _ in 0..decimal(len).saturating_mul(2) {
-            self.next()?;
-        }
-        self.next()
-    }
-
-    fn wrapped(&self, name: &str, value: Table) -> Result<Value> {
+    /// Returns a table whose only field has this name and value.
+    fn wrapped(&self, name: &str, value: impl IntoLua) -> Result<Value> {
         let table = self.lua.create_table_with_capacity(0, 1)?;
         table.raw_set(name, value)?;
         Ok(Value::Table(table))
@@ -127,8 +91,4 @@ impl<'a> Replies<'a> {
 /// Sets a field of a table, except for the key nil, which Lua does not allow.
 fn put(table: &Table, key: Value, value: Value) -> Result<()> {
     if key.is_nil() { Ok(()) } else { table.raw_set(key, value) }
-}
-
-fn decimal(text: &[u8]) -> i64 {
-    std::str::from_utf8(text).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
 }

@@ -1,7 +1,7 @@
 //! `headcount status` on a server without peers. `tests/cluster/overview.rs` has clusters.
 
 use crate::support::{Running, Server, eventually, free_port, program, show};
-use headcount_client::{Limits, Reply, read_reply};
+use headcount_client::{Reply, read_reply};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};
@@ -87,7 +87,7 @@ fn status_of_earlier_release(peer_port: u16) -> (Option<i32>, String, String) {
     let port = listener.local_addr().expect("an address").port();
     let mock = std::thread::spawn(move || {
         let mut client = BufReader::new(listener.accept().expect("a client").0);
-        while let Ok(Reply::Array(words)) = read_reply(&mut client, Limits::default()) {
+        while let Ok(Reply::Array(words)) = read_reply(&mut client) {
             let text = match &words[..] {
                 [_] => "node_id:01\r\npeer0:node=02,health=alive,link=up\r\n".to_owned(),
                 [_, Reply::Bulk(word)] if word == b"NODES" => format!("02 127.0.0.1:{peer_port}@1"),

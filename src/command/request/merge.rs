@@ -1,8 +1,7 @@
 //! Derives the reply to a request from the replies of several groups.
 
 use crate::table::Needs;
-use headcount_base::number::parse_i64;
-use headcount_resp::{Protocol, ReplyWriter, items};
+use headcount_resp::{Protocol, ReplyToken, ReplyWriter, items};
 
 /// How the reply to a request follows from those to its pieces.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,8 +72,12 @@ pub fn error_text(reply: &[u8]) -> String {
     String::from_utf8_lossy(reply.get(1..).unwrap_or_default().trim_ascii_end()).into_owned()
 }
 
-fn integer(reply: &[u8]) -> Option<i64> {
-    parse_i64(reply.strip_prefix(b":")?.strip_suffix(b"\r\n")?)
+/// Decodes a reply that is an integer.
+pub fn integer(reply: &[u8]) -> Option<i64> {
+    match ReplyToken::split(reply) {
+        Ok((ReplyToken::Integer(number), _)) => Some(number),
+        _ => None,
+    }
 }
 
 /// The integers of a reply that is one, or an array of some.

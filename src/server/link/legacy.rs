@@ -158,7 +158,7 @@ impl Translated {
                     if index >= self.prefix_count {
                         channel.write_all(&input[start..start + length]).await?;
                     }
-                    (index, start, scanner) = (index + 1, start + length, ReplyScanner::default());
+                    (index, start) = (index + 1, start + length);
                     continue;
                 }
                 input.drain(..std::mem::take(&mut start));

@@ -237,7 +237,7 @@ impl Channel {
         let rest = inbox.bytes.get(inbox.start..).unwrap_or_default();
         if let Some(length) = inbox.scanner.find_end(rest) {
             out.extend_from_slice(&rest[..length]);
-            (inbox.start, inbox.scanner) = (inbox.start + length, ReplyScanner::default());
+            inbox.start += length;
             return Some(Received::Reply);
         }
         inbox.has_more = false;

@@ -145,7 +145,7 @@ impl Link for Local {
 
     fn receive(&mut self) -> io::Result<Reply> {
         let mut rest = self.replies.get(self.received..).unwrap_or_default();
-        let reply = read_reply(&mut rest, headcount_client::Limits::default())?;
+        let reply = read_reply(&mut rest)?;
         self.received = self.replies.len() - rest.len();
         Ok(reply)
     }

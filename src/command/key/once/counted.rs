@@ -3,9 +3,11 @@
 //! ([`Retries`](headcount_store::Retries)).
 
 use crate::Args;
+use crate::request::merge::integer;
 use headcount_base::Name;
 use headcount_base::double::parse_f64;
 use headcount_base::number::parse_i64;
+use headcount_resp::items;
 use headcount_store::Amount;
 
 /// Returns the increment that a command has made, if it is a command that increments.
@@ -18,10 +20,7 @@ pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> 
         "incrby" => Amount::Text(number(2)?),
         "decrby" => Amount::Text(number(2)?.checked_neg()?),
         // The reply is an array of the new value and what was added.
-        "increx" => {
-            let added = reply.split(|byte| *byte == b'\n').nth(2)?;
-            Amount::Text(parse_i64(added.strip_prefix(b":")?.strip_suffix(b"\r")?)?)
-        }
+        "increx" => Amount::Text(integer(items(reply).nth(1)?)?),
         "hincrby" => Amount::Field(word(2)?, number(3)?),
         "zincrby" => Amount::Score(word(3)?, parse_f64(request.get(2)?)?),
         "zadd" if has_incremented(request, reply) => {
