@@ -10,7 +10,7 @@ use super::error::Failure;
 use super::json;
 use super::link::unexpected;
 use super::listener::shown;
-use super::monitor::Monitor;
+use super::monitor::call;
 use super::routes::{App, HttpClient};
 use axum::Extension;
 use axum::extract::State;
@@ -19,7 +19,7 @@ use axum::response::{IntoResponse, Response};
 use headcount_base::Latencies;
 use headcount_client::Reply;
 use headcount_command::server::info::{InfoReport, InfoValue};
-use headcount_command::{After, Session};
+use headcount_command::{After, LocalClient};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -49,24 +49,14 @@ pub async fn scrape(
     Extension(peer): Extension<HttpClient>,
     Login(credentials): Login,
 ) -> Result<Response, Failure> {
-    let shared = app.clone();
-    let read =
-        move |monitor: &mut Monitor| read(&shared, monitor, shown(peer.address), credentials);
-    let text = app.monitoring.run(read).await?;
+    let (shared, user) = (app.clone(), credentials.clone());
+    let read = move |client: &mut LocalClient| read(&shared, client, user);
+    let text = app.monitoring.run(app.node.clone(), shown(peer.address), credentials, read).await?;
     Ok(([(header::CONTENT_TYPE, FORMAT)], text).into_response())
 }
 
 /// Returns the metrics, or the last ones if the same user has just read them.
-fn read(
-    app: &App,
-    monitor: &mut Monitor,
-    addr: String,
-    credentials: Credentials,
-) -> Result<String, Failure> {
-    let mut session = match &credentials {
-        None if app.node.config().http.metrics_without_login => Monitor::trusted(addr),
-        credentials => monitor.log_in(addr, credentials)?,
-    };
+fn read(app: &App, client: &mut LocalClient, credentials: Credentials) -> Result<String, Failure> {
     let known = app.last_scrape.0.lock().clone();
     let is_fresh = |(user, at, _): &(Credentials, Instant, String)| {
         *user == credentials && at.elapsed() < FRESH
@@ -74,19 +64,19 @@ fn read(
     if let Some((.., text)) = known.filter(is_fresh) {
         return Ok(text);
     }
-    let text = collect(app, monitor, &mut session)?;
+    let text = collect(app, client)?;
     *app.last_scrape.0.lock() = Some((credentials, Instant::now(), text.clone()));
     Ok(text)
 }
 
-fn collect(app: &App, monitor: &mut Monitor, session: &mut Session) -> Result<String, Failure> {
+fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
     // The command runs as the user, so that permissions apply and a running script is respected.
-    session.execution.takes_info_values = true;
-    let reply = monitor.call(session, &[b"INFO", b"everything"])?;
-    let After::TakeInfo(info) = std::mem::take(&mut session.after) else {
+    client.session.execution.takes_info_values = true;
+    let reply = call(client, &[b"INFO", b"everything"])?;
+    let After::TakeInfo(info) = std::mem::take(&mut client.session.after) else {
         return Err(unexpected(&reply));
     };
-    let histograms = monitor.call(session, &[b"LATENCY", b"HISTOGRAM"])?;
+    let histograms = call(client, &[b"LATENCY", b"HISTOGRAM"])?;
     let mut text = Exposition::default();
     let version = label(info.get("headcount_version"));
     text.family("headcount_build_info", MetricKind::Gauge, "Version of the server.");

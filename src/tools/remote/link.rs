@@ -2,6 +2,7 @@
 
 use super::RemoteError;
 use headcount_client::{Client, Reply};
+use headcount_command::LocalClient;
 use headcount_resp::{Protocol, ReplyWriter};
 use std::io;
 
@@ -27,6 +28,16 @@ impl Link for Client {
 
     fn receive(&mut self) -> io::Result<Reply> {
         Client::receive(self)
+    }
+}
+
+impl Link for LocalClient {
+    fn send(&mut self, commands: &[u8]) -> io::Result<()> {
+        self.execute_all(commands)
+    }
+
+    fn receive(&mut self) -> io::Result<Reply> {
+        self.next_reply()
     }
 }
 

@@ -6,17 +6,16 @@ mod connect;
 mod error;
 mod health;
 mod link;
-mod local;
 mod progress;
 mod scan;
 
 pub use all_keys::{AllKeys, has_all_keys};
 pub use connect::{connect, connect_for_info, ping};
 pub use error::RemoteError;
+pub use headcount_command::LocalClient as Local;
 pub use headcount_node::health::text::grouped;
 pub use health::overview;
 pub use link::{Link, ask, call};
-pub use local::Local;
 pub use progress::{Progress, bar};
 pub use scan::{KeyPage, Page, Pages, databases, libraries, scan, select, texts, unexpected};
 
