@@ -2,13 +2,14 @@
 
 use headcount_base::Replica;
 use headcount_config::{Config, LogOutput, Process, Supervised};
-use headcount_disk::{DirectoryLock, Files};
+use headcount_disk::Files;
 use headcount_node::clock::unix_ms;
 use headcount_node::{Disk, Node};
 use headcount_server::open_files;
 use headcount_store::allocator::Counting;
 use headcount_store::{ChangeHistory, Keyspace};
 use headcount_tools::cli::{self, Invocation};
+use headcount_tools::data_directory;
 use headcount_tools::import::{self, Importing, StartImport};
 use headcount_tools::remote::{self, RemoteError};
 use headcount_tools::{backup, compare, dump, export, follow, rebalance, restore, scale, status};
@@ -68,60 +69,12 @@ fn run() -> Result<(), Box<dyn Error>> {
         Invocation::Check(path) if path.is_file() => {
             Ok(write!(io::stdout(), "{}", backup::check(&path)?)?)
         }
-        Invocation::Check(path) => check(&path),
-        Invocation::Repair { from, into } => repair(&from, &into)
+        Invocation::Check(path) => data_directory::check(&path),
+        Invocation::Repair { from, into } => data_directory::repair(&from, &into)
             .map_err(|error| format!("Cannot repair {}: {error}", from.display()).into()),
         Invocation::Help(text) => Ok(write!(io::stdout(), "{text}")?),
         Invocation::Version => Ok(writeln!(io::stdout(), "{}", cli::version())?),
     }
-}
-
-/// Checks the log in a directory, and the log of linearizable keys, which is a subdirectory or
-/// `path` itself.
-fn check(path: &Path) -> Result<(), Box<dyn Error>> {
-    path.metadata().map_err(|error| format!("Cannot check {}: {error}", path.display()))?;
-    let inner = path.join(headcount_consensus::FOLDER);
-    let mut is_sound = true;
-    for folder in [path, &inner].into_iter().filter(|it| *it == path || it.is_dir()) {
-        let (text, starts) = headcount_disk::check_directory(folder)?;
-        is_sound &= starts;
-        if folder == inner {
-            writeln!(io::stdout(), "{}:", inner.display())?;
-        }
-        write!(io::stdout(), "{text}")?;
-        if folder == inner || headcount_consensus::is_voters(folder) {
-            let checked = headcount_consensus::check_log(folder);
-            is_sound &= checked.is_ok();
-            writeln!(io::stdout(), "{}", checked.unwrap_or_else(|error| error))?;
-        }
-    }
-    if is_sound {
-        Ok(())
-    } else {
-        let advice = "`headcount repair DIRECTORY NEW-DIRECTORY` copies what is intact";
-        Err(format!("The data is damaged. {advice}").into())
-    }
-}
-
-/// Copies the undamaged part of the logs in `from` to `into`. The directory is locked meanwhile,
-/// because a voter must not be copied while it votes.
-fn repair(from: &Path, into: &Path) -> Result<(), Box<dyn Error>> {
-    from.read_dir()?;
-    let inner = from.join(headcount_consensus::FOLDER);
-    let is_voters = headcount_consensus::is_voters(from);
-    let home = if is_voters { from.parent().unwrap_or(from) } else { from };
-    let _lock =
-        if is_voters || inner.is_dir() { DirectoryLock::take_if_unused(home)? } else { None };
-    if is_voters {
-        return Ok(writeln!(io::stdout(), "{}", headcount_consensus::repair_log(from, into)?)?);
-    }
-    write!(io::stdout(), "{}", headcount_disk::repair_directory(from, into)?)?;
-    if inner.is_dir() {
-        let text =
-            headcount_consensus::repair_log(&inner, &into.join(headcount_consensus::FOLDER))?;
-        writeln!(io::stdout(), "{text}")?;
-    }
-    Ok(())
 }
 
 fn serve(mut config: Config, file: Option<PathBuf>) -> Result<(), Box<dyn Error>> {

@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod cli;
 pub mod compare;
+pub mod data_directory;
 pub mod dump;
 pub mod export;
 pub mod follow;

@@ -44,7 +44,7 @@ const INSIDES: &[Inside] = &[
     Inside {
         folder: "tools",
         layers: &[
-            &["cli"],
+            &["cli", "data_directory"],
             &["remote"],
             &["backup", "transfer"],
             &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
