@@ -2,6 +2,7 @@
 //! generated from, and of the rules on layers and prose.
 
 mod command_docs;
+mod command_line;
 mod command_table;
 mod configuration;
 mod docs;

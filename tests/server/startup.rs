@@ -264,7 +264,10 @@ fn subcommands_and_their_help_are_parsed() {
     let Invocation::Help(usage) = parse(&["ping", "--help"]).expect("help") else {
         panic!("no help");
     };
-    assert!(usage.starts_with("Usage: headcount ping [SERVER]\n\nCheck that "), "{usage}");
+    assert!(
+        usage.starts_with("Check that ") && usage.contains("\nUsage: headcount ping "),
+        "{usage}"
+    );
     for flag in ["--version", "-v"] {
         assert_eq!(parse(&[flag, "x"]).expect(flag), Invocation::Version);
     }

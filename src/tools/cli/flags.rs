@@ -82,7 +82,7 @@ fn written_name(name: &[u8]) -> String {
 }
 
 /// Splits `name=value` at the first `=`.
-pub fn split_value(argument: &[u8]) -> (&[u8], Option<&[u8]>) {
+fn split_value(argument: &[u8]) -> (&[u8], Option<&[u8]>) {
     let mut parts = argument.splitn(2, |byte| *byte == b'=');
     (parts.next().unwrap_or_default(), parts.next())
 }

@@ -1,11 +1,14 @@
 //! The options `--db-map`, `--pattern` and `--prefix`, which `import`, `follow` and `compare`
 //! share.
 
+use super::values;
+use clap::Args;
 use headcount_base::glob;
-use headcount_base::number::parse_u64;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fmt;
+use std::os::unix::ffi::OsStringExt;
 
 /// Which keys of a source are copied, and where they go.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,25 +22,6 @@ pub struct KeyMap {
 }
 
 impl KeyMap {
-    /// Parses an option and its value. Returns `false` if it is another option.
-    ///
-    /// # Errors
-    /// Returns an error message if the value is invalid.
-    pub(super) fn take(&mut self, option: &[u8], value: &[u8]) -> Result<bool, String> {
-        match option {
-            b"--db-map" => {
-                let (from, to) = pair(value).ok_or("--db-map takes two numbers, as in 0:3")?;
-                if self.databases.insert(from, to).is_some_and(|earlier| earlier != to) {
-                    return Err(format!("--db-map names database {from} twice"));
-                }
-            }
-            b"--pattern" => self.pattern = Some(value.to_vec()),
-            b"--prefix" => self.prefix = value.to_vec(),
-            _ => return Ok(false),
-        }
-        Ok(true)
-    }
-
     /// Returns the target's database for one of the source.
     pub fn database(&self, source: u64) -> u64 {
         self.databases.get(&source).copied().unwrap_or(source)
@@ -90,11 +74,40 @@ impl fmt::Display for KeyMap {
     }
 }
 
-/// Parses two numbers with a colon between them.
-fn pair(value: &[u8]) -> Option<(u64, u64)> {
-    let colon = value.iter().position(|byte| *byte == b':')?;
-    let (from, to) = value.split_at(colon);
-    Some((parse_u64(from)?, parse_u64(to.get(1..)?)?))
+#[derive(Args)]
+#[command(next_help_heading = "Selection of keys")]
+pub(super) struct KeyMapArgs {
+    /// Take only the keys that match, as in SCAN
+    #[arg(long)]
+    pattern: Vec<OsString>,
+    /// In Headcount, the names of the keys begin with this prefix
+    #[arg(long)]
+    prefix: Option<OsString>,
+    /// Database FROM of Redis is database TO of Headcount. May be repeated
+    #[arg(long, value_name = "FROM:TO", value_parser = values::database_pair)]
+    db_map: Vec<(u64, u64)>,
+}
+
+impl KeyMapArgs {
+    /// Returns the map, or a message if options contradict each other.
+    pub fn check(mut self) -> Result<KeyMap, String> {
+        if self.pattern.iter().any(|pattern| pattern.is_empty()) {
+            return Err("--pattern needs a value".to_owned());
+        }
+        // Of other options the last value wins, but two patterns would be meant as their union.
+        let pattern = self.pattern.pop();
+        if self.pattern.iter().any(|earlier| Some(earlier) != pattern.as_ref()) {
+            return Err("--pattern is repeated with another value".to_owned());
+        }
+        let mut databases = BTreeMap::new();
+        for (from, to) in self.db_map {
+            if databases.insert(from, to).is_some_and(|earlier| earlier != to) {
+                return Err(format!("--db-map names database {from} twice"));
+            }
+        }
+        let prefix = self.prefix.unwrap_or_default().into_vec();
+        Ok(KeyMap { databases, pattern: pattern.map(OsString::into_vec), prefix })
+    }
 }
 
 #[cfg(test)]
@@ -103,11 +116,8 @@ mod tests {
 
     #[test]
     fn names_and_databases_are_found_in_both_directions() {
-        let mut map = KeyMap::default();
-        for (option, value) in [("--db-map", "0:3"), ("--pattern", "page:*"), ("--prefix", "old:")]
-        {
-            assert_eq!(map.take(option.as_bytes(), value.as_bytes()), Ok(true));
-        }
+        let (pattern, prefix) = (Some(b"page:*".to_vec()), b"old:".to_vec());
+        let map = KeyMap { databases: BTreeMap::from([(0, 3)]), pattern, prefix };
         assert_eq!(map.to_string(), " --db-map 0:3 --pattern page:* --prefix old:");
         assert_eq!((map.database(0), map.database(1)), (3, 1));
         let sources = [0, 1, 3].map(|target| map.source_database(target));

@@ -1,10 +1,31 @@
-//! Options of subcommands that select a server and a user.
+//! The options that select a server and a user. They have the names that redis-cli uses.
 
-use super::target::{Target, TargetOptions};
+use super::values;
+use clap::builder::NonEmptyStringValueParser as NonEmpty;
+use clap::{Args, ValueHint};
+use headcount_config::Config;
 use headcount_net::ClientTls;
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::OsString;
+use std::fmt;
+use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
+
+/// Address of a server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    Tcp { host: String, port: u16 },
+    Unix(PathBuf),
+}
+
+impl fmt::Display for Target {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Target::Tcp { host, port } if host.contains(':') => write!(out, "[{host}]:{port}"),
+            Target::Tcp { host, port } => write!(out, "{host}:{port}"),
+            Target::Unix(path) => write!(out, "{}", path.display()),
+        }
+    }
+}
 
 /// A server and the credentials for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,80 +33,84 @@ pub struct Login {
     pub target: Target,
     pub user: Option<Vec<u8>>,
     pub password: Option<Vec<u8>>,
-    /// How to connect by TLS; `None` for no TLS.
+    /// The TLS settings, or `None` for a connection without TLS.
     pub tls: Option<ClientTls>,
 }
 
-/// The options `[--host HOST] [--port PORT | --socket PATH] [--user NAME] [--pass PASSWORD]` parsed
-/// so far, and those of redis-cli for TLS.
-#[derive(Debug, Default)]
-pub struct LoginOptions {
-    target: TargetOptions,
-    user: Option<Vec<u8>>,
-    password: Option<Vec<u8>>,
-    uses_tls: bool,
-    tls: ClientTls,
+#[derive(Args)]
+#[command(next_help_heading = "Connection to Headcount")]
+pub(super) struct LoginArgs {
+    /// The host. The default is 127.0.0.1
+    #[arg(short, long, value_parser = NonEmpty::new(), value_hint = ValueHint::Hostname)]
+    host: Option<String>,
+    /// The client port. The default is 6379
+    #[arg(short, long, value_parser = values::port)]
+    port: Option<u16>,
+    /// A Unix socket, instead of host and port
+    #[arg(short, long, value_name = "PATH", conflicts_with_all = ["host", "port", "tls"])]
+    socket: Option<PathBuf>,
+    /// The user to log in as
+    #[arg(long, value_name = "NAME")]
+    user: Option<OsString>,
+    /// The password. The variable REDISCLI_AUTH keeps it out of process lists
+    #[arg(short = 'a', long, value_name = "PASSWORD")]
+    pass: Option<OsString>,
+    /// Connect by TLS
+    #[arg(long)]
+    tls: bool,
+    /// The authority of the server's certificate, if the system lacks it
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
+    /// A directory of such authorities
+    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
+    cacertdir: Option<PathBuf>,
+    /// A client certificate, if the server asks for one
+    #[arg(long, value_name = "FILE")]
+    cert: Option<PathBuf>,
+    /// The private key of that certificate
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// The name in the server's certificate, if it is not the host
+    #[arg(long, value_name = "NAME", value_parser = NonEmpty::new())]
+    sni: Option<String>,
+    /// Do not verify the server's certificate
+    #[arg(long, conflicts_with_all = ["cacert", "cacertdir"])]
+    insecure: bool,
 }
 
-impl LoginOptions {
-    /// Parses an option that has no value. Returns `false` if the option is not one of these.
-    pub fn take_switch(&mut self, option: &[u8]) -> bool {
-        match option {
-            b"--tls" => self.uses_tls = true,
-            b"--insecure" => self.tls.is_insecure = true,
-            _ => return false,
-        }
-        true
+impl LoginArgs {
+    /// Returns whether `--host` or `--socket` is present.
+    pub fn names_host(&self) -> bool {
+        self.host.is_some() || self.socket.is_some()
     }
 
-    /// Parses an option with its value. Returns `false` if the option is not one of these.
-    ///
-    /// # Errors
-    /// Returns an error message if the value is invalid.
-    pub fn take(&mut self, option: &[u8], value: &[u8]) -> Result<bool, String> {
-        match option {
-            _ if take_tls(&mut self.tls, option, b"--", value) => {}
-            b"--user" => self.user = Some(value.to_vec()),
-            b"--pass" => self.password = Some(value.to_vec()),
-            _ => return self.target.take(option, value),
+    /// Returns the login, or a message if an option lacks another one that it needs.
+    pub fn check(self) -> Result<Login, String> {
+        let [user, password] = [self.user, self.pass].map(|word| word.map(OsString::into_vec));
+        if user.as_ref().is_some_and(Vec::is_empty) {
+            return Err("--user needs a value".to_owned());
         }
-        Ok(true)
-    }
-
-    /// Returns the complete login.
-    ///
-    /// # Errors
-    /// Returns an error message if the options contradict each other.
-    pub fn login(self) -> Result<Login, String> {
-        let LoginOptions { target, user, password, uses_tls, tls } = self;
         if user.is_some() && password.is_none() {
             return Err("--user needs --pass".to_owned());
         }
-        if !uses_tls && tls != ClientTls::default() {
+        let tls = ClientTls {
+            ca_cert_file: self.cacert,
+            ca_cert_dir: self.cacertdir,
+            cert_file: self.cert,
+            key_file: self.key,
+            name: self.sni,
+            is_insecure: self.insecure,
+        };
+        if !self.tls && tls != ClientTls::default() {
             return Err("--cacert, --cert and the like need --tls".to_owned());
         }
-        if tls.is_insecure && (tls.ca_cert_file.is_some() || tls.ca_cert_dir.is_some()) {
-            return Err("--insecure cannot be combined with --cacert or --cacertdir".to_owned());
-        }
-        let target = target.target()?;
-        if uses_tls && matches!(target, Target::Unix(_)) {
-            return Err("--tls cannot be combined with --socket".to_owned());
-        }
-        Ok(Login { target, user, password, tls: uses_tls.then_some(tls) })
+        let target = match self.socket {
+            Some(path) => Target::Unix(path),
+            None => Target::Tcp {
+                host: self.host.unwrap_or_else(|| "127.0.0.1".to_owned()),
+                port: self.port.unwrap_or(Config::default().port),
+            },
+        };
+        Ok(Login { target, user, password, tls: self.tls.then_some(tls) })
     }
-}
-
-/// Parses an option for TLS with its value. The option is one of redis-cli's after `prefix`, which
-/// replaces the dashes. Returns `false` if it is another option.
-pub fn take_tls(tls: &mut ClientTls, option: &[u8], prefix: &[u8], value: &[u8]) -> bool {
-    let path = || Some(PathBuf::from(OsStr::from_bytes(value)));
-    match option.strip_prefix(prefix) {
-        Some(b"cacert") => tls.ca_cert_file = path(),
-        Some(b"cacertdir") => tls.ca_cert_dir = path(),
-        Some(b"cert") => tls.cert_file = path(),
-        Some(b"key") => tls.key_file = path(),
-        Some(b"sni") => tls.name = Some(String::from_utf8_lossy(value).into_owned()),
-        _ => return false,
-    }
-    true
 }

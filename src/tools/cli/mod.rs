@@ -1,45 +1,38 @@
-//! The command line, which follows redis-server: `headcount [file] [--directive value …] [-]`.
+//! The command line. Subcommands are parsed by clap. The server's own arguments follow
+//! redis-server: `headcount [file] [--directive value …] [-]`.
 //!
-//! Flags are converted into lines of redis.conf and read after the file, so a flag has the same
-//! meaning and the same error messages as the corresponding line.
+//! The server's flags are converted into lines of redis.conf and read after the file, so a flag has
+//! the same meaning and the same error messages as the corresponding line.
 
-mod backup;
 mod error;
 mod flags;
-mod help;
-mod import;
 mod key_map;
 mod load;
 mod login;
-mod migrate;
-mod ping;
-mod rebalance;
+mod options;
 mod redis_url;
-mod scale;
-mod status;
-mod target;
-mod usage;
-mod walk;
+mod subcommands;
+mod syntax;
+mod values;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-pub use backup::RestoreOptions;
 pub use error::{CliError, Source};
-pub use help::wrap;
-pub use import::ImportOptions;
 pub use key_map::KeyMap;
-pub use login::Login;
-pub use migrate::{ExportOptions, MigrateOptions};
-pub use rebalance::RebalanceOptions;
-pub use scale::{PlannedNode, ScaleOptions, ScalePhase};
-pub use status::StatusOptions;
-pub use target::Target;
+pub use login::{Login, Target};
+pub use options::{
+    ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
+    ScaleOptions, ScalePhase, StatusOptions,
+};
+pub use syntax::command;
 
+use clap::Subcommand as _;
 use headcount_config::{Config, plain_text};
 use load::Loader;
+use subcommands::Subcommand;
 
 /// Action that the command line requests.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,73 +81,18 @@ pub fn parse(
 ) -> Result<Invocation, CliError> {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let words: Vec<&[u8]> = arguments.iter().map(|argument| argument.as_bytes()).collect();
-    if let [command, options @ ..] = words.as_slice()
-        // With a value, `-h` names a host, as in redis-cli.
-        && (options.contains(&&b"--help"[..]) || options == [b"-h"])
-        && let Some(text) = help::of(command)
-    {
-        return Ok(Invocation::Help(text));
+    let first = arguments.first().and_then(|word| word.to_str());
+    let subcommand = first.filter(|word| Subcommand::has_subcommand(word));
+    match (words.as_slice(), subcommand) {
+        ([b"--help" | b"-h", ..], _) => Ok(Invocation::Help(help())),
+        ([b"--version" | b"-v", ..], _) => Ok(Invocation::Version),
+        ([b"help"] | [b"help", b"help" | b"--help"], _) => {
+            Ok(Invocation::Help(format!("{}{ABOUT_DIRECTIVES}", command().render_help())))
+        }
+        ([b"help", words @ ..], _) => syntax::help(words),
+        ([_, words @ ..], Some(name)) => syntax::parse(name, words),
+        (words, _) => serve(words, stdin),
     }
-    match words.as_slice() {
-        [b"--help" | b"-h", ..] => Ok(Invocation::Help(help())),
-        [b"help"] | [b"help", b"help" | b"--help"] => {
-            Ok(Invocation::Help(help::overview() + ABOUT_DIRECTIVES))
-        }
-        [b"help", name] => {
-            help::of(name).map(Invocation::Help).ok_or_else(|| help::unknown(&[name]))
-        }
-        [b"help", words @ ..] => Err(help::unknown(words)),
-        [b"--version" | b"-v", ..] => Ok(Invocation::Version),
-        [b"ping", options @ ..] => ping::parse(options).map(Invocation::Ping),
-        [b"status", options @ ..] => {
-            status::parse(options).map(|options| Invocation::Status(Box::new(options)))
-        }
-        [b"import", arguments @ ..] => {
-            import::parse(arguments).map(|options| Invocation::Import(Box::new(options)))
-        }
-        [b"dump", arguments @ ..] => {
-            backup::parse_dump(arguments).map(|login| Invocation::Dump(Box::new(login)))
-        }
-        [b"restore", arguments @ ..] => {
-            backup::parse_restore(arguments).map(|options| Invocation::Restore(Box::new(options)))
-        }
-        [b"follow", arguments @ ..] => {
-            migrate::parse_follow(arguments).map(|options| Invocation::Follow(Box::new(options)))
-        }
-        [b"compare", arguments @ ..] => {
-            migrate::parse_compare(arguments).map(|options| Invocation::Compare(Box::new(options)))
-        }
-        [b"export", arguments @ ..] => {
-            migrate::parse_export(arguments).map(|options| Invocation::Export(Box::new(options)))
-        }
-        [b"rebalance", arguments @ ..] => {
-            rebalance::parse(arguments).map(|options| Invocation::Rebalance(Box::new(options)))
-        }
-        [b"scale", arguments @ ..] => scale::parse(arguments).map(Box::new).map(Invocation::Scale),
-        [b"check", path] => Ok(Invocation::Check(path_of(path))),
-        [b"check", ..] => Err(usage::wrong("check needs one directory or file", usage::CHECK)),
-        [b"repair", arguments @ ..] => parse_repair(arguments),
-        words => serve(words, stdin),
-    }
-}
-
-fn parse_repair(arguments: &[&[u8]]) -> Result<Invocation, CliError> {
-    match arguments {
-        // The directory would be created under the name of the option.
-        [_, option] if option.starts_with(b"--") => {
-            let problem = format!("unknown option '{}'", option.escape_ascii());
-            Err(usage::wrong(&problem, usage::REPAIR))
-        }
-        [from, into] => Ok(Invocation::Repair { from: path_of(from), into: path_of(into) }),
-        _ => {
-            let problem = "repair needs two directories: the damaged one, and one to create";
-            Err(usage::wrong(problem, usage::REPAIR))
-        }
-    }
-}
-
-fn path_of(word: &[u8]) -> PathBuf {
-    OsStr::from_bytes(word).into()
 }
 
 fn serve(words: &[&[u8]], mut stdin: impl Read) -> Result<Invocation, CliError> {
@@ -187,7 +125,7 @@ pub fn version() -> String {
 
 /// Returns the text of `--help`.
 pub fn help() -> String {
-    format!("{}{ABOUT_FLAGS}{}", help::overview(), headcount_config::flags_help())
+    format!("{}{ABOUT_FLAGS}{}", command().render_help(), headcount_config::flags_help())
 }
 
 /// The last line of `headcount help`, which leaves out the long list of directives.
@@ -198,3 +136,6 @@ const ABOUT_FLAGS: &str = "
 Every directive of redis.conf is also a flag. The file is read first, then standard input (-), then
 the flags; the last value wins.
 ";
+
+#[cfg(test)]
+mod tests;

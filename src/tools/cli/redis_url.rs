@@ -2,19 +2,66 @@
 //!
 //! Each part of an address is used or refused. A message never quotes what may be a password.
 
-use super::login::Login;
-use super::target::Target;
+use super::login::{Login, Target};
+use clap::builder::NonEmptyStringValueParser as NonEmpty;
+use clap::{Args, ValueHint};
 use headcount_config::Config;
 use headcount_net::ClientTls;
 use percent_encoding::percent_decode_str;
 use std::net::Ipv6Addr;
+use std::path::PathBuf;
 
 const WRONG: &str =
     "the address has to be redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss:// for TLS";
 
+#[derive(Args)]
+#[command(next_help_heading = "TLS to Redis")]
+pub(super) struct SourceArgs {
+    /// The Redis or Valkey, as in redis://HOST:PORT or redis://USER:PASSWORD@HOST:PORT. For TLS,
+    /// begin with rediss://
+    #[arg(help_heading = None, value_parser = parse_url)]
+    address: Login,
+    /// The authority of Redis's certificate, if the system lacks it
+    #[arg(long, value_name = "FILE")]
+    source_cacert: Option<PathBuf>,
+    /// A directory of such authorities
+    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
+    source_cacertdir: Option<PathBuf>,
+    /// A client certificate, if Redis asks for one
+    #[arg(long, value_name = "FILE")]
+    source_cert: Option<PathBuf>,
+    /// The private key of that certificate
+    #[arg(long, value_name = "FILE")]
+    source_key: Option<PathBuf>,
+    /// The name in Redis's certificate, if it is not the host
+    #[arg(long, value_name = "NAME", value_parser = NonEmpty::new())]
+    source_sni: Option<String>,
+    /// Do not verify Redis's certificate
+    #[arg(long)]
+    source_insecure: bool,
+}
+
+impl SourceArgs {
+    /// Returns the login for Redis, or a message if its address does not allow the TLS options.
+    pub fn check(self) -> Result<Login, String> {
+        let tls = ClientTls {
+            ca_cert_file: self.source_cacert,
+            ca_cert_dir: self.source_cacertdir,
+            cert_file: self.source_cert,
+            key_file: self.source_key,
+            name: self.source_sni,
+            is_insecure: self.source_insecure,
+        };
+        match self.address.tls {
+            Some(_) => Ok(Login { tls: Some(tls), ..self.address }),
+            None if tls == ClientTls::default() => Ok(self.address),
+            None => Err("--source-cert and the like need an address with rediss://".to_owned()),
+        }
+    }
+}
+
 /// Parses `redis://[[USER]:PASSWORD@]HOST[:PORT]`, or `rediss://…` for TLS.
-pub fn parse_url(url: &[u8]) -> Result<Login, String> {
-    let text = std::str::from_utf8(url).map_err(|_| WRONG)?;
+fn parse_url(text: &str) -> Result<Login, String> {
     if text.trim() != text {
         return Err("the address begins or ends with a space".to_owned());
     }
@@ -108,7 +155,7 @@ mod tests {
     #[test]
     fn addresses_are_those_of_other_clients() {
         let parsed = |url: &str| {
-            let login = parse_url(url.as_bytes()).expect(url);
+            let login = parse_url(url).expect(url);
             let text =
                 |bytes: Option<Vec<u8>>| bytes.map(|bytes| String::from_utf8(bytes).unwrap());
             (login.target.to_string(), text(login.user), text(login.password), login.tls.is_some())
@@ -150,7 +197,7 @@ mod tests {
             ("redis://a:1,b:2", "the character ':'"),
             ("redis://[db]", "the character '['"),
         ] {
-            let problem = parse_url(url.as_bytes()).expect_err(url);
+            let problem = parse_url(url).expect_err(url);
             assert!(problem.contains(named) && !problem.contains("secret"), "{url}: {problem}");
         }
     }

@@ -3,7 +3,6 @@
 
 use super::style::{Style, Tone};
 use super::table::{self, Align, Cell};
-use crate::cli::wrap;
 use crate::remote::{bar, keys};
 use headcount_node::health::text::{grouped, size, time};
 use headcount_node::health::{
@@ -70,6 +69,21 @@ fn problem(problem: &Problem, now_ms: u64, style: Style) -> String {
     }
     let (gap, new_line) = (" ".repeat(INDENT.len() - label.len()), format!("\n{INDENT}"));
     format!("{}{gap}{}\n", style.paint(tone, label), lines.join(&new_line))
+}
+
+/// Breaks a text at spaces into lines of at most `width` characters. A longer word stays whole.
+fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
 }
 
 fn totals(overview: &Overview) -> String {

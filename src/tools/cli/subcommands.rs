@@ -1,0 +1,347 @@
+//! The subcommands and their options. The doc comments in this file and in the groups of options
+//! are what users read in the help, the man page and the shell completions.
+
+use super::Invocation;
+use super::key_map::KeyMapArgs;
+use super::login::LoginArgs;
+use super::options::{
+    ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
+    ScaleOptions, ScalePhase, StatusOptions,
+};
+use super::redis_url::SourceArgs;
+use super::values;
+use clap::builder::NonEmptyStringValueParser as NonEmpty;
+use clap::{Args, Parser, ValueEnum, ValueHint};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const USAGE: &str = "\
+headcount [/path/to/redis.conf] [--directive value …] [-]
+       headcount - < redis.conf
+       headcount SUBCOMMAND [OPTIONS]
+       headcount help [SUBCOMMAND] | --help | --version";
+
+#[derive(Parser)]
+#[command(
+    name = "headcount",
+    about = "A Redis-compatible server for counting",
+    override_usage = USAGE,
+    help_template = "{usage-heading} {usage}\n\nSubcommands:\n{subcommands}{after-help}",
+    after_help = "`headcount help SUBCOMMAND` explains its options, and shows examples.",
+    // With a value, `-h` names a host, as in redis-cli.
+    disable_help_flag = true,
+    args_override_self = true,
+    term_width = 100
+)]
+pub(super) enum Subcommand {
+    /// Show the whole cluster: its problems and what to do, its groups, nodes and moves
+    #[command(after_help = "\
+Any one node can be asked, by a user who may run INFO. The exit code is 0 only if all is well.
+
+Examples:
+  headcount status --port 7001
+  headcount status --host node1.example.com --tls --cacert ca.crt --watch")]
+    Status {
+        /// Show it again every second, until you press Ctrl-C
+        #[arg(long)]
+        watch: bool,
+        /// Print one line of JSON instead; with --watch, one every second
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
+
+    /// Check that a running server serves clients and can write to its disk
+    #[command(after_help = "\
+The exit code is 0 if the server is ready, 3 while it loads its data, and otherwise 1.
+
+Example:
+  headcount ping --port 7001")]
+    Ping(LoginArgs),
+
+    /// Copy an RDB or append-only file of Redis or Valkey to a running server
+    #[command(after_help = "\
+Examples:
+  headcount import dump.rdb --port 7001
+  headcount import dump.rdb --pattern 'page:*' --prefix old: --db-map 0:3")]
+    Import {
+        /// The RDB file, the append-only file, or Redis's appendonlydir
+        file: PathBuf,
+        /// Skip keys that the server has already, instead of replacing them
+        #[arg(long)]
+        keep_existing: bool,
+        #[command(flatten)]
+        map: KeyMapArgs,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
+
+    /// Copy the data of a running Redis or Valkey, and then its changes; or the reverse
+    #[command(after_help = "\
+The subcommand runs until it is stopped. Started again, it continues where it was. The exit code is \
+1 if writes were left out.
+
+Examples:
+  headcount follow redis://old.example.com:6379 --port 7001
+  headcount follow --back redis://old.example.com:6379 --port 7001")]
+    Follow {
+        /// Copy everything again. This replaces what clients of Headcount have written to these
+        /// keys
+        #[arg(long)]
+        again: bool,
+        /// Where follow keeps its own copy of the data. The default is headcount/follow in
+        /// $XDG_STATE_HOME or ~/.local/state
+        #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
+        dir: Option<PathBuf>,
+        /// Refuse to copy more than this, such as 4gb
+        #[arg(long, value_name = "SIZE", value_parser = values::memory)]
+        memory: Option<u64>,
+        /// Copy Headcount's data and changes to Redis instead
+        #[arg(long, conflicts_with_all = ["again", "dir", "memory"])]
+        back: bool,
+        #[command(flatten)]
+        migration: MigrationArgs,
+    },
+
+    /// List the keys that differ between a running Redis or Valkey and Headcount
+    #[command(after_help = "\
+The exit code is 1 if keys differ.
+
+Example:
+  headcount compare redis://old.example.com:6379 --sample 10000 --port 7001")]
+    Compare {
+        /// Compare this many random keys instead of all
+        #[arg(long, value_name = "NUMBER", value_parser = values::sample)]
+        sample: Option<u64>,
+        #[command(flatten)]
+        migration: MigrationArgs,
+    },
+
+    /// Write all keys to standard output as an RDB file, which Redis and Valkey load
+    #[command(after_help = "\
+Example:
+  headcount export --port 7001 > dump.rdb")]
+    Export {
+        /// Include the expiry times of hash fields. Only Redis 7.4 and later load such a file
+        #[arg(long)]
+        field_deadlines: bool,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
+
+    /// Write a backup of all keys to standard output
+    #[command(after_help = "\
+Any one node gives the keys of the whole cluster.
+
+Example:
+  headcount dump --port 7001 > counts.hcb")]
+    Dump(LoginArgs),
+
+    /// Merge a backup into the data of a running server; with --new, replace its keys
+    #[command(after_help = "\
+Examples:
+  headcount restore counts.hcb --port 7001
+  headcount restore counts.hcb --group b --port 7001")]
+    Restore {
+        /// The backup. Without it, or with -, standard input is read
+        file: Option<PathBuf>,
+        /// Overwrite existing keys with those of the backup, instead of merging
+        #[arg(long)]
+        new: bool,
+        /// Merge as into nodes that have started empty since the backup, although the cluster does
+        /// not know that. On nodes that have had the keys, it undoes deletions and can count twice
+        #[arg(long, conflicts_with = "new")]
+        lost: bool,
+        /// Restore only the keys of this group. May be repeated
+        #[arg(long = "group", value_name = "GROUP", value_parser = NonEmpty::new())]
+        groups: Vec<String>,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
+
+    /// Spread the keys of a cluster over its groups of nodes
+    #[command(after_help = "\
+The subcommand returns when all keys have moved. If it is interrupted, they keep moving.
+
+Examples:
+  headcount rebalance --port 7001
+  headcount rebalance --weight b=2 --drain c --dry-run --port 7001")]
+    Rebalance(RebalanceArgs),
+
+    /// Fit a cluster to the nodes that an orchestrator such as Kubernetes runs
+    #[command(after_help = "\
+Each node is named by its cluster-announce, and asked at that host on the same client port, so \
+--host and --socket are refused.
+
+Examples:
+  headcount scale prepare --from main=db0:7379,b=db1:7379 --to main=db0:7379
+  headcount scale finish --to main=db0:7379 --among 'db*'")]
+    Scale(ScaleArgs),
+
+    /// Check the files in a data directory, or a backup
+    #[command(after_help = "\
+The check changes nothing. The exit code is 1 if the data is damaged.
+
+Examples:
+  headcount check /var/lib/headcount
+  headcount check counts.hcb")]
+    Check {
+        /// The `dir` of a node, or a backup file
+        path: PathBuf,
+    },
+
+    /// Copy what is intact in a data directory to a new one
+    #[command(after_help = "\
+Example:
+  headcount repair /var/lib/headcount /var/lib/headcount-repaired")]
+    Repair {
+        /// The damaged `dir` of a node that is not running. It stays as it is
+        #[arg(value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
+        from: PathBuf,
+        /// The directory to create. Start the node with it afterwards
+        #[arg(value_name = "NEW-DIRECTORY", value_hint = ValueHint::DirPath)]
+        into: PathBuf,
+    },
+}
+
+impl Subcommand {
+    /// Checks how the options combine, and converts them.
+    ///
+    /// # Errors
+    /// Returns a message if options contradict each other.
+    pub fn into_invocation(self) -> Result<Invocation, String> {
+        Ok(match self {
+            Subcommand::Status { watch, json, login } => {
+                Invocation::Status(Box::new(StatusOptions { login: login.check()?, watch, json }))
+            }
+            Subcommand::Ping(login) => Invocation::Ping(login.check()?),
+            Subcommand::Import { file, keep_existing, map, login } => {
+                let (login, map) = (login.check()?, map.check()?);
+                Invocation::Import(Box::new(ImportOptions { file, login, map, keep_existing }))
+            }
+            Subcommand::Follow { again, dir, memory: memory_max_bytes, back, migration } => {
+                let shared = migration.check()?;
+                let options = MigrateOptions { back, again, dir, memory_max_bytes, ..shared };
+                Invocation::Follow(Box::new(options))
+            }
+            Subcommand::Compare { sample, migration } => {
+                Invocation::Compare(Box::new(MigrateOptions { sample, ..migration.check()? }))
+            }
+            Subcommand::Export { field_deadlines, login } => {
+                let login = login.check()?;
+                Invocation::Export(Box::new(ExportOptions { login, field_deadlines }))
+            }
+            Subcommand::Dump(login) => Invocation::Dump(Box::new(login.check()?)),
+            Subcommand::Restore { file, new, lost, groups, login } => {
+                let (login, file) = (login.check()?, file.filter(|file| file.as_os_str() != "-"));
+                Invocation::Restore(Box::new(RestoreOptions { login, file, new, lost, groups }))
+            }
+            Subcommand::Rebalance(rebalance) => Invocation::Rebalance(Box::new(rebalance.check()?)),
+            Subcommand::Scale(scale) => Invocation::Scale(Box::new(scale.check()?)),
+            Subcommand::Check { path } => Invocation::Check(path),
+            Subcommand::Repair { from, into } => Invocation::Repair { from, into },
+        })
+    }
+}
+
+// The options that `follow` and `compare` share. A doc comment would replace their summaries.
+#[derive(Args)]
+pub(super) struct MigrationArgs {
+    #[command(flatten)]
+    source: SourceArgs,
+    #[command(flatten)]
+    map: KeyMapArgs,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+impl MigrationArgs {
+    fn check(self) -> Result<MigrateOptions, String> {
+        Ok(MigrateOptions {
+            source: self.source.check()?,
+            target: self.login.check()?,
+            map: self.map.check()?,
+            back: false,
+            again: false,
+            dir: None,
+            memory_max_bytes: None,
+            sample: None,
+        })
+    }
+}
+
+#[derive(Args)]
+pub(super) struct RebalanceArgs {
+    /// Give the group this many shares of the key slots. Other groups have one share
+    #[arg(long, value_name = "GROUP=NUMBER", value_parser = values::weight)]
+    weight: Vec<(String, u64)>,
+    /// Move all keys out of the group, so that it can be switched off
+    #[arg(long, value_name = "GROUP", value_parser = NonEmpty::new())]
+    drain: Vec<String>,
+    /// Only show what would move
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+impl RebalanceArgs {
+    fn check(self) -> Result<RebalanceOptions, String> {
+        let RebalanceArgs { weight: mut weights, drain, dry_run, login } = self;
+        weights.extend(drain.into_iter().map(|group| (group, 0)));
+        let mut named = BTreeSet::new();
+        if let Some((group, _)) = weights.iter().find(|(group, _)| !named.insert(group)) {
+            return Err(format!("group '{group}' is named twice"));
+        }
+        Ok(RebalanceOptions { login: login.check()?, weights, dry_run })
+    }
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum ScalePhaseName {
+    Prepare,
+    Finish,
+}
+
+/// The value of one option. Clap would take a plain `Vec` for an option that is repeated.
+type PlannedNodes = Vec<PlannedNode>;
+
+#[derive(Args)]
+pub(super) struct ScaleArgs {
+    /// Before nodes stop, `prepare` drains the groups that go away. Afterwards, `finish` removes
+    /// the nodes that have stopped, and gives new groups slots
+    phase: ScalePhaseName,
+    /// For prepare: the nodes that run now, as GROUP=HOST:CLUSTER-PORT, with commas
+    #[arg(long, value_name = "NODES", value_parser = values::nodes)]
+    from: Option<PlannedNodes>,
+    /// The nodes that are to run
+    #[arg(long, value_name = "NODES", value_parser = values::nodes)]
+    to: PlannedNodes,
+    /// For finish: remove only members whose address matches
+    #[arg(long, value_name = "PATTERN", value_parser = NonEmpty::new())]
+    among: Option<String>,
+    /// Give up after this time, except during a move
+    #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = values::timeout)]
+    timeout: Duration,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+impl ScaleArgs {
+    fn check(self) -> Result<ScaleOptions, String> {
+        use ScalePhaseName::{Finish, Prepare};
+        let ScaleArgs { phase, from, to, among, timeout, login } = self;
+        if login.names_host() {
+            return Err("scale takes no --host or --socket: it asks the hosts of the nodes".into());
+        }
+        let phase = match (phase, from, among) {
+            (Prepare, Some(from), None) => ScalePhase::Prepare { from },
+            (Prepare, ..) => return Err("prepare needs --from, and takes no --among".into()),
+            (Finish, None, Some(among)) => ScalePhase::Finish { among },
+            (Finish, ..) => return Err("finish needs --among, and takes no --from".into()),
+        };
+        Ok(ScaleOptions { login: login.check()?, phase, to, timeout })
+    }
+}
