@@ -146,7 +146,7 @@ impl Client {
         read_reply(&mut self.stream)
     }
 
-    /// The bytes that the server sends, for what is not RESP. No reply may be outstanding.
+    /// Returns the raw input, for data that is not RESP. No reply may be outstanding.
     pub fn input(&mut self) -> &mut impl BufRead {
         &mut self.stream
     }

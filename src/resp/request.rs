@@ -77,7 +77,7 @@ pub struct RequestParser {
 }
 
 /// A line that precedes an argument or a whole request: a type byte and a number.
-struct Header {
+struct RequestHeader {
     kind: u8,
     /// The number, or `None` if the line does not contain a canonical integer.
     number: Option<i64>,
@@ -231,7 +231,7 @@ impl RequestParser {
         request: &[u8],
         limits: &Limits,
         too_long: ProtocolError,
-    ) -> Result<Option<Header>, ProtocolError> {
+    ) -> Result<Option<RequestHeader>, ProtocolError> {
         if self.scanned <= self.position
             && let Some(header) = self.short_header(request)
         {
@@ -245,12 +245,12 @@ impl RequestParser {
             return Ok(None);
         };
         let number = request.get(self.position + 1..line_end).and_then(parse_i64);
-        Ok(Some(Header { kind: *kind, number, end }))
+        Ok(Some(RequestHeader { kind: *kind, number, end }))
     }
 
     /// Parses a short and complete header in a single pass. Returns `None` for any other, which
     /// [`RequestParser::header`] then handles.
-    fn short_header(&mut self, request: &[u8]) -> Option<Header> {
+    fn short_header(&mut self, request: &[u8]) -> Option<RequestHeader> {
         let [kind, digits @ ..] = request.get(self.position..)? else {
             return None;
         };
@@ -265,7 +265,7 @@ impl RequestParser {
             let canonical = count == 1 || digits.first() != Some(&b'0');
             let end = self.position + 1 + count + CRLF_LEN;
             let whole = *byte == b'\r' && count > 0 && end <= request.len();
-            return (whole && canonical).then_some(Header {
+            return (whole && canonical).then_some(RequestHeader {
                 kind: *kind,
                 number: Some(number),
                 end,
@@ -309,7 +309,7 @@ impl RequestParser {
     fn note_scanned(&mut self, _count: usize) {}
 }
 
-fn multibulk_len(header: &Header, limits: &Limits) -> Result<usize, ProtocolError> {
+fn multibulk_len(header: &RequestHeader, limits: &Limits) -> Result<usize, ProtocolError> {
     let announced = header.number.ok_or(ProtocolError::InvalidMultibulkLength)?;
     // Redis treats a negative number of arguments as an empty request.
     let len = usize::try_from(announced.max(0)).unwrap_or(usize::MAX);
@@ -322,7 +322,7 @@ fn multibulk_len(header: &Header, limits: &Limits) -> Result<usize, ProtocolErro
     }
 }
 
-fn bulk_len(header: &Header, limits: &Limits) -> Result<usize, ProtocolError> {
+fn bulk_len(header: &RequestHeader, limits: &Limits) -> Result<usize, ProtocolError> {
     if header.kind != b'$' {
         return Err(ProtocolError::ExpectedBulk { got: header.kind });
     }

@@ -6,7 +6,7 @@
 use super::exchange::Writes;
 use super::waiting::elapsed;
 use super::{Connection, End};
-use crate::link::{Channel, Received};
+use crate::link::{Channel, ChannelEvent};
 use headcount_command::AwaitConfirmed;
 use headcount_command::request::merge::integers;
 use headcount_command::request::round::Part;
@@ -80,7 +80,7 @@ impl Connection<'_> {
             let mut reply = Vec::new();
             loop {
                 match channel.receive(&mut reply) {
-                    Some(Received::Reply) => return Ok(integers(&reply)),
+                    Some(ChannelEvent::Reply) => return Ok(integers(&reply)),
                     Some(_) => return Ok(Vec::new()),
                     None => self.await_blocked(channel, unblocked).await?,
                 }

@@ -5,7 +5,7 @@
 //! none of them writes.
 
 use super::{Connection, End};
-use crate::link::{Channel, Context, Ending, Link, PATIENCE};
+use crate::link::{Channel, ChannelEnd, ForwardingLink, RoundContext, TARGET_TIMEOUT};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
@@ -146,11 +146,11 @@ impl Connection<'_> {
                 confirmed.await;
             }
         };
-        self.wait_for(flag::AWAITS_REPLY, timeout(PATIENCE, have_all)).await.map(drop)
+        self.wait_for(flag::AWAITS_REPLY, timeout(TARGET_TIMEOUT, have_all)).await.map(drop)
     }
 
     /// Returns the client's channel on an open link, and opens it if there is none.
-    fn channel_on(&mut self, link: &Rc<Link>) -> Rc<Channel> {
+    fn channel_on(&mut self, link: &Rc<ForwardingLink>) -> Rc<Channel> {
         let mut open = self.handles.iter().map(|handle| &handle.channel).filter(|it| it.is_open());
         if let Some(channel) = open.find(|channel| Rc::ptr_eq(&channel.link, link)) {
             return channel.clone();
@@ -172,11 +172,11 @@ impl Connection<'_> {
     }
 
     /// The context in which the client's next requests are executed.
-    pub(super) fn context(&self, keeps_watch: bool) -> Context {
+    pub(super) fn context(&self, keeps_watch: bool) -> RoundContext {
         let session = &self.session;
         let (db, is_resp3) = (session.db, session.protocol == Protocol::Resp3);
         let hops = session.forwarding.hops + 1;
-        Context { db, is_resp3, no_touch: session.modes.no_touch, keeps_watch, hops }
+        RoundContext { db, is_resp3, no_touch: session.modes.no_touch, keeps_watch, hops }
     }
 
     /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are
@@ -205,16 +205,16 @@ impl Connection<'_> {
         &mut self,
         owners: &Owners,
         exchange: &mut Exchange,
-        (ending, may_wait): (Ending, bool),
+        (ending, may_wait): (ChannelEnd, bool),
     ) -> Result<(), End> {
         let pieces = exchange.part.pieces.get(exchange.next..).unwrap_or_default();
         let is_harmless = !may_wait && pieces.iter().all(|piece| !piece.writes);
-        if ending == Ending::Broken && !is_harmless {
+        if ending == ChannelEnd::Broken && !is_harmless {
             exchange.state = Err(ExchangeFailure::Unknown);
             return Ok(());
         }
         let begun = *exchange.troubled_since.get_or_insert_with(Instant::now);
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > TARGET_TIMEOUT {
             let group = owners.name(exchange.part.group);
             let why = format!("no node of group '{group}', which has the keys, accepts commands");
             exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));

@@ -6,7 +6,7 @@
 use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, ExchangeFailure};
 use super::{Connection, End, WRITE_BYTES};
-use crate::link::{Ending, Received};
+use crate::link::{ChannelEnd, ChannelEvent};
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
 use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
 use headcount_command::table::{Needs, Route};
@@ -155,28 +155,30 @@ impl Connection<'_> {
             };
             let commands = exchange.part.pieces.get(exchange.next).map_or(1, |it| it.commands);
             match channel.receive(&mut flight.out) {
-                Some(Received::Reply) if progress.is_complete(commands, &mut flight.out, start) => {
+                Some(ChannelEvent::Reply)
+                    if progress.is_complete(commands, &mut flight.out, start) =>
+                {
                     break;
                 }
-                Some(Received::Reply) => {}
+                Some(ChannelEvent::Reply) => {}
                 None if may_wait => self.await_blocked(&channel, &mut progress.unblocked).await?,
                 None => self.await_more(&channel, flight.held_bytes + flight.out.len()).await?,
-                Some(Received::NeedsScripts) => {
+                Some(ChannelEvent::NeedsScripts) => {
                     self.send_part(exchange, watched_on.is_some(), true)
                 }
-                Some(Received::Resume(_) | Received::Ended(Ending::Closed))
+                Some(ChannelEvent::Resume(_) | ChannelEvent::Ended(ChannelEnd::Closed))
                     if progress.unblocked.is_some() =>
                 {
                     break;
                 }
-                Some(Received::Resume(resumed)) => break self.resume(resumed, request.silent),
-                Some(Received::Ended(Ending::Closed)) if watched_on.is_some() => {
+                Some(ChannelEvent::Resume(resumed)) => break self.resume(resumed, request.silent),
+                Some(ChannelEvent::Ended(ChannelEnd::Closed)) if watched_on.is_some() => {
                     break flight.lose_watch(self.session.protocol);
                 }
-                Some(Received::Ended(_)) if watched_on.is_some() => {
+                Some(ChannelEvent::Ended(_)) if watched_on.is_some() => {
                     exchange.state = Err(ExchangeFailure::Unknown)
                 }
-                Some(Received::Ended(ending)) => {
+                Some(ChannelEvent::Ended(ending)) => {
                     progress =
                         PieceReplies { unblocked: progress.unblocked, ..PieceReplies::default() };
                     // A blocked request is the last of its part, and may have begun to wait.

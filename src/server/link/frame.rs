@@ -21,7 +21,7 @@ pub mod kind {
     pub const USER: u8 = 2;
     /// From the origin: a script for the target's cache.
     pub const SCRIPT: u8 = 3;
-    /// From the origin: a [`Context`](super::Context), and requests in RESP.
+    /// From the origin: a [`RoundContext`](super::RoundContext), and requests in RESP.
     pub const ROUND: u8 = 4;
     /// From the origin: the number of further bytes of replies that the target may send.
     pub const CREDIT: u8 = 5;
@@ -36,11 +36,11 @@ pub mod kind {
     pub const REPLIES: u8 = 16;
     /// From the target: it lacks one of the round's scripts, and has executed nothing.
     pub const NEEDS_SCRIPTS: u8 = 17;
-    /// From the target: the round's last request has to go on waiting elsewhere, in this form.
+    /// From the target: the round's last request has to block on another node, in this form.
     pub const RESUME: u8 = 18;
-    /// From the target: the channel is closed, and what was not answered was not executed.
+    /// From the target: the channel is closed, and unanswered requests were not executed.
     pub const CLOSED: u8 = 19;
-    /// From the target: the channel is closed, and what was not answered may have been executed.
+    /// From the target: the channel is closed, and unanswered requests may have been executed.
     pub const BROKEN: u8 = 20;
     /// From the target: it stops. All channels are closed, as by [`CLOSED`].
     pub const GOODBYE: u8 = 21;
@@ -48,7 +48,7 @@ pub mod kind {
 
 /// All of a client's state that the requests of a round depend on, except for its user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Context {
+pub struct RoundContext {
     pub db: u16,
     pub is_resp3: bool,
     pub no_touch: bool,
@@ -61,7 +61,7 @@ pub struct Context {
 /// The digests of the scripts that a round needs, one after the other. They follow its context.
 pub type Digests = SmallVec<[u8; 2 * size_of::<Digest>()]>;
 
-/// A user, as far as the target has to know it.
+/// The name and permissions of a client's user, as they are sent to the target.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Permissions {
     pub name: Vec<u8>,
@@ -71,22 +71,22 @@ pub struct Permissions {
 
 /// A frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Frame<'a> {
+pub struct LinkFrame<'a> {
     pub kind: u8,
     pub channel: u64,
     pub payload: &'a [u8],
 }
 
-impl<'a> Frame<'a> {
+impl<'a> LinkFrame<'a> {
     /// Takes the frame at the start of `bytes`; `None` if it is incomplete.
-    pub fn take(bytes: &mut &'a [u8]) -> Option<Frame<'a>> {
+    pub fn take(bytes: &mut &'a [u8]) -> Option<LinkFrame<'a>> {
         let (&kind, rest) = bytes.split_first()?;
         let (channel, rest) = rest.split_first_chunk()?;
         let (length, rest) = rest.split_first_chunk()?;
         let (payload, rest) =
             rest.split_at_checked(usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
         *bytes = rest;
-        Some(Frame { kind, channel: u64::from_le_bytes(*channel), payload })
+        Some(LinkFrame { kind, channel: u64::from_le_bytes(*channel), payload })
     }
 
     /// Decodes the value at the start of the payload, and returns it with the rest.
@@ -97,7 +97,7 @@ impl<'a> Frame<'a> {
         postcard::take_from_bytes(self.payload).map_err(|_| self.invalid())
     }
 
-    /// The error that ends a link on which this frame makes no sense.
+    /// Returns the error that ends a link on which this frame is invalid.
     pub fn invalid(&self) -> io::Error {
         io::Error::other(format!("an invalid frame of kind {}", self.kind))
     }
@@ -123,16 +123,16 @@ mod tests {
     /// Nodes of different releases have to agree on these bytes.
     #[test]
     fn a_round_has_the_documented_format() {
-        let context = Context { db: 3, is_resp3: true, hops: 1, ..Context::default() };
+        let context = RoundContext { db: 3, is_resp3: true, hops: 1, ..RoundContext::default() };
         let mut bytes = Vec::new();
         append(&mut bytes, kind::ROUND, 7, &(&context, &b""[..]), b"PING\r\n");
         let header = [4, 7, 0, 0, 0, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
         assert_eq!(bytes, [&header[..], &[3, 1, 0, 0, 1, 0], b"PING\r\n"].concat());
         for end in 0..bytes.len() {
-            assert_eq!(Frame::take(&mut &bytes[..end]), None, "{end} bytes");
+            assert_eq!(LinkFrame::take(&mut &bytes[..end]), None, "{end} bytes");
         }
-        let frame = Frame::take(&mut &bytes[..]).expect("a whole frame");
-        let decoded = frame.decode::<(Context, &[u8])>().expect("a round");
+        let frame = LinkFrame::take(&mut &bytes[..]).expect("a whole frame");
+        let decoded = frame.decode::<(RoundContext, &[u8])>().expect("a round");
         assert_eq!(decoded, ((context, &b""[..]), &b"PING\r\n"[..]));
     }
 }

@@ -4,7 +4,7 @@
 //! with all permissions. So each channel gets a session, and a round's context becomes commands
 //! that precede its requests.
 
-use super::frame::Context;
+use super::frame::RoundContext;
 use super::target::{Executor, ServedChannel};
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::request::permission;
@@ -70,7 +70,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
         }
         let (context, _) = channel.take_context().unwrap_or_default();
         let account = client.account().ok_or(io::ErrorKind::InvalidData)?;
-        let round = Translated::new(node, &context, &account, &mut requests)?;
+        let round = LegacyRound::new(node, &context, &account, &mut requests)?;
         channel.is_clean = false;
         tokio::select! {
             done = round.exchange(&mut session, channel, &account) => done?,
@@ -80,9 +80,9 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
     }
 }
 
-/// A round as the old node has to get it.
+/// A round, translated into the commands that a node without links understands.
 #[derive(Default)]
-struct Translated {
+struct LegacyRound {
     /// The commands that set up the context, and their number.
     prefix: Vec<u8>,
     prefix_count: usize,
@@ -92,14 +92,14 @@ struct Translated {
     may_wait: bool,
 }
 
-impl Translated {
+impl LegacyRound {
     fn new(
         node: &Node,
-        context: &Context,
+        context: &RoundContext,
         account: &Account,
         requests: &mut [u8],
-    ) -> io::Result<Translated> {
-        let mut round = Translated::default();
+    ) -> io::Result<LegacyRound> {
+        let mut round = LegacyRound::default();
         round.prepare("hello", &[if context.is_resp3 { b"3" } else { b"2" }]);
         round.prepare("select", &[context.db.to_string().as_bytes()]);
         if !context.keeps_watch {

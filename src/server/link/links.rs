@@ -1,9 +1,9 @@
 //! The links of one serving thread: which node is the target for a group, and connecting to it.
 
 use super::legacy;
-use super::origin::{Ending, Link};
+use super::origin::{ChannelEnd, ForwardingLink};
 use super::pipe::Duplex;
-use super::target::{Executor, Target};
+use super::target::{Executor, LinkTarget};
 use headcount_node::{Cluster, Listing, Listings, Node, Presence};
 use headcount_peer::open_link;
 use headcount_replication::Owners;
@@ -16,12 +16,12 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
-pub const PATIENCE: Duration = Duration::from_secs(3);
+pub const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long after its last node went offline a group still counts as recovering. Meanwhile its
 /// requests wait, for connections between nodes may end and come back at any time.
 const RECOVERY_MS: u64 = 1000;
 /// Pause between two attempts to find a target.
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
 
@@ -32,12 +32,12 @@ pub struct Links {
     executor: Executor,
     /// Each link with the presence that its target had. A node that serves clients again, for
     /// example after a restart, gets a new link.
-    links: RefCell<Vec<(Option<Presence>, Rc<Link>)>>,
+    links: RefCell<Vec<(Option<Presence>, Rc<ForwardingLink>)>>,
     tasks: RefCell<JoinSet<()>>,
 }
 
-/// What the directory says of a group.
-enum Choice {
+/// The result of looking up a group's target in the directory.
+enum TargetChoice {
     Target(Listing),
     /// No node is online, but that may change in a moment.
     Wait,
@@ -51,7 +51,12 @@ impl Links {
 
     /// Returns the link to the target for a group if it is open already. `origin` is the node that
     /// has forwarded the requests to this one, if any has.
-    pub fn find(&self, owners: &Owners, group: usize, origin: Option<u32>) -> Option<Rc<Link>> {
+    pub fn find(
+        &self,
+        owners: &Owners,
+        group: usize,
+        origin: Option<u32>,
+    ) -> Option<Rc<ForwardingLink>> {
         if group == Owners::OWN_GROUP {
             return Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 .filter(|link| link.is_open());
@@ -67,14 +72,14 @@ impl Links {
     /// `begun`.
     ///
     /// # Errors
-    /// Says why there is none.
+    /// Returns the reason why the group has no reachable target.
     pub async fn reach(
         &self,
         owners: &Owners,
         group: usize,
         origin: Option<u32>,
         begun: Instant,
-    ) -> Result<Rc<Link>, String> {
+    ) -> Result<Rc<ForwardingLink>, String> {
         let name = owners.name(group);
         let Some(cluster) = &self.node.cluster else { return Err(unreachable(name)) };
         loop {
@@ -82,28 +87,28 @@ impl Links {
                 _ if group == Owners::OWN_GROUP => {
                     Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 }
-                Choice::Target(target) => {
+                TargetChoice::Target(target) => {
                     let known = self.known(Some(target.node), Some(target.presence));
                     Some(known.unwrap_or_else(|| self.connect(target)))
                 }
-                Choice::Wait => None,
-                Choice::Down => return Err(cluster.directory.read(|all| refusal(all, name))),
+                TargetChoice::Wait => None,
+                TargetChoice::Down => return Err(cluster.directory.read(|all| refusal(all, name))),
             };
             if let Some(link) = link {
-                let _ = timeout(PATIENCE, link.settled()).await;
+                let _ = timeout(TARGET_TIMEOUT, link.settled()).await;
                 if link.is_open() {
                     return Ok(link);
                 }
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TARGET_TIMEOUT {
                 return Err(unreachable(name));
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_PAUSE).await;
         }
     }
 
     /// Executes what the node `origin` forwards on a link, until the link ends or the failure
-    /// detector gives that node up. Its blocked requests must not take elements that nobody gets.
+    /// detector declares that node down. Its blocked requests must not pop elements for nobody.
     pub async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
         let Some(cluster) = &self.node.cluster else { return };
         let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
@@ -111,7 +116,7 @@ impl Links {
             cluster.directory.until(|listings| !is_down(listings)).await;
             cluster.directory.until(is_down).await;
         };
-        let target = Target::new(self.node.clone(), Some(origin), self.executor.clone());
+        let target = LinkTarget::new(self.node.clone(), Some(origin), self.executor.clone());
         let reason = tokio::select! {
             error = target.run(stream) => error,
             () = goes_down => io::Error::other("it is down"),
@@ -119,27 +124,29 @@ impl Links {
         tracing::debug!("The link from node {origin:08x} has ended: {reason}");
     }
 
-    fn known(&self, target: Option<u32>, presence: Option<Presence>) -> Option<Rc<Link>> {
+    fn known(&self, target: Option<u32>, presence: Option<Presence>) -> Option<Rc<ForwardingLink>> {
         let links = self.links.borrow();
         let mut usable =
             links.iter().filter(|(known, link)| *known == presence && !link.is_closed());
         usable.find(|(_, link)| link.target == target).map(|(_, link)| link.clone())
     }
 
-    /// Begins to open a link to this node itself, for its part of requests that several groups
+    /// Starts opening a link to this node itself, for its part of requests that several groups
     /// execute.
-    fn connect_own(&self) -> Rc<Link> {
-        let (link, target) =
-            (Link::new(None), Target::new(self.node.clone(), None, self.executor.clone()));
+    fn connect_own(&self) -> Rc<ForwardingLink> {
+        let (link, target) = (
+            ForwardingLink::new(None),
+            LinkTarget::new(self.node.clone(), None, self.executor.clone()),
+        );
         let running = link.clone();
         self.spawn(None, link, async move {
             run_in_thread(&running, &target).await;
         })
     }
 
-    /// Begins to open a link to another node.
-    fn connect(&self, target: Listing) -> Rc<Link> {
-        let (link, node) = (Link::new(Some(target.node)), self.node.clone());
+    /// Starts opening a link to another node.
+    fn connect(&self, target: Listing) -> Rc<ForwardingLink> {
+        let (link, node) = (ForwardingLink::new(Some(target.node)), self.node.clone());
         let running = link.clone();
         self.spawn(Some(target.presence), link, async move {
             let Some(cluster) = &node.cluster else { return };
@@ -160,14 +167,14 @@ impl Links {
     fn spawn(
         &self,
         presence: Option<Presence>,
-        link: Rc<Link>,
+        link: Rc<ForwardingLink>,
         task: impl Future<Output = ()> + 'static,
-    ) -> Rc<Link> {
+    ) -> Rc<ForwardingLink> {
         let (mut links, mut tasks) = (self.links.borrow_mut(), self.tasks.borrow_mut());
         links.retain(|(_, link)| !link.is_closed());
         links.push((presence, link.clone()));
         while tasks.try_join_next().is_some() {}
-        let closer = Closer(link.clone());
+        let closer = LinkCloseGuard(link.clone());
         tasks.spawn_local(async move {
             let _closer = closer;
             task.await;
@@ -177,27 +184,27 @@ impl Links {
 }
 
 /// Closes a link however its task ends, so that no client waits for it.
-struct Closer(Rc<Link>);
+struct LinkCloseGuard(Rc<ForwardingLink>);
 
-impl Drop for Closer {
+impl Drop for LinkCloseGuard {
     fn drop(&mut self) {
-        self.0.close(Ending::Broken);
+        self.0.close(ChannelEnd::Broken);
     }
 }
 
-async fn run_remote(link: &Link, node: &Arc<Node>, target: &Listing) -> io::Error {
+async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -> io::Error {
     match open_link(node, &target.address).await {
         Ok(Some(stream)) => link.run(stream).await,
         Ok(None) => {
             let executor = legacy::executor(node.clone(), target.address.clone());
-            run_in_thread(link, &Target::new(node.clone(), None, executor)).await
+            run_in_thread(link, &LinkTarget::new(node.clone(), None, executor)).await
         }
         Err(error) => error,
     }
 }
 
 /// Runs both ends of a link.
-async fn run_in_thread(link: &Link, target: &Target) -> io::Error {
+async fn run_in_thread(link: &ForwardingLink, target: &LinkTarget) -> io::Error {
     let (near, far) = tokio::io::duplex(DUPLEX_BYTES);
     tokio::select! {
         biased;
@@ -206,23 +213,23 @@ async fn run_in_thread(link: &Link, target: &Target) -> io::Error {
     }
 }
 
-fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> Choice {
+fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> TargetChoice {
     let now_ms = cluster.now().mono_ms;
     let is_recovering = |member: &Listing| matches!(member.presence, Presence::Offline { since_ms } if now_ms < since_ms + RECOVERY_MS);
     let read = |listings: &Listings| match listings.target(group, origin) {
-        Some(target) => Choice::Target(target.clone()),
-        None if listings.of_group(group).any(is_recovering) => Choice::Wait,
-        None => Choice::Down,
+        Some(target) => TargetChoice::Target(target.clone()),
+        None if listings.of_group(group).any(is_recovering) => TargetChoice::Wait,
+        None => TargetChoice::Down,
     };
     match cluster.directory.read(read) {
-        // The directory may be some milliseconds behind what INFO has told a client already.
-        Choice::Down => cluster.update_directory(),
+        // The directory may lag some milliseconds behind what INFO has already reported.
+        TargetChoice::Down => cluster.update_directory(),
         choice => return choice,
     }
     cluster.directory.read(read)
 }
 
-/// Says why a group has no target.
+/// Returns the reason why a group has no target.
 fn refusal(listings: &Listings, group: &str) -> String {
     let is_online = |member: &&Listing| matches!(member.presence, Presence::Online { .. });
     match listings.of_group(group).find(is_online) {

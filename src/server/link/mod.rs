@@ -20,7 +20,7 @@ mod origin;
 mod pipe;
 mod target;
 
-pub use frame::Context;
-pub use links::{Links, PATIENCE};
-pub use origin::{Channel, Ending, Link, Received};
+pub use frame::RoundContext;
+pub use links::{Links, TARGET_TIMEOUT};
+pub use origin::{Channel, ChannelEnd, ChannelEvent, ForwardingLink};
 pub use target::{Executor, ServedChannel};

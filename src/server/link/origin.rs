@@ -1,6 +1,6 @@
 //! The end of a link at which clients send their requests.
 
-use super::frame::{Context, Digests, Frame, Permissions, WINDOW_BYTES, kind};
+use super::frame::{Digests, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::User;
@@ -25,7 +25,7 @@ thread_local! {
 }
 
 /// A link to one target.
-pub struct Link {
+pub struct ForwardingLink {
     /// The target's node id; `None` if it is this node.
     pub target: Option<u32>,
     pipe: Pipe,
@@ -37,18 +37,18 @@ pub struct Link {
     changed: Notify,
 }
 
-/// The share of one client in a link. Dropping it releases what the target holds for the client.
+/// One client's channel in a link. Dropping it releases the client's state on the target.
 pub struct Channel {
     pub id: u64,
-    pub link: Rc<Link>,
+    pub link: Rc<ForwardingLink>,
     /// The rules of the user as the target knows them.
     user: RefCell<Option<Arc<User>>>,
-    inbox: RefCell<Inbox>,
+    inbox: RefCell<ChannelInbox>,
 }
 
-/// What has arrived on a channel.
+/// The input of a channel that its client has not consumed yet.
 #[derive(Default)]
-struct Inbox {
+struct ChannelInbox {
     bytes: Vec<u8>,
     /// The start of the next reply in `bytes`.
     start: usize,
@@ -56,36 +56,36 @@ struct Inbox {
     /// Number of bytes that have arrived and for which the target has not got credit again.
     uncredited: usize,
     /// What the target has sent instead of the remaining replies.
-    instead: Option<Received>,
-    ending: Option<Ending>,
+    instead: Option<ChannelEvent>,
+    ending: Option<ChannelEnd>,
     /// Whether anything has arrived since [`Channel::receive`] last found nothing.
     has_more: bool,
     waker: Option<Waker>,
 }
 
-/// What [`Channel::receive`] has found.
-pub enum Received {
+/// The result of [`Channel::receive`].
+pub enum ChannelEvent {
     Reply,
     /// The target has executed nothing of the round, because it lacks a script.
     NeedsScripts,
-    /// The round's last request, in RESP, with which the client has to go on waiting elsewhere.
+    /// The round's last request, in RESP, with which the client has to block on another node.
     Resume(Vec<u8>),
-    Ended(Ending),
+    Ended(ChannelEnd),
 }
 
 /// How a channel has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
-    /// What was not answered was not executed.
+pub enum ChannelEnd {
+    /// Unanswered requests were not executed.
     Closed,
-    /// What was not answered may have been executed.
+    /// Unanswered requests may have been executed.
     Broken,
 }
 
-impl Link {
-    pub(super) fn new(target: Option<u32>) -> Rc<Link> {
+impl ForwardingLink {
+    pub(super) fn new(target: Option<u32>) -> Rc<ForwardingLink> {
         let (pipe, channels, is_connected) = Default::default();
-        Rc::new(Link { target, pipe, channels, is_connected, changed: Notify::new() })
+        Rc::new(ForwardingLink { target, pipe, channels, is_connected, changed: Notify::new() })
     }
 
     pub fn is_open(&self) -> bool {
@@ -109,14 +109,14 @@ impl Link {
         self.pipe.run(stream, |frame| self.receive(&frame)).await
     }
 
-    fn receive(&self, frame: &Frame<'_>) -> io::Result<()> {
+    fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         if frame.kind == kind::READY {
             self.is_connected.set(true);
             self.changed.notify_waiters();
             return Ok(());
         }
         if frame.kind == kind::GOODBYE {
-            self.close(Ending::Closed);
+            self.close(ChannelEnd::Closed);
             return Err(io::Error::other("the other node stops"));
         }
         // The client may have disconnected.
@@ -128,10 +128,10 @@ impl Link {
                 inbox.bytes.extend_from_slice(frame.payload);
                 inbox.uncredited += frame.payload.len();
             }
-            kind::NEEDS_SCRIPTS => inbox.instead = Some(Received::NeedsScripts),
-            kind::RESUME => inbox.instead = Some(Received::Resume(frame.payload.to_vec())),
-            kind::CLOSED => inbox.ending = Some(Ending::Closed),
-            kind::BROKEN => inbox.ending = Some(Ending::Broken),
+            kind::NEEDS_SCRIPTS => inbox.instead = Some(ChannelEvent::NeedsScripts),
+            kind::RESUME => inbox.instead = Some(ChannelEvent::Resume(frame.payload.to_vec())),
+            kind::CLOSED => inbox.ending = Some(ChannelEnd::Closed),
+            kind::BROKEN => inbox.ending = Some(ChannelEnd::Broken),
             _ => return Err(frame.invalid()),
         }
         inbox.wake();
@@ -139,7 +139,7 @@ impl Link {
     }
 
     /// Closes the link, and ends all channels that have not ended yet.
-    pub(super) fn close(&self, ending: Ending) {
+    pub(super) fn close(&self, ending: ChannelEnd) {
         self.pipe.close();
         self.changed.notify_waiters();
         for channel in self.channels.take().values().filter_map(Weak::upgrade) {
@@ -150,7 +150,7 @@ impl Link {
     }
 }
 
-impl Inbox {
+impl ChannelInbox {
     fn wake(&mut self) {
         self.has_more = true;
         self.waker.take().into_iter().for_each(Waker::wake);
@@ -159,7 +159,7 @@ impl Inbox {
 
 impl Channel {
     /// Opens a channel on a link, which has to be open.
-    pub fn open(link: &Rc<Link>) -> Rc<Channel> {
+    pub fn open(link: &Rc<ForwardingLink>) -> Rc<Channel> {
         LAST_CHANNEL.set(LAST_CHANNEL.get() + 1);
         let (id, link, (user, inbox)) = (LAST_CHANNEL.get(), link.clone(), Default::default());
         let channel = Rc::new(Channel { id, link, user, inbox });
@@ -172,8 +172,8 @@ impl Channel {
         self.inbox.borrow().ending.is_none()
     }
 
-    /// Tells the target the client's user, unless it has its present rules. Returns whether it had
-    /// to be told.
+    /// Sends the client's user, unless the target has the user's current rules. Returns whether
+    /// anything was sent.
     pub fn send_user(&self, account: &Account) -> bool {
         let user = account.user();
         if self.user.borrow().as_ref().is_some_and(|known| Arc::ptr_eq(known, &user)) {
@@ -204,7 +204,7 @@ impl Channel {
 
     /// Sends requests, which the target executes if it has all `scripts`. The last round has to be
     /// over.
-    pub fn send_round(&self, context: &Context, scripts: &[Arc<Script>], requests: &[u8]) {
+    pub fn send_round(&self, context: &RoundContext, scripts: &[Arc<Script>], requests: &[u8]) {
         let digests: Digests = scripts.iter().flat_map(|script| script.digest).collect();
         self.link.pipe.send(kind::ROUND, self.id, &(context, &digests[..]), requests);
         self.end_round();
@@ -218,27 +218,27 @@ impl Channel {
         (inbox.start, inbox.uncredited, inbox.scanner) = Default::default();
     }
 
-    /// Has the round's last request stop waiting. The target still answers it.
+    /// Unblocks the round's last request. The target still answers it.
     pub fn cancel(&self) {
         self.link.pipe.send(kind::CANCEL, self.id, &(), &[]);
     }
 
     /// Ends the channel without waiting for the replies to its round.
     pub fn abandon(&self) {
-        self.inbox.borrow_mut().ending.get_or_insert(Ending::Broken);
+        self.inbox.borrow_mut().ending.get_or_insert(ChannelEnd::Broken);
         self.link.channels.borrow_mut().remove(&self.id);
         self.link.pipe.send(kind::CLOSE, self.id, &(), &[]);
     }
 
     /// Appends the next reply to `out`, or returns what has come instead. If nothing has, the
     /// caller waits for [`Channel::poll_more`].
-    pub fn receive(&self, out: &mut Vec<u8>) -> Option<Received> {
+    pub fn receive(&self, out: &mut Vec<u8>) -> Option<ChannelEvent> {
         let inbox = &mut *self.inbox.borrow_mut();
         let rest = inbox.bytes.get(inbox.start..).unwrap_or_default();
         if let Some(length) = inbox.scanner.find_end(rest) {
             out.extend_from_slice(&rest[..length]);
             inbox.start += length;
-            return Some(Received::Reply);
+            return Some(ChannelEvent::Reply);
         }
         inbox.has_more = false;
         inbox.bytes.drain(..std::mem::take(&mut inbox.start));
@@ -248,10 +248,10 @@ impl Channel {
             let credit = std::mem::take(&mut inbox.uncredited);
             self.link.pipe.send(kind::CREDIT, self.id, &credit, &[]);
         }
-        inbox.instead.take().or(inbox.ending.map(Received::Ended))
+        inbox.instead.take().or(inbox.ending.map(ChannelEvent::Ended))
     }
 
-    /// Ready when something has arrived since [`Channel::receive`] has returned `None`.
+    /// Becomes ready when something has arrived since [`Channel::receive`] has returned `None`.
     pub fn poll_more(&self, context: &mut task::Context<'_>) -> Poll<()> {
         let inbox = &mut *self.inbox.borrow_mut();
         if inbox.has_more {
@@ -261,7 +261,7 @@ impl Channel {
         Poll::Pending
     }
 
-    /// Size of what has arrived and has not been taken.
+    /// Returns the number of bytes that have arrived and have not been consumed.
     pub fn received_bytes(&self) -> usize {
         let inbox = self.inbox.borrow();
         inbox.bytes.len() - inbox.start

@@ -3,7 +3,7 @@
 //! Tasks only append their frames to a buffer. The link's own task sends them after all tasks that
 //! were ready have had their turn, so the frames of many clients share one system call.
 
-use super::frame::{self, Frame};
+use super::frame::{self, LinkFrame};
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -66,7 +66,7 @@ impl Pipe {
     pub async fn run(
         &self,
         stream: impl Duplex + 'static,
-        mut receive: impl FnMut(Frame<'_>) -> io::Result<()>,
+        mut receive: impl FnMut(LinkFrame<'_>) -> io::Result<()>,
     ) -> io::Error {
         self.stream.replace(Some(Box::pin(stream)));
         let (mut buffer, mut incomplete) = (vec![0; READ_BYTES], Vec::new());
@@ -121,14 +121,14 @@ impl Pipe {
 fn split(
     fresh: &[u8],
     incomplete: &mut Vec<u8>,
-    receive: &mut impl FnMut(Frame<'_>) -> io::Result<()>,
+    receive: &mut impl FnMut(LinkFrame<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     let is_continued = !incomplete.is_empty();
     if is_continued {
         incomplete.extend_from_slice(fresh);
     }
     let mut rest = if is_continued { &incomplete[..] } else { fresh };
-    while let Some(frame) = Frame::take(&mut rest) {
+    while let Some(frame) = LinkFrame::take(&mut rest) {
         receive(frame)?;
     }
     let left = rest.len();
@@ -152,7 +152,7 @@ mod tests {
         payloads.iter().for_each(|payload| frame::append(&mut bytes, 1, 2, &(), payload));
         for size in 1..=bytes.len() {
             let (mut incomplete, mut received) = (Vec::new(), Vec::new());
-            let mut receive = |frame: Frame<'_>| {
+            let mut receive = |frame: LinkFrame<'_>| {
                 received.push(frame.payload.to_vec());
                 Ok(())
             };

@@ -1,7 +1,7 @@
 //! The end of a link at which requests are executed. Each channel is served like the connection of
 //! a client, by a task of its own.
 
-use super::frame::{Context, Frame, Permissions, WINDOW_BYTES, kind};
+use super::frame::{LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, User};
@@ -21,28 +21,28 @@ use tokio::task::JoinSet;
 /// Capacity that the buffer of a channel keeps between rounds.
 const KEPT_BYTES: usize = 4 << 10;
 
-/// Executes what arrives on a channel, until it ends.
+/// Executes the requests that arrive on a channel, until the channel ends.
 pub type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output = ()>>>>;
 
 /// A link as its target sees it.
-pub(super) struct Target {
+pub(super) struct LinkTarget {
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node, whose clients are registered already.
     origin: Option<u32>,
     executor: Executor,
     pipe: Rc<Pipe>,
-    channels: RefCell<HashMap<u64, Rc<State>, foldhash::fast::FixedState>>,
+    channels: RefCell<HashMap<u64, Rc<ChannelState>, foldhash::fast::FixedState>>,
     tasks: RefCell<JoinSet<()>>,
 }
 
-/// What a link shares with the task of a channel.
-struct State {
+/// The state that a link shares with the task of a channel.
+struct ChannelState {
     client: Arc<ClientHandle>,
-    /// The requests of the present round, and how many of their bytes were read.
+    /// The requests of the current round, and how many of their bytes were read.
     input: RefCell<Vec<u8>>,
     read: Cell<usize>,
-    /// The context of the present round, until it is taken.
-    context: Cell<Option<Context>>,
+    /// The context of the current round, until it is taken.
+    context: Cell<Option<RoundContext>>,
     /// The client's user, if it has changed since it was last taken.
     account: Cell<Option<Arc<Account>>>,
     /// Bytes of replies that may still be sent.
@@ -54,7 +54,7 @@ struct State {
 /// A channel as its executor sees it: it reads requests, and writes replies.
 pub struct ServedChannel {
     id: u64,
-    state: Rc<State>,
+    state: Rc<ChannelState>,
     pipe: Rc<Pipe>,
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node.
@@ -64,10 +64,10 @@ pub struct ServedChannel {
     pub is_clean: bool,
 }
 
-impl Target {
-    pub fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> Target {
+impl LinkTarget {
+    pub fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> LinkTarget {
         let (pipe, channels, tasks) = Default::default();
-        Target { node, origin, executor, pipe, channels, tasks }
+        LinkTarget { node, origin, executor, pipe, channels, tasks }
     }
 
     /// Serves the link, and returns why it has ended. Its channels end when `self` is dropped.
@@ -92,7 +92,7 @@ impl Target {
         pending().await
     }
 
-    fn receive(&self, frame: &Frame<'_>) -> io::Result<()> {
+    fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         if frame.kind == kind::READY {
             self.pipe.send(kind::READY, 0, &(), &[]);
             return Ok(());
@@ -139,7 +139,8 @@ impl Target {
             None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node)),
         };
         let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
-        let state = State { client, input, read, context, account, credit, is_cancelled, waker };
+        let state =
+            ChannelState { client, input, read, context, account, credit, is_cancelled, waker };
         let (state, pipe, origin) = (Rc::new(state), self.pipe.clone(), self.origin);
         self.channels.borrow_mut().insert(id, state.clone());
         let is_stopping = node.shutdown.requested().is_some();
@@ -150,8 +151,8 @@ impl Target {
         }
     }
 
-    fn begin_round(&self, frame: &Frame<'_>, state: &State) -> io::Result<()> {
-        let ((context, digests), requests) = frame.decode::<(Context, &[u8])>()?;
+    fn begin_round(&self, frame: &LinkFrame<'_>, state: &ChannelState) -> io::Result<()> {
+        let ((context, digests), requests) = frame.decode::<(RoundContext, &[u8])>()?;
         let (digests, _): (&[Digest], _) = digests.as_chunks();
         if digests.iter().any(|digest| self.node.scripts.find(digest).is_none()) {
             self.pipe.send(kind::NEEDS_SCRIPTS, frame.channel, &(), &[]);
@@ -187,7 +188,7 @@ impl ServedChannel {
 
     /// Takes the context of a round whose first bytes have just been read, and the client's user if
     /// that has changed.
-    pub fn take_context(&self) -> Option<(Context, Option<Arc<Account>>)> {
+    pub fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
         Some((self.state.context.take()?, self.state.account.take()))
     }
 
@@ -212,7 +213,7 @@ impl ServedChannel {
         .await;
     }
 
-    /// Tells the origin that the round's last request has to go on waiting elsewhere, in this form.
+    /// Tells the origin that the round's last request has to block on another node, as `request`.
     pub fn resume(&self, request: &[u8]) {
         self.pipe.send(kind::RESUME, self.id, &(), request);
     }

@@ -8,7 +8,7 @@ use headcount_config::Line;
 
 /// Origin of a line of configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum ConfigSource {
     /// The file named on the command line.
     File,
     Included(PathBuf),
@@ -16,13 +16,13 @@ pub enum Source {
     Flags,
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ConfigSource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Source::File => out.write_str("the configuration file"),
-            Source::Included(path) => write!(out, "the included file '{}'", path.display()),
-            Source::Stdin => out.write_str("the configuration from standard input"),
-            Source::Flags => out.write_str("the command line"),
+            ConfigSource::File => out.write_str("the configuration file"),
+            ConfigSource::Included(path) => write!(out, "the included file '{}'", path.display()),
+            ConfigSource::Stdin => out.write_str("the configuration from standard input"),
+            ConfigSource::Flags => out.write_str("the command line"),
         }
     }
 }
@@ -48,42 +48,42 @@ pub enum CliError {
 /// An invalid line of configuration, formatted as in redis-server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "\n*** FATAL CONFIG FILE ERROR (Headcount {version}) ***\nReading {place}\n>>> '{line}'\n{reason}",
+    "\n*** FATAL CONFIG FILE ERROR (Headcount {version}) ***\nReading {location}\n>>> '{line}'\n{reason}",
     version = env!("CARGO_PKG_VERSION"),
-    line = self.place.line
+    line = self.location.line
 )]
 pub struct BadLine {
-    pub place: Place,
+    pub location: LocatedLine,
     pub reason: String,
 }
 
 /// A line of configuration and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
-    source: Source,
+pub struct LocatedLine {
+    source: ConfigSource,
     /// Line number, starting from 1.
     number: usize,
     /// The line's text, in which secrets are redacted.
     line: String,
 }
 
-impl Place {
-    pub fn of(source: &Source, line: &Line<'_>, shown: String) -> Place {
-        Place { source: source.clone(), number: line.number, line: shown }
+impl LocatedLine {
+    pub fn of(source: &ConfigSource, line: &Line<'_>, shown: String) -> LocatedLine {
+        LocatedLine { source: source.clone(), number: line.number, line: shown }
     }
 
     pub fn refuse(self, reason: String) -> CliError {
-        CliError::Line(Box::new(BadLine { place: self, reason }))
+        CliError::Line(Box::new(BadLine { location: self, reason }))
     }
 }
 
 /// The line number is omitted for flags, because the user never sees the lines into which they are
 /// converted.
-impl fmt::Display for Place {
+impl fmt::Display for LocatedLine {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Place { source, number, .. } = self;
+        let LocatedLine { source, number, .. } = self;
         match source {
-            Source::Flags => write!(out, "{source}"),
+            ConfigSource::Flags => write!(out, "{source}"),
             _ => write!(out, "{source}, at line {number}"),
         }
     }

@@ -9,7 +9,7 @@ use headcount_config::{quote, split_words};
 /// Sources of configuration, in the order in which they are read: the file, standard input, the
 /// lines.
 #[derive(Debug, Default, PartialEq)]
-pub struct Plan<'a> {
+pub struct ServerArguments<'a> {
     pub file: Option<&'a Path>,
     pub reads_stdin: bool,
     /// The flags as lines of redis.conf.
@@ -22,11 +22,11 @@ pub struct Plan<'a> {
 /// sets a password). After that, the next `--name` is a new flag. `--save` without a value means
 /// `--save ""`. `-` stands for standard input if it is the first or the last argument. Unlike
 /// redis-server, this also reads `--name=value`.
-pub fn plan<'a>(arguments: &[&'a [u8]]) -> Plan<'a> {
-    let mut plan = Plan::default();
+pub fn interpret<'a>(arguments: &[&'a [u8]]) -> ServerArguments<'a> {
+    let mut server = ServerArguments::default();
     let rest = match arguments {
         [first, rest @ ..] if !first.starts_with(b"-") => {
-            plan.file = Some(Path::new(OsStr::from_bytes(first)));
+            server.file = Some(Path::new(OsStr::from_bytes(first)));
             rest
         }
         rest => rest,
@@ -37,16 +37,16 @@ pub fn plan<'a>(arguments: &[&'a [u8]]) -> Plan<'a> {
         let next = rest.get(index + 1);
         let first_or_last = index + starts_at == 0 || next.is_none();
         if argument == b"-" && first_or_last {
-            plan.reads_stdin = true;
+            server.reads_stdin = true;
         } else if let Some(name) = argument.strip_prefix(b"--").filter(|_| flag_has_value) {
-            flag_has_value = push_flag(&mut plan.lines, name, next.copied());
+            flag_has_value = push_flag(&mut server.lines, name, next.copied());
         } else {
-            plan.lines.push_str(&quote(argument));
-            plan.lines.push(' ');
+            server.lines.push_str(&quote(argument));
+            server.lines.push(' ');
             flag_has_value = true;
         }
     }
-    plan
+    server
 }
 
 /// Begins a line for a flag. Returns whether the flag already has its value.
@@ -93,7 +93,7 @@ mod tests {
 
     fn lines(arguments: &[&str]) -> Vec<String> {
         let arguments: Vec<&[u8]> = arguments.iter().map(|argument| argument.as_bytes()).collect();
-        plan(&arguments).lines.lines().map(|line| line.trim_end().to_owned()).collect()
+        interpret(&arguments).lines.lines().map(|line| line.trim_end().to_owned()).collect()
     }
 
     /// The expected lines are those that redis-server 7.0.15 quotes in its error messages.
@@ -117,16 +117,16 @@ mod tests {
 
     #[test]
     fn the_first_argument_without_a_dash_is_the_file() {
-        let plan = plan(&[b"a.conf", b"--port", b"1"]);
-        assert_eq!(plan.file, Some(Path::new("a.conf")));
-        assert!(!plan.reads_stdin);
+        let server = interpret(&[b"a.conf", b"--port", b"1"]);
+        assert_eq!(server.file, Some(Path::new("a.conf")));
+        assert!(!server.reads_stdin);
     }
 
     #[test]
     fn a_dash_first_or_last_is_standard_input() {
-        assert!(plan(&[b"-"]).reads_stdin);
-        assert!(plan(&[b"a.conf", b"--port", b"1", b"-"]).reads_stdin);
-        let between = plan(&[b"--requirepass", b"-", b"--port", b"1"]);
+        assert!(interpret(&[b"-"]).reads_stdin);
+        assert!(interpret(&[b"a.conf", b"--port", b"1", b"-"]).reads_stdin);
+        let between = interpret(&[b"--requirepass", b"-", b"--port", b"1"]);
         assert!(!between.reads_stdin);
         assert!(between.lines.starts_with(r#"requirepass "-""#));
     }

@@ -17,17 +17,17 @@ pub struct KeyMap {
     pub databases: BTreeMap<u64, u64>,
     /// Pattern of the names that are copied, or `None` for all.
     pub pattern: Option<Vec<u8>>,
-    /// Prefix that the names get.
+    /// Prefix that is added to each name in the target.
     pub prefix: Vec<u8>,
 }
 
 impl KeyMap {
-    /// Returns the target's database for one of the source.
+    /// Returns the target's database for a database of the source.
     pub fn database(&self, source: u64) -> u64 {
         self.databases.get(&source).copied().unwrap_or(source)
     }
 
-    /// Returns the source's database for one of the target, if there is one.
+    /// Returns the source's database for a database of the target, if any maps to it.
     pub fn source_database(&self, target: u64) -> Option<u64> {
         let mapped = self.databases.iter().find(|(_, mapped)| **mapped == target);
         let is_free = !self.databases.contains_key(&target);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use glob::{GlobError, MatchOptions, glob_with};
 
-use super::error::{CliError, Place, Source};
+use super::error::{CliError, ConfigSource, LocatedLine};
 use headcount_command::registry;
 use headcount_config::{Config, Form, Line, lines, plain_text, quote, table};
 
@@ -21,7 +21,7 @@ pub struct Loader {
     config: Config,
     /// Location of each directive, for errors that are detected only after everything has been
     /// read.
-    places: Vec<(&'static str, Place)>,
+    locations: Vec<(&'static str, LocatedLine)>,
 }
 
 impl Loader {
@@ -29,11 +29,11 @@ impl Loader {
     pub fn load_file(&mut self, path: &Path) -> Result<(), CliError> {
         let open = |error| CliError::Open { path: path.to_owned(), error };
         let text = plain_text(fs::read(path).map_err(open)?);
-        self.load_text(&text, &Source::File)
+        self.load_text(&text, &ConfigSource::File)
     }
 
     /// Applies all lines of a text.
-    pub fn load_text(&mut self, text: &[u8], source: &Source) -> Result<(), CliError> {
+    pub fn load_text(&mut self, text: &[u8], source: &ConfigSource) -> Result<(), CliError> {
         self.load_at_depth(text, source, 0)
     }
 
@@ -43,12 +43,12 @@ impl Loader {
     /// Fails if the server cannot start with this combination of directives.
     pub fn finish(self) -> Result<Config, CliError> {
         if let Err((number, reason)) = registry::check_names(&self.config.renamed_commands) {
-            let place = self.places_of("rename-command").nth(number).cloned();
-            return Err(refused(place, reason.to_owned()));
+            let location = self.locations_of("rename-command").nth(number).cloned();
+            return Err(refused(location, reason.to_owned()));
         }
         if let Err(refusal) = self.config.check() {
-            let place = self.places_of(refusal.directive).last().cloned();
-            return Err(refused(place, refusal.reason));
+            let location = self.locations_of(refusal.directive).last().cloned();
+            return Err(refused(location, refusal.reason));
         }
         for (directive, path) in
             [("dir", &self.config.dir), ("backup-dir", &self.config.backups.dir)]
@@ -60,33 +60,36 @@ impl Loader {
                     "the directory {} does not exist, and its name looks like a mistake. If it is none, create the directory",
                     quote(path.as_os_str().as_bytes())
                 );
-                return Err(refused(self.places_of(directive).last().cloned(), reason));
+                return Err(refused(self.locations_of(directive).last().cloned(), reason));
             }
         }
         Ok(self.config)
     }
 
-    fn places_of(&self, directive: &str) -> impl Iterator<Item = &Place> {
-        self.places.iter().filter(move |(name, _)| *name == directive).map(|(_, place)| place)
+    fn locations_of(&self, directive: &str) -> impl Iterator<Item = &LocatedLine> {
+        self.locations
+            .iter()
+            .filter(move |(name, _)| *name == directive)
+            .map(|(_, location)| location)
     }
 
     fn load_at_depth(
         &mut self,
         text: &[u8],
-        source: &Source,
+        source: &ConfigSource,
         depth: usize,
     ) -> Result<(), CliError> {
-        let form = if *source == Source::Flags { Form::Flag } else { Form::File };
+        let form = if *source == ConfigSource::Flags { Form::Flag } else { Form::File };
         let mut origins = Vec::new();
         for line in lines(text) {
-            let place = || Place::of(source, &line, shown(&line));
-            let refuse = |reason: String| place().refuse(reason);
+            let location = || LocatedLine::of(source, &line, shown(&line));
+            let refuse = |reason: String| location().refuse(reason);
             let words = line.words.as_ref().map_err(|error| refuse(error.to_string()))?;
             match words.as_slice() {
                 [] => {}
                 [name, path] if name.eq_ignore_ascii_case(b"include") => {
                     for (path, text) in read_included(path, depth).map_err(refuse)? {
-                        self.load_at_depth(&text, &Source::Included(path), depth + 1)?;
+                        self.load_at_depth(&text, &ConfigSource::Included(path), depth + 1)?;
                     }
                 }
                 [name, ..] => {
@@ -98,7 +101,7 @@ impl Loader {
                         check_origins(&origins, allowed).map_err(refuse)?;
                         origins.clone_from(allowed);
                     }
-                    self.places.extend(directive.map(|name| (name, place())));
+                    self.locations.extend(directive.map(|name| (name, location())));
                 }
             }
         }
@@ -125,9 +128,9 @@ fn check_origins(earlier: &[String], now: &[String]) -> Result<(), String> {
     }
 }
 
-fn refused(place: Option<Place>, reason: String) -> CliError {
-    match place {
-        Some(place) => place.refuse(reason),
+fn refused(location: Option<LocatedLine>, reason: String) -> CliError {
+    match location {
+        Some(location) => location.refuse(reason),
         None => CliError::Usage(reason),
     }
 }
@@ -188,7 +191,7 @@ mod tests {
             "'cluster-secret' a b",
             "requirepass=a b",
         ] {
-            let error = Loader::default().load_text(text.as_bytes(), &Source::Flags);
+            let error = Loader::default().load_text(text.as_bytes(), &ConfigSource::Flags);
             let error = error.expect_err(text).to_string();
             assert!(!error.contains("a b"), "{error}");
             assert_eq!(error.contains("(redacted)"), !text.starts_with("hz"), "{error}");

@@ -20,7 +20,7 @@ use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-pub use error::{CliError, Source};
+pub use error::{CliError, ConfigSource};
 pub use key_map::KeyMap;
 pub use login::{Login, Target};
 pub use options::{
@@ -47,7 +47,7 @@ pub enum Invocation {
     Import(Box<ImportOptions>),
     /// Write all keys of a running server to standard output.
     Dump(Box<Login>),
-    /// Write a backup that `Dump` has created to a running server.
+    /// Write a backup that `headcount dump` has created to a running server.
     Restore(Box<RestoreOptions>),
     /// Copy the data of a running Redis or Valkey to a running server, and then its changes.
     Follow(Box<MigrateOptions>),
@@ -96,18 +96,18 @@ pub fn parse(
 }
 
 fn serve(words: &[&[u8]], mut stdin: impl Read) -> Result<Invocation, CliError> {
-    let plan = flags::plan(words);
+    let server = flags::interpret(words);
     let mut loader = Loader::default();
-    let file = plan.file.map(absolute).transpose()?;
+    let file = server.file.map(absolute).transpose()?;
     if let Some(path) = &file {
         loader.load_file(path)?;
     }
-    if plan.reads_stdin {
+    if server.reads_stdin {
         let mut text = Vec::new();
         stdin.read_to_end(&mut text).map_err(CliError::Stdin)?;
-        loader.load_text(&plain_text(text), &Source::Stdin)?;
+        loader.load_text(&plain_text(text), &ConfigSource::Stdin)?;
     }
-    loader.load_text(plan.lines.as_bytes(), &Source::Flags)?;
+    loader.load_text(server.lines.as_bytes(), &ConfigSource::Flags)?;
     Ok(Invocation::Serve(Box::new(loader.finish()?), file))
 }
 

@@ -48,7 +48,7 @@ pub struct MigrateOptions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExportOptions {
     pub login: Login,
-    /// Whether the file contains the deadlines of hash fields. Only Redis 7.4 and later read such a
+    /// Whether the file contains the expiry times of hash fields. Only Redis 7.4 and later read such a
     /// file.
     pub field_deadlines: bool,
 }
@@ -84,7 +84,7 @@ pub struct PlannedNode {
     pub address: String,
 }
 
-/// When `headcount scale` runs.
+/// Whether `headcount scale` runs before or after the orchestrator changes the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScalePhase {
     /// Nodes are about to be stopped. `from` are all that run now.

@@ -21,7 +21,7 @@ const INCOMPLETE: &str = "Warning: commands on keys of several slots get CROSSSL
     is not known whether the clients of these nodes send any:";
 
 /// The section `replication` of a node's INFO, or why the node could not be asked.
-struct Report {
+struct NodeInfoReport {
     node: String,
     info: Result<String, String>,
 }
@@ -32,16 +32,16 @@ pub fn warning(client: &mut Client, login: &Login) -> String {
     let peers: Vec<String> = numbered(info.as_deref().unwrap_or_default(), "peer")
         .map(|line| part(line, "node").to_owned())
         .collect();
-    let mut reports = vec![Report { node: login.target.to_string(), info }];
+    let mut reports = vec![NodeInfoReport { node: login.target.to_string(), info }];
     let members = call_for_text(client, &[b"CLUSTER", b"NODES"]).map_err(|error| error.to_string());
-    // Each node that is away takes seconds, so all are asked at once.
+    // Each unreachable node takes seconds, so all are asked in parallel.
     thread::scope(|scope| {
         let members = &members;
         let asked: Vec<_> =
             peers.iter().map(|id| (id, scope.spawn(move || ask(id, members, login)))).collect();
         for (id, thread) in asked {
             let info = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            reports.push(Report { node: format!("node {id}"), info });
+            reports.push(NodeInfoReport { node: format!("node {id}"), info });
         }
     });
     describe(&reports)
@@ -68,10 +68,10 @@ fn address(members: &str, id: &str) -> Option<Target> {
     Some(Target::Tcp { host: host.trim_matches(['[', ']']).to_owned(), port })
 }
 
-fn describe(reports: &[Report]) -> String {
+fn describe(reports: &[NodeInfoReport]) -> String {
     let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
     let mut gaps = String::new();
-    for Report { node, info } in reports {
+    for NodeInfoReport { node, info } in reports {
         match info.as_ref().map(|info| info.lines().find_map(|line| line.strip_prefix(COUNTS))) {
             Ok(Some(counts)) => {
                 for (command, count) in fields(counts) {
@@ -121,8 +121,11 @@ fn meaning(command: &str) -> &'static str {
 mod tests {
     use super::*;
 
-    fn report(node: &str, info: Result<&str, &str>) -> Report {
-        Report { node: node.to_owned(), info: info.map(str::to_owned).map_err(str::to_owned) }
+    fn report(node: &str, info: Result<&str, &str>) -> NodeInfoReport {
+        NodeInfoReport {
+            node: node.to_owned(),
+            info: info.map(str::to_owned).map_err(str::to_owned),
+        }
     }
 
     #[test]

@@ -8,15 +8,15 @@ use crate::cli::{Login, RebalanceOptions};
 use crate::remote::{self, RemoteError, call, grouped, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_resp::info_text::{field, numbered, part};
-use plan::{Group, Transfer, ranges, shares, transfers};
-use progress::Progress;
+use plan::{GroupSlots, SlotTransfer, ranges, shares, transfers};
+use progress::MoveProgressDisplay;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::thread;
 use std::time::Duration;
 use thiserror::Error;
 
-const POLLED_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why the keys were not spread. The text is shown to the user.
 #[derive(Debug, Error)]
@@ -40,9 +40,10 @@ pub enum RebalanceError {
     Output(#[from] io::Error),
 }
 
-/// What INFO says of the groups.
-struct State {
-    groups: Vec<Group>,
+/// The slot assignment of a cluster, according to INFO.
+struct ClusterSlots {
+    groups: Vec<GroupSlots>,
+    /// Number of slots that are migrating.
     moving: u64,
     /// A group that has lost its data, if there is any.
     lost: Option<String>,
@@ -52,13 +53,13 @@ struct State {
 ///
 /// # Errors
 /// Fails if the options do not fit the cluster, or the server cannot be asked. Moves that were
-/// requested go on.
+/// requested continue.
 pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     let mut client = remote::connect(&options.login)?;
     if !options.dry_run {
         await_moves(&mut client, &options.login)?;
     }
-    let State { groups, lost, .. } = read(&mut client, &options.login)?;
+    let ClusterSlots { groups, lost, .. } = read(&mut client, &options.login)?;
     let weights = weights(&groups, &options.weights)?;
     let total = groups.iter().map(|group| group.slots.len()).sum();
     let shares = shares(&weights, total).ok_or(RebalanceError::AllDrained)?;
@@ -79,23 +80,26 @@ pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     Ok(writeln!(io::stdout(), "All keys have moved")?)
 }
 
-/// The weight of each group. A group without nodes can only be drained.
-fn weights(groups: &[Group], wanted: &[(String, u64)]) -> Result<Vec<u64>, RebalanceError> {
+/// Returns the weight of each group. A group without nodes can only be drained.
+fn weights(groups: &[GroupSlots], wanted: &[(String, u64)]) -> Result<Vec<u64>, RebalanceError> {
     if let Some((name, _)) =
         wanted.iter().find(|(name, _)| !groups.iter().any(|group| group.name == *name))
     {
         let known: Vec<&str> = groups.iter().map(|group| &*group.name).collect();
         return Err(RebalanceError::NoGroup(name.clone(), known.join(", ")));
     }
-    let weight = |group: &Group| {
+    let weight = |group: &GroupSlots| {
         let wanted = wanted.iter().find(|(name, _)| *name == group.name);
         wanted.map_or(u64::from(!group.node.is_empty()), |(_, weight)| *weight)
     };
     Ok(groups.iter().map(weight).collect())
 }
 
-/// The command that moves the slots.
-fn request(groups: &[Group], transfers: &[Transfer]) -> Result<Vec<String>, RebalanceError> {
+/// Returns the command that moves the slots.
+fn request(
+    groups: &[GroupSlots],
+    transfers: &[SlotTransfer],
+) -> Result<Vec<String>, RebalanceError> {
     let mut words = vec!["CLUSTER".to_owned(), "MIGRATESLOTS".to_owned()];
     for transfer in transfers {
         let to = &groups[transfer.to];
@@ -110,7 +114,7 @@ fn request(groups: &[Group], transfers: &[Transfer]) -> Result<Vec<String>, Reba
     Ok(words)
 }
 
-fn describe(groups: &[Group], shares: &[usize]) -> String {
+fn describe(groups: &[GroupSlots], shares: &[usize]) -> String {
     let width = groups.iter().map(|group| group.name.len()).max().unwrap_or(0);
     let mut text = String::new();
     for (group, share) in groups.iter().zip(shares) {
@@ -127,9 +131,9 @@ fn describe(groups: &[Group], shares: &[usize]) -> String {
 
 /// Waits until no slot is moving, and shows the progress meanwhile.
 fn await_moves(client: &mut Client, login: &Login) -> Result<(), RebalanceError> {
-    let mut progress = Progress::begin();
+    let mut progress = MoveProgressDisplay::begin();
     loop {
-        let State { moving, .. } = read(client, login)?;
+        let ClusterSlots { moving, .. } = read(client, login)?;
         if moving == 0 {
             return Ok(());
         }
@@ -137,11 +141,11 @@ fn await_moves(client: &mut Client, login: &Login) -> Result<(), RebalanceError>
             let moves = remote::overview(client)?.map(|overview| overview.moves);
             progress.show(moving, &moves.unwrap_or_default());
         }
-        thread::sleep(POLLED_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-fn read(client: &mut Client, login: &Login) -> Result<State, RebalanceError> {
+fn read(client: &mut Client, login: &Login) -> Result<ClusterSlots, RebalanceError> {
     parse(&replication_info(client)?)
         .ok_or_else(|| RebalanceError::NoCluster(login.target.to_string()))
 }
@@ -160,7 +164,7 @@ fn call_for_text(client: &mut Client, command: &[&[u8]]) -> Result<String, Remot
 }
 
 /// Reads the section `replication` of INFO; `None` if the node has no `cluster-port`.
-fn parse(info: &str) -> Option<State> {
+fn parse(info: &str) -> Option<ClusterSlots> {
     let value = |name| Some(field(info, name)).filter(|value| !value.is_empty());
     let nodes: Vec<(&str, &str)> = std::iter::once((value("group")?, value("node_id")?))
         .chain(numbered(info, "peer").map(|line| (part(line, "group"), part(line, "node"))))
@@ -168,9 +172,13 @@ fn parse(info: &str) -> Option<State> {
     let group = |line| {
         let name = part(line, "name");
         let node = nodes.iter().find(|(group, _)| *group == name).map_or("", |(_, node)| node);
-        Group { name: name.to_owned(), node: node.to_owned(), slots: slots(part(line, "ranges")) }
+        GroupSlots {
+            name: name.to_owned(),
+            node: node.to_owned(),
+            slots: slots(part(line, "ranges")),
+        }
     };
-    Some(State {
+    Some(ClusterSlots {
         groups: numbered(info, "group").map(group).collect(),
         moving: value("slots_moving")?.parse().ok()?,
         lost: value("data_lost_in").and_then(|names| names.split(',').next()).map(str::to_owned),
@@ -195,7 +203,7 @@ mod tests {
 
     #[test]
     fn half_of_the_slots_go_to_the_second_group() {
-        let State { groups, moving, .. } = parse(INFO).expect("a cluster");
+        let ClusterSlots { groups, moving, .. } = parse(INFO).expect("a cluster");
         assert_eq!((moving, groups.len()), (0, 2));
         let shares = shares(&weights(&groups, &[]).expect("weights"), 16_384).expect("shares");
         assert_eq!(

@@ -1,25 +1,25 @@
-//! Which key slots have to move so that each group has its share.
+//! Plans which key slots have to move so that each group has its share.
 
 /// A group of nodes, as the server describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Group {
+pub struct GroupSlots {
     pub name: String,
-    /// The id of one of its nodes; empty if it has none.
+    /// The id of one of the group's nodes, or empty if the group has none.
     pub node: String,
-    /// The slots that it has.
+    /// The key slots that the group owns.
     pub slots: Vec<u16>,
 }
 
 /// Slots that move from one group to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transfer {
+pub struct SlotTransfer {
     pub from: usize,
     pub to: usize,
     pub slots: Vec<u16>,
 }
 
-/// How many of `total` slots each group gets, by the groups' weights. What remains after the
-/// division goes to the groups with the largest remainders. `None` if all weights are 0.
+/// Divides `total` slots among the groups in proportion to their weights, by the largest remainder
+/// method. Returns `None` if all weights are 0.
 pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
     let (sum, total) = (weights.iter().sum::<u64>(), total as u64);
     if sum == 0 {
@@ -33,9 +33,9 @@ pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
     Some(shares.into_iter().map(|share| share as usize).collect())
 }
 
-/// The fewest moves after which each group has its share. Groups give away their last slots, so
-/// that what they keep stays in one piece.
-pub fn transfers(groups: &[Group], shares: &[usize]) -> Vec<Transfer> {
+/// Returns the fewest moves after which each group has its share. Groups give away their last
+/// slots, so that the slots they keep stay contiguous.
+pub fn transfers(groups: &[GroupSlots], shares: &[usize]) -> Vec<SlotTransfer> {
     let mut transfers = Vec::new();
     let mut lacking: Vec<usize> = groups
         .iter()
@@ -47,7 +47,7 @@ pub fn transfers(groups: &[Group], shares: &[usize]) -> Vec<Transfer> {
         for (to, lacks) in lacking.iter_mut().enumerate() {
             let (slots, rest) = given.split_at(given.len().min(*lacks));
             if !slots.is_empty() {
-                transfers.push(Transfer { from, to, slots: slots.to_vec() });
+                transfers.push(SlotTransfer { from, to, slots: slots.to_vec() });
             }
             (*lacks, given) = (*lacks - slots.len(), rest);
         }
@@ -64,8 +64,8 @@ pub fn ranges(slots: &[u16]) -> Vec<(u16, u16)> {
 mod tests {
     use super::*;
 
-    fn group(slots: impl IntoIterator<Item = u16>) -> Group {
-        Group { slots: slots.into_iter().collect(), ..Group::default() }
+    fn group(slots: impl IntoIterator<Item = u16>) -> GroupSlots {
+        GroupSlots { slots: slots.into_iter().collect(), ..GroupSlots::default() }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Shows how far the moves have come: as a bar on a terminal, otherwise as an occasional line.
+//! Shows the progress of slot moves: as a bar on a terminal, otherwise as an occasional line.
 
 use crate::remote::bar;
 use headcount_node::health::text::{grouped, time};
@@ -6,28 +6,32 @@ use headcount_node::health::{Move, MovePhase};
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-const REDRAWN_EVERY: Duration = Duration::from_millis(500);
-const TOLD_EVERY: Duration = Duration::from_secs(5);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The progress on standard error. Dropping it clears the bar.
-pub struct Progress {
+/// Shows the progress on standard error. Dropping the display clears the bar.
+pub struct MoveProgressDisplay {
     is_terminal: bool,
     shown: Instant,
     /// The explanation of a stall that was printed last.
     stall: Option<String>,
 }
 
-impl Progress {
-    pub fn begin() -> Progress {
-        Progress { is_terminal: io::stderr().is_terminal(), shown: Instant::now(), stall: None }
+impl MoveProgressDisplay {
+    pub fn begin() -> MoveProgressDisplay {
+        MoveProgressDisplay {
+            is_terminal: io::stderr().is_terminal(),
+            shown: Instant::now(),
+            stall: None,
+        }
     }
 
     /// Whether it is time to show the progress again.
     pub fn is_due(&self) -> bool {
-        self.shown.elapsed() >= if self.is_terminal { REDRAWN_EVERY } else { TOLD_EVERY }
+        self.shown.elapsed() >= if self.is_terminal { REDRAW_INTERVAL } else { REPORT_INTERVAL }
     }
 
-    /// Shows the moves of so many slots. `moves` is empty if the server does not describe them.
+    /// Shows that `slots` slots are moving. `moves` is empty if the server gives no details.
     pub fn show(&mut self, slots: u64, moves: &[Move]) {
         self.shown = Instant::now();
         let (clear, mut text) = (if self.is_terminal { "\r\x1b[K" } else { "" }, String::new());
@@ -42,21 +46,21 @@ impl Progress {
             true => format!("{} {line}", bar(percent, 100)),
             false => line + "\n",
         };
-        // The moves go on even if nobody reads this.
+        // The moves continue even if standard error is closed.
         let _ = write!(io::stderr(), "{clear}{text}");
     }
 }
 
-impl Drop for Progress {
+impl Drop for MoveProgressDisplay {
     fn drop(&mut self) {
         if self.is_terminal {
-            // The moves go on even if nobody reads this.
+            // The moves continue even if standard error is closed.
             let _ = write!(io::stderr(), "\r\x1b[K");
         }
     }
 }
 
-/// Returns the share that is done, and a short text.
+/// Returns the percentage of keys that are copied, and a short description.
 fn describe(slots: u64, moves: &[Move]) -> (u64, String) {
     let end = match moves.first() {
         Some(Move { stalled_on: Some(_), .. }) => ", stalled".to_owned(),

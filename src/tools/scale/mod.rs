@@ -15,19 +15,19 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::thread;
 use std::time::{Duration, Instant};
-use steps::{Refusal, Step};
+use steps::{ScaleRefusal, ScaleStep};
 use survey::{Survey, login_at};
 use thiserror::Error;
 
-const POLLED_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Minimum time between two messages about what is awaited.
-const TOLD_EVERY: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why the cluster does not fit the list of nodes. The text is shown to the user.
 #[derive(Debug, Error)]
 pub enum ScaleError {
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] ScaleRefusal),
     #[error("Gave up after {seconds} s of waiting for {awaited}")]
     Timeout { seconds: u64, awaited: String },
 }
@@ -36,24 +36,24 @@ pub enum ScaleError {
 ///
 /// # Errors
 /// Fails if the change would make keys unavailable, or if the timeout passes. Moves that were
-/// requested go on.
+/// requested continue.
 pub fn run(options: &ScaleOptions) -> Result<(), ScaleError> {
     let began = Instant::now();
-    let (mut told, mut told_at) = (String::new(), began);
+    let (mut reported, mut reported_at) = (String::new(), began);
     let mut was_spread = false;
     loop {
         let awaited = match next_step(options, &mut was_spread)? {
-            Step::Done => {
+            ScaleStep::Done => {
                 say("The cluster is ready for these nodes");
                 return Ok(());
             }
-            Step::Wait(awaited) => awaited,
-            Step::Rebalance { through, drained } => {
+            ScaleStep::Wait(awaited) => awaited,
+            ScaleStep::Rebalance { through, drained } => {
                 let result = rebalance(options, &through, drained);
                 was_spread |= result.is_ok();
                 outcome("the slots to move", result)
             }
-            Step::Remove { through, node, address } => {
+            ScaleStep::Remove { through, node, address } => {
                 say(&format!("Removing node {node} at {address}"));
                 outcome("the node to be removed", remove(options, &through, &node))
             }
@@ -61,19 +61,21 @@ pub fn run(options: &ScaleOptions) -> Result<(), ScaleError> {
         if began.elapsed() > options.timeout {
             return Err(ScaleError::Timeout { seconds: options.timeout.as_secs(), awaited });
         }
-        if awaited != told && told_at.elapsed() >= TOLD_EVERY {
+        if awaited != reported && reported_at.elapsed() >= REPORT_INTERVAL {
             say(&format!("Waiting for {awaited}"));
-            (told, told_at) = (awaited, Instant::now());
+            (reported, reported_at) = (awaited, Instant::now());
         }
-        thread::sleep(POLLED_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-fn next_step(options: &ScaleOptions, was_spread: &mut bool) -> Result<Step, Refusal> {
+fn next_step(options: &ScaleOptions, was_spread: &mut bool) -> Result<ScaleStep, ScaleRefusal> {
     let ScaleOptions { login, phase, to, .. } = options;
     match phase {
         // A change that stops no node must be possible while the cluster is down: it may repair it.
-        ScalePhase::Prepare { from } if from.iter().all(|node| to.contains(node)) => Ok(Step::Done),
+        ScalePhase::Prepare { from } if from.iter().all(|node| to.contains(node)) => {
+            Ok(ScaleStep::Done)
+        }
         ScalePhase::Prepare { from } => steps::prepare(&Survey::of(from, login), from, to),
         ScalePhase::Finish { among } => {
             steps::finish(&Survey::of(to, login), to, among, was_spread)
@@ -81,7 +83,7 @@ fn next_step(options: &ScaleOptions, was_spread: &mut bool) -> Result<Step, Refu
     }
 }
 
-/// Says what is awaited after an action. A failed action is not final, because the node may just
+/// Returns what to wait for after an action. A failure is not final, because the node may just
 /// have been restarted: the next survey shows whether it has to be repeated.
 fn outcome(goal: &str, result: Result<(), Box<dyn Error>>) -> String {
     match result {
@@ -107,6 +109,6 @@ fn remove(options: &ScaleOptions, through: &str, node: &str) -> Result<(), Box<d
 }
 
 fn say(line: &str) {
-    // The work goes on even if nobody reads this.
+    // The work continues even if standard output is closed.
     let _ = writeln!(io::stdout(), "{line}");
 }

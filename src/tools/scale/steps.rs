@@ -1,18 +1,18 @@
 //! Decides from a survey what `headcount scale` does next.
 
-use super::survey::{Group, Member, Survey, View};
+use super::survey::{ClusterView, Survey, SurveyedGroup, SurveyedPeer};
 use crate::cli::PlannedNode;
 use headcount_base::glob;
 use thiserror::Error;
 
-/// Maximum lag of a node that stays. A node that stops has only seconds to send what it lacks.
+/// Maximum lag of a node that stays. A node that stops has only seconds to send it the rest.
 const LAG_MAX_MS: u64 = 1_000;
 
 /// The next thing to do. `through` is the address of the node that is to be asked.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ScaleStep {
     Done,
-    /// The text completes "Waiting for".
+    /// The subcommand has to wait. The string completes the message "Waiting for".
     Wait(String),
     Rebalance {
         through: String,
@@ -27,7 +27,7 @@ pub enum Step {
 
 /// A change that waiting cannot make safe. The text is shown to the user.
 #[derive(Debug, Error, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ScaleRefusal {
     #[error(
         "The node at {0} is a voter of linearizable keys, which could lose their quorum without it. \
          Run CLUSTER VOTER REMOVE {0}, and try again"
@@ -44,7 +44,11 @@ pub enum Refusal {
 ///
 /// # Errors
 /// Fails if one of them is a voter, or if the keys of another group would be given up.
-pub fn prepare(survey: &Survey, from: &[PlannedNode], to: &[PlannedNode]) -> Result<Step, Refusal> {
+pub fn prepare(
+    survey: &Survey,
+    from: &[PlannedNode],
+    to: &[PlannedNode],
+) -> Result<ScaleStep, ScaleRefusal> {
     if survey.views.is_empty() {
         return Ok(await_answer(survey));
     }
@@ -55,11 +59,11 @@ pub fn prepare(survey: &Survey, from: &[PlannedNode], to: &[PlannedNode]) -> Res
     let step = drain(survey, &closing)?
         .or_else(|| closing.iter().find_map(|node| await_empty(survey, node)))
         .or_else(|| shrinking.iter().find_map(|node| await_copy(survey, node, to)));
-    Ok(step.unwrap_or(Step::Done))
+    Ok(step.unwrap_or(ScaleStep::Done))
 }
 
 /// Returns the next step after which the members that match `among` are those of `to`, and all of
-/// their groups have slots. A node of `to` is never removed, however long it is away.
+/// their groups have slots. A node of `to` is never removed, however long it is down.
 ///
 /// `was_spread` records that all groups have had slots during this run. They get none again: a run
 /// may outlive its upgrade, and must not undo the drain with which a rollback begins.
@@ -71,11 +75,11 @@ pub fn finish(
     to: &[PlannedNode],
     among: &str,
     was_spread: &mut bool,
-) -> Result<Step, Refusal> {
+) -> Result<ScaleStep, ScaleRefusal> {
     if survey.views.is_empty() {
         return Ok(await_answer(survey));
     }
-    let is_surplus = |peer: &&Member| {
+    let is_surplus = |peer: &&SurveyedPeer| {
         glob::matches(among.as_bytes(), peer.address.as_bytes(), false)
             && !to.iter().any(|node| node.address == peer.address)
     };
@@ -83,7 +87,7 @@ pub fn finish(
     for peer in survey.peers().filter(is_surplus) {
         refuse_voter(survey, &peer.address)?;
         if !has_group(to, &peer.group) && survey.showing_slots_of(&peer.group).is_some() {
-            return Err(Refusal::NotDrained(peer.group.clone()));
+            return Err(ScaleRefusal::NotDrained(peer.group.clone()));
         }
     }
     let mut views = survey.views.iter();
@@ -97,20 +101,20 @@ fn has_group(nodes: &[PlannedNode], group: &str) -> bool {
     nodes.iter().any(|node| node.group == group)
 }
 
-fn await_answer(survey: &Survey) -> Step {
-    Step::Wait(format!("a node that answers. {}", survey.errors.first().map_or("", |it| it)))
+fn await_answer(survey: &Survey) -> ScaleStep {
+    ScaleStep::Wait(format!("a node that answers. {}", survey.errors.first().map_or("", |it| it)))
 }
 
-fn refuse_voter(survey: &Survey, address: &str) -> Result<(), Refusal> {
+fn refuse_voter(survey: &Survey, address: &str) -> Result<(), ScaleRefusal> {
     let mut voters = survey.views.iter().flat_map(|view| &view.voters);
     match voters.any(|voter| voter == address) {
-        true => Err(Refusal::Voter(address.to_owned())),
+        true => Err(ScaleRefusal::Voter(address.to_owned())),
         false => Ok(()),
     }
 }
 
 /// Moves the slots out of the groups of these nodes; `None` if they have none.
-fn drain(survey: &Survey, closing: &[&PlannedNode]) -> Result<Option<Step>, Refusal> {
+fn drain(survey: &Survey, closing: &[&PlannedNode]) -> Result<Option<ScaleStep>, ScaleRefusal> {
     let view = closing.iter().find_map(|node| survey.showing_slots_of(&node.group));
     let Some(view) = view else { return Ok(None) };
     let known = view.groups.iter().map(|group| group.name.clone());
@@ -120,20 +124,21 @@ fn drain(survey: &Survey, closing: &[&PlannedNode]) -> Result<Option<Step>, Refu
 
 /// Waits until a node of a drained group has dropped its keys. Otherwise its disk would keep copies
 /// that come back with the node, although they may have been deleted by then.
-fn await_empty(survey: &Survey, node: &PlannedNode) -> Option<Step> {
+fn await_empty(survey: &Survey, node: &PlannedNode) -> Option<ScaleStep> {
     let address = &node.address;
     let may_have_keys = match survey.view_at(address) {
         Some(view) => view.has_keys || view.is_moving,
         None => survey.peers().any(|peer| peer.address == *address && peer.is_connected),
     };
-    may_have_keys.then(|| Step::Wait(format!("the node at {address} to drop the keys that moved")))
+    may_have_keys
+        .then(|| ScaleStep::Wait(format!("the node at {address} to drop the keys that moved")))
 }
 
 /// Waits until a node that stays in the group of `leaving` serves clients and has its writes.
-fn await_copy(survey: &Survey, leaving: &PlannedNode, to: &[PlannedNode]) -> Option<Step> {
+fn await_copy(survey: &Survey, leaving: &PlannedNode, to: &[PlannedNode]) -> Option<ScaleStep> {
     survey.showing_slots_of(&leaving.group)?;
-    let is_in_step = |staying: &View| {
-        let is_it = |peer: &Member| peer.address == staying.address && peer.is_reached;
+    let is_in_step = |staying: &ClusterView| {
+        let is_it = |peer: &SurveyedPeer| peer.address == staying.address && peer.is_reached;
         survey.view_at(&leaving.address).is_none_or(|view| {
             view.peers.iter().any(|peer| is_it(peer) && peer.lag_ms <= LAG_MAX_MS)
         })
@@ -147,69 +152,85 @@ fn serving<'s>(
     survey: &'s Survey,
     to: &'s [PlannedNode],
     group: &'s str,
-) -> impl Iterator<Item = &'s View> {
+) -> impl Iterator<Item = &'s ClusterView> {
     let nodes = to.iter().filter(move |node| node.group == group);
     nodes.filter_map(|node| survey.view_at(&node.address))
 }
 
-fn await_keys_in(group: &str) -> Step {
-    Step::Wait(format!("a node that stays in group '{group}' and has its keys"))
+fn await_keys_in(group: &str) -> ScaleStep {
+    ScaleStep::Wait(format!("a node that stays in group '{group}' and has its keys"))
 }
 
-/// Removes a member once it has ended. A node that was removed while it runs would rejoin.
-fn remove(survey: &Survey, view: &View, member: &Member, to: &[PlannedNode]) -> Step {
-    let Member { node, address, group, .. } = member;
+/// Removes a member once it has stopped. A node that was removed while it runs would rejoin.
+fn remove(
+    survey: &Survey,
+    view: &ClusterView,
+    member: &SurveyedPeer,
+    to: &[PlannedNode],
+) -> ScaleStep {
+    let SurveyedPeer { node, address, group, .. } = member;
     if survey.peers().any(|peer| peer.node == *node && peer.is_connected) {
-        return Step::Wait(format!("node {node} at {address} to end"));
+        return ScaleStep::Wait(format!("node {node} at {address} to end"));
     }
     if survey.showing_slots_of(group).is_some() && serving(survey, to, group).next().is_none() {
         return await_keys_in(group);
     }
-    Step::Remove { through: view.address.clone(), node: node.clone(), address: address.clone() }
+    ScaleStep::Remove {
+        through: view.address.clone(),
+        node: node.clone(),
+        address: address.clone(),
+    }
 }
 
 /// Spreads the slots if a group has none. Otherwise they stay, also if their shares were chosen by
 /// hand.
-fn spread(survey: &Survey, to: &[PlannedNode], was_spread: &mut bool) -> Result<Step, Refusal> {
+fn spread(
+    survey: &Survey,
+    to: &[PlannedNode],
+    was_spread: &mut bool,
+) -> Result<ScaleStep, ScaleRefusal> {
     let has_groups = to.windows(2).any(|pair| pair[0].group != pair[1].group);
-    let Some(view) = survey.views.first().filter(|_| has_groups) else { return Ok(Step::Done) };
+    let Some(view) = survey.views.first().filter(|_| has_groups) else {
+        return Ok(ScaleStep::Done);
+    };
     *was_spread |= to.iter().all(|node| survey.showing_slots_of(&node.group).is_some());
     if let Some(wait) = await_moves(survey) {
         return Ok(wait);
     }
     if *was_spread {
-        return Ok(Step::Done);
+        return Ok(ScaleStep::Done);
     }
     let has_joined = |PlannedNode { address, .. }: &&PlannedNode| {
         let is_known = view.peers.iter().any(|peer| peer.address == *address && peer.is_reached);
         survey.view_at(address).is_some() && (is_known || view.address == *address)
     };
     if let Some(node) = to.iter().find(|node| !has_joined(node)) {
-        return Ok(Step::Wait(format!("the node at {} to join", node.address)));
+        return Ok(ScaleStep::Wait(format!("the node at {} to join", node.address)));
     }
     rebalance(view, Vec::new())
 }
 
-fn await_moves(survey: &Survey) -> Option<Step> {
+fn await_moves(survey: &Survey) -> Option<ScaleStep> {
     let view = survey.views.iter().find(|view| view.is_moving)?;
-    Some(Step::Wait(match &*view.moves_wait_for {
+    Some(ScaleStep::Wait(match &*view.moves_wait_for {
         "" => "slots that are moving".to_owned(),
         awaited => format!("slots that are moving, which wait for {awaited}"),
     }))
 }
 
 /// Rebalances once all members are reached, because a move would stall without one of them.
-fn rebalance(view: &View, drained: Vec<String>) -> Result<Step, Refusal> {
+fn rebalance(view: &ClusterView, drained: Vec<String>) -> Result<ScaleStep, ScaleRefusal> {
     // The slots of a group without nodes would go to other groups without their keys.
-    let is_lost = |it: &&Group| it.has_slots && it.nodes == 0 && !drained.contains(&it.name);
+    let is_lost =
+        |it: &&SurveyedGroup| it.has_slots && it.nodes == 0 && !drained.contains(&it.name);
     if let Some(group) = view.groups.iter().find(is_lost) {
-        return Err(Refusal::NotDrained(group.name.clone()));
+        return Err(ScaleRefusal::NotDrained(group.name.clone()));
     }
     Ok(match view.peers.iter().find(|peer| !peer.is_reached) {
-        Some(Member { node, address, .. }) => {
-            Step::Wait(format!("node {node} at {address} to be back, because moves need all nodes"))
-        }
-        None => Step::Rebalance { through: view.address.clone(), drained },
+        Some(SurveyedPeer { node, address, .. }) => ScaleStep::Wait(format!(
+            "node {node} at {address} to be back, because moves need all nodes"
+        )),
+        None => ScaleStep::Rebalance { through: view.address.clone(), drained },
     })
 }
 

@@ -8,7 +8,7 @@ use std::thread;
 
 /// Another member, as one node sees it.
 #[derive(Clone, Debug, Default)]
-pub struct Member {
+pub struct SurveyedPeer {
     pub node: String,
     pub address: String,
     pub group: String,
@@ -21,7 +21,7 @@ pub struct Member {
 
 /// A group, as one node sees it.
 #[derive(Clone, Debug, Default)]
-pub struct Group {
+pub struct SurveyedGroup {
     pub name: String,
     pub nodes: u64,
     /// Whether the group has key slots or is getting some.
@@ -30,14 +30,14 @@ pub struct Group {
 
 /// The cluster, as one node that serves clients sees it.
 #[derive(Clone, Debug, Default)]
-pub struct View {
+pub struct ClusterView {
     /// The address under which the node was asked.
     pub address: String,
     pub has_keys: bool,
     pub is_moving: bool,
     pub moves_wait_for: String,
-    pub peers: Vec<Member>,
-    pub groups: Vec<Group>,
+    pub peers: Vec<SurveyedPeer>,
+    pub groups: Vec<SurveyedGroup>,
     /// The addresses of the voters of linearizable keys.
     pub voters: Vec<String>,
 }
@@ -45,13 +45,13 @@ pub struct View {
 /// The answers of several nodes.
 #[derive(Debug, Default)]
 pub struct Survey {
-    pub views: Vec<View>,
+    pub views: Vec<ClusterView>,
     /// Why each of the other nodes gave no view.
     pub errors: Vec<String>,
 }
 
 impl Survey {
-    /// Asks all nodes at once, because each one that is away may take seconds.
+    /// Asks all nodes in parallel, because each unreachable one may take seconds.
     pub fn of(nodes: &[PlannedNode], login: &Login) -> Survey {
         let mut survey = Survey::default();
         thread::scope(|scope| {
@@ -67,18 +67,19 @@ impl Survey {
         survey
     }
 
-    pub fn view_at(&self, address: &str) -> Option<&View> {
+    pub fn view_at(&self, address: &str) -> Option<&ClusterView> {
         self.views.iter().find(|view| view.address == address)
     }
 
     /// Returns the peers of all views, so each member may occur several times.
-    pub fn peers(&self) -> impl Iterator<Item = &Member> {
+    pub fn peers(&self) -> impl Iterator<Item = &SurveyedPeer> {
         self.views.iter().flat_map(|view| &view.peers)
     }
 
     /// Returns a view in which a group has slots. Views differ for a moment after each change.
-    pub fn showing_slots_of(&self, group: &str) -> Option<&View> {
-        let shows = |view: &&View| view.groups.iter().any(|it| it.name == group && it.has_slots);
+    pub fn showing_slots_of(&self, group: &str) -> Option<&ClusterView> {
+        let shows =
+            |view: &&ClusterView| view.groups.iter().any(|it| it.name == group && it.has_slots);
         self.views.iter().find(shows)
     }
 }
@@ -93,7 +94,7 @@ pub fn login_at(login: &Login, address: &str) -> Login {
     login
 }
 
-fn view_of(address: &str, login: &Login) -> Result<View, RemoteError> {
+fn view_of(address: &str, login: &Login) -> Result<ClusterView, RemoteError> {
     let mut client = remote::connect(&login_at(login, address))?;
     let info = match call(&mut client, &[b"INFO", b"replication", b"keyspace"])? {
         Reply::Bulk(text) => String::from_utf8_lossy(&text).into_owned(),
@@ -104,7 +105,7 @@ fn view_of(address: &str, login: &Login) -> Result<View, RemoteError> {
         Reply::Error(text) if text.starts_with(b"ERR there are no linearizable keys") => Vec::new(),
         other => return Err(unexpected(&other)),
     };
-    Ok(View {
+    Ok(ClusterView {
         address: address.to_owned(),
         has_keys: numbered(&info, "db").next().is_some(),
         is_moving: field(&info, "slots_moving") != "0",
@@ -122,8 +123,8 @@ fn voter_address(voter: Reply) -> Option<String> {
     Some(String::from_utf8_lossy(&pair[1]).into_owned())
 }
 
-fn member(line: &str) -> Member {
-    Member {
+fn member(line: &str) -> SurveyedPeer {
+    SurveyedPeer {
         node: part(line, "node").to_owned(),
         address: part(line, "addr").to_owned(),
         group: part(line, "group").to_owned(),
@@ -133,8 +134,8 @@ fn member(line: &str) -> Member {
     }
 }
 
-fn group(line: &str) -> Group {
-    Group {
+fn group(line: &str) -> SurveyedGroup {
+    SurveyedGroup {
         name: part(line, "name").to_owned(),
         nodes: part(line, "nodes").parse().unwrap_or(0),
         has_slots: part(line, "slots") != "0" || part(line, "arriving") != "0",

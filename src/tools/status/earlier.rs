@@ -1,4 +1,4 @@
-//! The overview from a node of an earlier release, as far as its INFO and CLUSTER NODES tell it.
+//! Builds a partial overview from INFO and CLUSTER NODES of a node that runs an earlier release.
 
 use crate::cli::{Login, Target};
 use crate::remote::{self, RemoteError, ask, call};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Time after which no further node is tried.
-const SEARCH: Duration = Duration::from_secs(3);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the overview of a node in `partial` that has `INFO health` and accepts the login.
 pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
@@ -22,7 +22,7 @@ pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     let mut others: Vec<&NodeView> = others.collect();
     // A node that has just frozen is still up, and would use up the time.
     others.sort_by_key(|node| node.last_contact_ms);
-    others.into_iter().take_while(|_| begun.elapsed() < SEARCH).find_map(|node| {
+    others.into_iter().take_while(|_| begun.elapsed() < SEARCH_TIMEOUT).find_map(|node| {
         let (host, port) = node.address.as_ref()?.rsplit_once(':')?;
         let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
         let login = Login { target: Target::Tcp { host, port }, ..login.clone() };
@@ -30,8 +30,8 @@ pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     })
 }
 
-/// Asks a node that has no `INFO health`. Nobody can tell from the result that all is well, so it
-/// always has a problem.
+/// Asks a node that has no `INFO health`. The result cannot show that all is well, so it always
+/// contains a problem.
 ///
 /// # Errors
 /// Fails if the connection broke, or INFO is refused.

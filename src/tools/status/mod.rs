@@ -2,7 +2,7 @@
 //!
 //! Only one node is asked, which knows the health of all (see `node::health`). So no other client
 //! port has to be reachable, and a node that hangs delays nothing. A node of an earlier release
-//! cannot tell, so an upgraded one is asked in its place.
+//! does not know that, so an upgraded one is asked instead.
 
 mod earlier;
 mod screen;
@@ -21,10 +21,10 @@ use std::time::{Duration, Instant};
 use style::{Style, Tone};
 use thiserror::Error;
 
-const WATCHED_EVERY: Duration = Duration::from_secs(1);
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time within which a node that is not up either comes back or becomes a problem.
-const SETTLING: Duration = Duration::from_secs(3);
-const SETTLING_STEP: Duration = Duration::from_millis(250);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
+const SETTLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Why the status was not shown. The text is shown to the user.
 #[derive(Debug, Error)]
@@ -41,7 +41,7 @@ pub enum StatusError {
 /// # Errors
 /// Fails if the server cannot be asked. With `--watch`, that is an error only at the start.
 pub fn run(options: &StatusOptions) -> Result<bool, StatusError> {
-    let mut server = Server { login: &options.login, client: None };
+    let mut server = StatusConnection { login: &options.login, client: None };
     let first = if options.watch { server.ask() } else { server.ask_until_settled() };
     if first.is_err() && options.json {
         io::stdout().write_all(format(options, &first).as_bytes())?;
@@ -55,10 +55,10 @@ pub fn run(options: &StatusOptions) -> Result<bool, StatusError> {
     Ok(is_well)
 }
 
-/// Shows the status again and again, also while the server is away.
+/// Shows the status repeatedly, also while the server is unreachable.
 fn watch(
     options: &StatusOptions,
-    server: &mut Server<'_>,
+    server: &mut StatusConnection<'_>,
     first: Overview,
 ) -> io::Result<Infallible> {
     let is_redrawn = io::stdout().is_terminal() && !options.json;
@@ -73,12 +73,12 @@ fn watch(
         };
         io::stdout().write_all(text.as_bytes())?;
         io::stdout().flush()?;
-        thread::sleep(WATCHED_EVERY);
+        thread::sleep(WATCH_INTERVAL);
         answer = server.ask();
     }
 }
 
-/// Formats an answer of the server, or why there is none.
+/// Formats an answer of the server, or the error in its place.
 fn format(options: &StatusOptions, answer: &Result<Overview, RemoteError>) -> String {
     let style = Style::of_stdout();
     match (answer, options.json) {
@@ -93,12 +93,12 @@ fn format(options: &StatusOptions, answer: &Result<Overview, RemoteError>) -> St
 }
 
 /// The node that is asked, with a connection that is opened again after an error.
-struct Server<'l> {
+struct StatusConnection<'l> {
     login: &'l Login,
     client: Option<Client>,
 }
 
-impl Server<'_> {
+impl StatusConnection<'_> {
     fn ask(&mut self) -> Result<Overview, RemoteError> {
         let mut client =
             self.client.take().map_or_else(|| remote::connect_for_info(self.login), Ok)?;
@@ -128,17 +128,19 @@ impl Server<'_> {
     fn ask_until_settled(&mut self) -> Result<Overview, RemoteError> {
         let has_just_failed = |node: &NodeView| {
             !matches!(node.state, NodeState::Up | NodeState::Loading)
-                && node.last_contact_ms.is_some_and(|ms| Duration::from_millis(ms) <= SETTLING)
+                && node
+                    .last_contact_ms
+                    .is_some_and(|ms| Duration::from_millis(ms) <= SETTLE_TIMEOUT)
         };
         let begun = Instant::now();
         loop {
             let overview = self.ask()?;
             let is_unexplained = !overview.is_well() && overview.problems.status == Verdict::Ok;
             let is_open = is_unexplained || overview.nodes.iter().any(has_just_failed);
-            if !is_open || begun.elapsed() >= SETTLING {
+            if !is_open || begun.elapsed() >= SETTLE_TIMEOUT {
                 return Ok(overview);
             }
-            thread::sleep(SETTLING_STEP);
+            thread::sleep(SETTLE_POLL_INTERVAL);
         }
     }
 }

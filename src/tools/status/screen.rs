@@ -2,7 +2,7 @@
 //! moves.
 
 use super::style::{Style, Tone};
-use super::table::{self, Align, Cell};
+use super::table::{self, Align, TableCell};
 use crate::remote::{bar, keys};
 use headcount_node::health::text::{grouped, size, time};
 use headcount_node::health::{
@@ -28,7 +28,7 @@ const COLUMNS: [(&str, Align); 10] = [
     ("VERSION", Align::Left),
     ("LAST BACKUP", Align::Left),
 ];
-type Row = [Cell; COLUMNS.len()];
+type NodeTableRow = [TableCell; COLUMNS.len()];
 
 /// Returns the text of the whole screen. With `uses_tls`, nodes are named by their ports for TLS.
 pub fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String {
@@ -128,11 +128,14 @@ fn nodes(overview: &Overview, uses_tls: bool, style: Style) -> String {
     text
 }
 
-fn known(value: Option<u64>, format: impl Fn(u64) -> String) -> Cell {
-    value.map_or_else(|| Cell::new(Tone::Soft, UNKNOWN), |value| Cell::plain(format(value)))
+fn known(value: Option<u64>, format: impl Fn(u64) -> String) -> TableCell {
+    value.map_or_else(
+        || TableCell::new(Tone::Soft, UNKNOWN),
+        |value| TableCell::plain(format(value)),
+    )
 }
 
-fn backup(last_ms: Option<u64>, now_ms: u64) -> Cell {
+fn backup(last_ms: Option<u64>, now_ms: u64) -> TableCell {
     known(last_ms, |last_ms| match now_ms.saturating_sub(last_ms) {
         _ if last_ms == 0 => "none".to_owned(),
         0..2_000 => "just now".to_owned(),
@@ -140,22 +143,22 @@ fn backup(last_ms: Option<u64>, now_ms: u64) -> Cell {
     })
 }
 
-fn group_row(group: &GroupView, now_ms: u64) -> Row {
+fn group_row(group: &GroupView, now_ms: u64) -> NodeTableRow {
     let state = match group.state {
-        GroupState::Ok => Cell::new(Tone::Good, "ok"),
-        GroupState::NoSlots => Cell::plain("no slots"),
-        GroupState::SingleCopy => Cell::new(Tone::Doubtful, "single copy"),
-        GroupState::Degraded => Cell::new(Tone::Doubtful, "degraded"),
-        GroupState::DataLost => Cell::new(Tone::Bad, "data lost"),
-        GroupState::Down => Cell::new(Tone::Bad, "down"),
-        GroupState::Unknown => Cell::plain(UNKNOWN),
+        GroupState::Ok => TableCell::new(Tone::Good, "ok"),
+        GroupState::NoSlots => TableCell::plain("no slots"),
+        GroupState::SingleCopy => TableCell::new(Tone::Doubtful, "single copy"),
+        GroupState::Degraded => TableCell::new(Tone::Doubtful, "degraded"),
+        GroupState::DataLost => TableCell::new(Tone::Bad, "data lost"),
+        GroupState::Down => TableCell::new(Tone::Bad, "down"),
+        GroupState::Unknown => TableCell::plain(UNKNOWN),
     };
-    let empty = || Cell::plain("");
+    let empty = || TableCell::plain("");
     [
-        Cell::new(Tone::Strong, format!("group {}", group.name)),
+        TableCell::new(Tone::Strong, format!("group {}", group.name)),
         empty(),
         state,
-        Cell::plain(grouped(group.slots)),
+        TableCell::plain(grouped(group.slots)),
         known(group.keys, grouped),
         empty(),
         empty(),
@@ -165,7 +168,7 @@ fn group_row(group: &GroupView, now_ms: u64) -> Row {
     ]
 }
 
-fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> Row {
+fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> NodeTableRow {
     let addresses = [node.address.as_deref(), node.tls_address.as_deref()];
     let address = addresses[usize::from(uses_tls)].or(addresses[usize::from(!uses_tls)]);
     let indent = if node.id.is_some() { "  " } else { "" };
@@ -177,53 +180,53 @@ fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> Row {
         None => size(bytes),
     };
     [
-        Cell::plain(format!("{indent}{}", address.unwrap_or(UNKNOWN))),
-        Cell::plain(node.id.clone().unwrap_or_default()),
+        TableCell::plain(format!("{indent}{}", address.unwrap_or(UNKNOWN))),
+        TableCell::plain(node.id.clone().unwrap_or_default()),
         node_state(node),
-        Cell::plain(""),
+        TableCell::plain(""),
         known(node.keys, grouped),
         known(node.memory_bytes, memory),
         known(node.commands_per_second, grouped),
-        if node.id.is_some() { known(node.lag_ms, time) } else { Cell::plain("") },
-        node.version.as_ref().map_or_else(|| Cell::new(Tone::Soft, UNKNOWN), Cell::plain),
+        if node.id.is_some() { known(node.lag_ms, time) } else { TableCell::plain("") },
+        node.version.as_ref().map_or_else(|| TableCell::new(Tone::Soft, UNKNOWN), TableCell::plain),
         backup(node.last_backup_ms, now_ms),
     ]
 }
 
-fn node_state(node: &NodeView) -> Cell {
+fn node_state(node: &NodeView) -> TableCell {
     let (tone, name) = match node.state {
-        NodeState::Up => return Cell::new(Tone::Good, "up"),
-        NodeState::Loading => return Cell::new(Tone::Doubtful, "loading"),
-        NodeState::Unreachable => return Cell::new(Tone::Doubtful, "unreachable"),
-        NodeState::Unknown => return Cell::plain(UNKNOWN),
+        NodeState::Up => return TableCell::new(Tone::Good, "up"),
+        NodeState::Loading => return TableCell::new(Tone::Doubtful, "loading"),
+        NodeState::Unreachable => return TableCell::new(Tone::Doubtful, "unreachable"),
+        NodeState::Unknown => return TableCell::plain(UNKNOWN),
         NodeState::Silent => (Tone::Doubtful, "silent"),
         NodeState::Stopped => (Tone::Doubtful, "stopped"),
         NodeState::Down => (Tone::Bad, "down"),
     };
     match node.last_contact_ms {
-        Some(silent_ms @ 2_000..) => Cell::new(tone, format!("{name} {}", time(silent_ms))),
-        _ => Cell::new(tone, name),
+        Some(silent_ms @ 2_000..) => TableCell::new(tone, format!("{name} {}", time(silent_ms))),
+        _ => TableCell::new(tone, name),
     }
 }
 
 fn moves(moves: &[Move], style: Style) -> String {
     let row = |it: &Move| {
         let state = match (&it.stalled_on, it.phase) {
-            (Some(_), _) => Cell::new(Tone::Doubtful, "stalled"),
-            (None, MovePhase::Copying) => Cell::plain("copying"),
-            (None, MovePhase::HandingOver) => Cell::plain("handing over"),
-            (None, MovePhase::Cancelling) => Cell::plain("cancelling"),
-            (None, MovePhase::Unknown) => Cell::plain(UNKNOWN),
+            (Some(_), _) => TableCell::new(Tone::Doubtful, "stalled"),
+            (None, MovePhase::Copying) => TableCell::plain("copying"),
+            (None, MovePhase::HandingOver) => TableCell::plain("handing over"),
+            (None, MovePhase::Cancelling) => TableCell::plain("cancelling"),
+            (None, MovePhase::Unknown) => TableCell::plain(UNKNOWN),
         };
         let time_left = match it.seconds_left {
-            _ if it.phase != MovePhase::Copying || it.stalled_on.is_some() => Cell::plain(""),
-            Some(0..2) => Cell::plain("1 s"),
+            _ if it.phase != MovePhase::Copying || it.stalled_on.is_some() => TableCell::plain(""),
+            Some(0..2) => TableCell::plain("1 s"),
             left_s => known(left_s, |left_s| time(left_s.saturating_mul(1000))),
         };
         [
-            Cell::plain(format!("{} -> {}", it.from, it.to)),
+            TableCell::plain(format!("{} -> {}", it.from, it.to)),
             state,
-            Cell::plain(grouped(it.slots)),
+            TableCell::plain(grouped(it.slots)),
             known(it.keys, grouped),
             known(it.percent, |percent| format!("{} {percent:2} %", bar(percent, 100))),
             time_left,

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-/// What a text means to the reader.
+/// The emphasis or colour of a piece of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     Plain,

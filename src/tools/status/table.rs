@@ -11,34 +11,34 @@ pub enum Align {
 
 /// The text in one row and column.
 #[derive(Clone)]
-pub struct Cell {
+pub struct TableCell {
     pub tone: Tone,
     pub text: String,
 }
 
-impl Cell {
-    pub fn new(tone: Tone, text: impl Into<String>) -> Cell {
-        Cell { tone, text: text.into() }
+impl TableCell {
+    pub fn new(tone: Tone, text: impl Into<String>) -> TableCell {
+        TableCell { tone, text: text.into() }
     }
 
-    pub fn plain(text: impl Into<String>) -> Cell {
-        Cell::new(Tone::Plain, text)
+    pub fn plain(text: impl Into<String>) -> TableCell {
+        TableCell::new(Tone::Plain, text)
     }
 }
 
 /// Formats rows below the titles of their columns. A column without any text is left out.
 pub fn draw<const N: usize>(
     columns: [(&str, Align); N],
-    rows: &[[Cell; N]],
+    rows: &[[TableCell; N]],
     style: Style,
 ) -> String {
-    let length = |cell: &Cell| cell.text.chars().count();
-    let head = columns.map(|(title, _)| Cell::new(Tone::Soft, title));
+    let length = |cell: &TableCell| cell.text.chars().count();
+    let head = columns.map(|(title, _)| TableCell::new(Tone::Soft, title));
     let widths: [Option<usize>; N] = std::array::from_fn(|at| {
         let longest = rows.iter().map(|row| length(&row[at])).max();
         longest.filter(|longest| *longest > 0).map(|longest| longest.max(length(&head[at])))
     });
-    let line = |row: &[Cell; N]| {
+    let line = |row: &[TableCell; N]| {
         let cells =
             row.iter().zip(columns).zip(widths).filter_map(|((cell, (_, align)), width)| {
                 let (text, gap) =

@@ -10,7 +10,7 @@ fn planned(addresses: &str) -> Vec<PlannedNode> {
 /// in `owners` have slots. Those of the nodes `asked` that are up give their views.
 fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
     let members = planned(&format!("{up} {down}"));
-    let member = |PlannedNode { group, address }: &PlannedNode| Member {
+    let member = |PlannedNode { group, address }: &PlannedNode| SurveyedPeer {
         node: address.clone(),
         address: address.clone(),
         group: group.clone(),
@@ -18,29 +18,29 @@ fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
         is_connected: up.contains(address),
         lag_ms: 0,
     };
-    let group = |name: &str| Group {
+    let group = |name: &str| SurveyedGroup {
         name: name.to_owned(),
         nodes: members.iter().filter(|node| node.group == name).count() as u64,
         has_slots: owners.contains(name),
     };
-    let view = |own: &PlannedNode| View {
+    let view = |own: &PlannedNode| ClusterView {
         address: own.address.clone(),
         has_keys: owners.contains(&own.group),
         peers: members.iter().filter(|node| *node != own).map(member).collect(),
         groups: ["m", "b", "c"].map(group).into(),
-        ..View::default()
+        ..ClusterView::default()
     };
     let views = asked.iter().filter(|node| up.contains(&node.address)).map(view).collect();
     Survey { views, errors: vec!["Refused".to_owned()] }
 }
 
-fn wait(text: &str) -> Result<Step, Refusal> {
-    Ok(Step::Wait(text.to_owned()))
+fn wait(text: &str) -> Result<ScaleStep, ScaleRefusal> {
+    Ok(ScaleStep::Wait(text.to_owned()))
 }
 
-fn rebalancing(drained: &[&str]) -> Result<Step, Refusal> {
+fn rebalancing(drained: &[&str]) -> Result<ScaleStep, ScaleRefusal> {
     let drained = drained.iter().map(|group| (*group).to_owned()).collect();
-    Ok(Step::Rebalance { through: "m0".to_owned(), drained })
+    Ok(ScaleStep::Rebalance { through: "m0".to_owned(), drained })
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn a_group_that_goes_is_drained_and_drops_its_keys() {
     assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
     drained.views.remove(2);
     assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
-    assert_eq!(step("m0 b0 b1 c0", "", "mc"), Ok(Step::Done));
-    assert_eq!(step("m0 c0", "", "mc"), Ok(Step::Done), "the group has never started");
+    assert_eq!(step("m0 b0 b1 c0", "", "mc"), Ok(ScaleStep::Done));
+    assert_eq!(step("m0 c0", "", "mc"), Ok(ScaleStep::Done), "the group has never started");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_group_shrinks_only_to_nodes_that_have_its_keys() {
     let mut lagging = survey("m0 m1 m2", "", "m", &from);
     lagging.views[2].peers[0].lag_ms = 5_000;
     assert_eq!(prepare(&lagging, &from, &to), waiting);
-    assert_eq!(step("m0 m1", "m2"), Ok(Step::Done));
+    assert_eq!(step("m0 m1", "m2"), Ok(ScaleStep::Done));
 }
 
 #[test]
@@ -79,19 +79,20 @@ fn a_voter_neither_stops_nor_is_removed() {
     let (from, to) = (planned("m0 m1"), planned("m0"));
     let mut survey = survey("m0", "m1", "m", &from);
     survey.views[0].voters = vec!["m0".to_owned(), "m1".to_owned()];
-    assert_eq!(prepare(&survey, &from, &to), Err(Refusal::Voter("m1".to_owned())));
-    assert_eq!(finish(&survey, &to, "*", &mut false), Err(Refusal::Voter("m1".to_owned())));
+    assert_eq!(prepare(&survey, &from, &to), Err(ScaleRefusal::Voter("m1".to_owned())));
+    assert_eq!(finish(&survey, &to, "*", &mut false), Err(ScaleRefusal::Voter("m1".to_owned())));
 }
 
 #[test]
 fn only_nodes_that_are_unwanted_and_have_ended_are_removed() {
     let to = planned("m0 m1 b0");
     let step = |up, down, among| finish(&survey(up, down, "mb", &to), &to, among, &mut false);
-    let removal = Step::Remove { through: "m0".into(), node: "b1".into(), address: "b1".into() };
-    assert_eq!(step("m0", "m1 b0", "*"), Ok(Step::Done), "these restart");
+    let removal =
+        ScaleStep::Remove { through: "m0".into(), node: "b1".into(), address: "b1".into() };
+    assert_eq!(step("m0", "m1 b0", "*"), Ok(ScaleStep::Done), "these restart");
     assert_eq!(step("m0 m1 b0 b1", "", "*"), wait("node b1 at b1 to end"));
     assert_eq!(step("m0 m1 b0", "b1", "*"), Ok(removal));
-    assert_eq!(step("m0 m1 b0", "b1", "m*"), Ok(Step::Done), "somebody else runs this one");
+    assert_eq!(step("m0 m1 b0", "b1", "m*"), Ok(ScaleStep::Done), "somebody else runs this one");
     assert_eq!(step("m0", "b0 b1", "*"), wait("a node that stays in group 'b' and has its keys"));
 }
 
@@ -100,7 +101,7 @@ fn the_slots_of_a_group_that_was_not_drained_stay() {
     let to = planned("m0 c0");
     for down in ["b0", ""] {
         let step = finish(&survey("m0 c0", down, "mb", &to), &to, "*", &mut false);
-        assert_eq!(step, Err(Refusal::NotDrained("b".to_owned())));
+        assert_eq!(step, Err(ScaleRefusal::NotDrained("b".to_owned())));
     }
 }
 
@@ -113,7 +114,7 @@ fn a_new_group_gets_slots_once_all_nodes_have_joined() {
     let mut moving = survey("m0 b0 b1", "", "mb", &to);
     moving.views[1].is_moving = true;
     assert_eq!(finish(&moving, &to, "*", &mut false), wait("slots that are moving"));
-    assert_eq!(step("m0 b0 b1", "mb"), Ok(Step::Done));
+    assert_eq!(step("m0 b0 b1", "mb"), Ok(ScaleStep::Done));
 }
 
 #[test]
@@ -122,5 +123,8 @@ fn a_group_that_somebody_drains_meanwhile_gets_no_slots_again() {
     let mut moving = survey("m0 b0", "", "mb", &to);
     moving.views[0].is_moving = true;
     assert_eq!(finish(&moving, &to, "*", &mut was_spread), wait("slots that are moving"));
-    assert_eq!(finish(&survey("m0 b0", "", "m", &to), &to, "*", &mut was_spread), Ok(Step::Done));
+    assert_eq!(
+        finish(&survey("m0 b0", "", "m", &to), &to, "*", &mut was_spread),
+        Ok(ScaleStep::Done)
+    );
 }
