@@ -103,7 +103,7 @@ _headcount() {
         headcount)
             opts="status ping import follow compare export dump restore rebalance scale check repair help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -111,13 +111,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__check)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -125,22 +125,22 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__compare)
             opts="-h -p -s -a --sample --source-cacert --source-cacertdir --source-cert --source-key --source-sni --source-insecure --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --sample)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-cacertdir)
@@ -151,67 +151,67 @@ _headcount() {
                     return 0
                     ;;
                 --source-cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pattern)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --prefix)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --db-map)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -222,69 +222,69 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__dump)
             opts="-h -p -s -a --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -295,69 +295,69 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__export)
             opts="-h -p -s -a --field-deadlines --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -368,28 +368,28 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__follow)
             opts="-h -p -s -a --again --dir --memory --back --source-cacert --source-cacertdir --source-cert --source-key --source-sni --source-insecure --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -401,11 +401,11 @@ _headcount() {
                     return 0
                     ;;
                 --memory)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-cacertdir)
@@ -416,67 +416,67 @@ _headcount() {
                     return 0
                     ;;
                 --source-cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --source-sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pattern)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --prefix)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --db-map)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -487,28 +487,28 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help)
             opts="status ping import follow compare export dump restore rebalance scale check repair help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -516,13 +516,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__check)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -530,13 +530,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__compare)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -544,13 +544,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__dump)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -558,13 +558,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__export)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -572,13 +572,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__follow)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -586,13 +586,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__help)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -600,13 +600,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__import)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -614,13 +614,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__ping)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -628,13 +628,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__rebalance)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -642,13 +642,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__repair)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -656,13 +656,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__restore)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -670,13 +670,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__scale)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -684,13 +684,13 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__help__subcmd__status)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -698,66 +698,66 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__import)
             opts="-h -p -s -a --keep-existing --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --pattern)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --prefix)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --db-map)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -768,69 +768,69 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__ping)
             opts="-h -p -s -a --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -841,77 +841,77 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__rebalance)
             opts="-h -p -s -a --weight --drain --dry-run --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --weight)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --drain)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -922,28 +922,28 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__repair)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
@@ -951,58 +951,58 @@ _headcount() {
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__restore)
             opts="-h -p -s -a --new --lost --group --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --group)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -1013,85 +1013,85 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__scale)
             opts="-h -p -s -a --from --to --among --timeout --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure prepare finish"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --from)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --to)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --among)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -1102,69 +1102,69 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
         headcount__subcmd__status)
             opts="-h -p -s -a --watch --json --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
             fi
             case "${prev}" in
                 --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -h)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --port)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -p)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --socket)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -s)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --user)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --pass)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 -a)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --cacertdir)
@@ -1175,22 +1175,22 @@ _headcount() {
                     return 0
                     ;;
                 --cert)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --key)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 --sni)
-                    COMPREPLY=($(compgen -f "${cur}"))
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
                 *)
                     COMPREPLY=()
                     ;;
             esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
     esac

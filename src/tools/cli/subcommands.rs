@@ -137,7 +137,13 @@ Any one node gives the keys of the whole cluster.
 
 Example:
   headcount dump --port 7001 > counts.hcb")]
-    Dump(LoginArgs),
+    Dump {
+        /// Standard output, which is the default
+        #[arg(hide = true, value_parser = values::standard_output)]
+        output: Option<()>,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
 
     /// Merge a backup into the data of a running server; with --new, replace its keys
     #[command(after_help = "\
@@ -233,7 +239,7 @@ impl Subcommand {
                 let login = login.check()?;
                 Invocation::Export(Box::new(ExportOptions { login, field_deadlines }))
             }
-            Subcommand::Dump(login) => Invocation::Dump(Box::new(login.check()?)),
+            Subcommand::Dump { login, .. } => Invocation::Dump(Box::new(login.check()?)),
             Subcommand::Restore { file, new, lost, groups, login } => {
                 let (login, file) = (login.check()?, file.filter(|file| file.as_os_str() != "-"));
                 Invocation::Restore(Box::new(RestoreOptions { login, file, new, lost, groups }))

@@ -24,6 +24,10 @@ pub fn timeout(value: &str) -> Result<Duration, &'static str> {
     number(value).map(Duration::from_secs).ok_or("--timeout takes a number of seconds")
 }
 
+pub fn standard_output(file: &str) -> Result<(), &'static str> {
+    (file == "-").then_some(()).ok_or("dump takes no file: it writes all keys to standard output")
+}
+
 /// Parses `FROM:TO`.
 pub fn database_pair(value: &str) -> Result<(u64, u64), &'static str> {
     let pair = value.split_once(':').and_then(|(from, to)| number(from).zip(number(to)));
