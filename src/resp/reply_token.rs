@@ -123,8 +123,9 @@ impl<'a> ReplyToken<'a> {
 /// Returns the bytes before the first CRLF, and those after it.
 #[inline(always)]
 fn split_line(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    // Most lines have a few bytes, for which a loop is faster than a call of `memchr`.
-    let end = bytes.windows(2).position(|pair| pair == b"\r\n")?;
+    // Lines other than errors are short, so a loop is faster than a call of `memchr`.
+    let start = if bytes.first() == Some(&b'-') { memchr::memchr(b'\r', bytes)? } else { 0 };
+    let end = start + bytes[start..].windows(2).position(|pair| pair == b"\r\n")?;
     Some((&bytes[..end], &bytes[end + 2..]))
 }
 
@@ -138,6 +139,7 @@ mod tests {
         for (encoded, token) in [
             ("+a\nb\r\n", Simple(b"a\nb")),
             ("!5\r\nERR x\r\n", Error(b"ERR x")),
+            ("-ERR a\rb\r\n", Error(b"ERR a\rb")),
             (":-7\r\n", Integer(-7)),
             ("$4\r\na\r\nb\r\n", Bulk(b"a\r\nb")),
             ("$-1\r\n", NullBulk),
