@@ -1,5 +1,6 @@
 //! Limits on several nodes that hear of each other late: how much passes within any period.
 
+use crate::drains::Drains;
 use crate::random::Random;
 use crate::seeds::seeds;
 use headcount_base::limit::{Answer, LimitRequest};
@@ -69,7 +70,7 @@ fn run(seed: u64, has_cuts: bool) -> Run {
             }
         }
         for (from, node) in nodes.iter().enumerate() {
-            node.drain(now_ms, &mut |drained| {
+            node.drain_states(now_ms, &mut |drained| {
                 for to in (0..NODES).filter(|to| *to != from) {
                     let (name, state) = (Name::from_slice(drained.name), drained.state.clone());
                     let arrives_ms = now_ms + random.between(1, delay_ms);
@@ -142,7 +143,7 @@ fn nothing_is_left_of_a_limit_once_all_has_ended() {
             keys.take_from_limit(key, &request(amount), name, &usage).expect("a limit");
         }
     }
-    node.drain(START_MS, &mut |_| {});
+    node.drain_states(START_MS, &mut |_| {});
     node.expire(START_MS + PERIOD_MS - 1, 10_000);
     assert_eq!((node.entries(0), node.tombstones_waiting()), (100, 0));
     node.expire(START_MS + PERIOD_MS, 10_000);
@@ -163,7 +164,7 @@ fn a_busy_limit_stays_small() {
         let bytes = keys.memory_bytes(key).expect("no expired data");
         assert!(bytes.is_some_and(|bytes| bytes <= 600), "{bytes:?} bytes at {now_ms}");
         drop(keys);
-        node.drain(now_ms, &mut |_| {});
+        node.drain_states(now_ms, &mut |_| {});
     }
 }
 
@@ -197,7 +198,7 @@ fn with_holders(holders: u64) -> Keyspace {
     for name in 0..holders {
         assert_eq!(ask(&node, name, holders, 64 + name, 1).taken, 1);
     }
-    node.drain(START_MS, &mut |_| {});
+    node.drain_states(START_MS, &mut |_| {});
     node
 }
 
@@ -207,7 +208,7 @@ fn no_request_reads_all_holders() {
         let node = with_holders(holders);
         let heartbeat = || {
             assert_eq!(ask(&node, 1, holders, 64, 1).taken, 1);
-            node.drain(START_MS, &mut |_| {});
+            node.drain_states(START_MS, &mut |_| {});
         };
         let refusal = || assert_eq!(ask(&node, holders, 5, 64, 1).taken, 0);
         let ttl = || assert!(ends_ms(&node, START_MS).is_some());

@@ -18,6 +18,7 @@ mod slowness;
 mod cells;
 mod clocks;
 mod comeback;
+mod drains;
 mod journal;
 mod laws;
 mod limits;

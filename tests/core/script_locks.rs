@@ -1,9 +1,10 @@
 //! Scripts run beside other commands on several threads: none waits for ever, and none sees half of
 //! a script's effects.
 
+use crate::drains::{DrainedState, Drains};
 use headcount_base::Replica;
 use headcount_crdt::Deadline;
-use headcount_store::{ChangeHistory, Drained, KeyRef, Keyspace, Mode, Scope};
+use headcount_store::{ChangeHistory, DrainExtent, KeyRef, Keyspace, Mode, Scope};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -48,7 +49,7 @@ fn scripts_and_all_others_go_on() {
             while !ends.load(Ordering::Relaxed) {
                 {
                     let _beside = keyspace.locks.block_scripts();
-                    keyspace.drain(START_MS, &mut |_| {
+                    keyspace.drain_states(START_MS, &mut |_| {
                         drained.fetch_add(1, Ordering::Relaxed);
                     });
                 }
@@ -198,14 +199,14 @@ fn drains_beside_a_script_tell_all_but_what_it_holds() {
         let mut rounds = 0;
         while rounds < 300 || told_beside == 0 && rounds < 100_000 {
             rounds += 1;
-            let merge = &mut |drained: Drained<'_>| {
+            let merge = &mut |drained: DrainedState<'_>| {
                 peer.merge_delta(drained.db, drained.name, drained.state, START_MS);
             };
             let before = text(b"single");
             match node.locks.block_scripts_for(Duration::from_millis(1)) {
-                Some(_beside_scripts) => node.drain(START_MS, merge),
+                Some(_beside_scripts) => node.drain_states(START_MS, merge),
                 None => {
-                    node.drain_beside_script(START_MS, merge);
+                    node.drain_extent(DrainExtent::BesideScript, START_MS, merge);
                     told_beside += usize::from(text(b"single") != before);
                 }
             }
@@ -215,7 +216,7 @@ fn drains_beside_a_script_tell_all_but_what_it_holds() {
         }
     });
     assert!(told_beside > 0, "no drain told anything while a script ran");
-    node.drain(START_MS, &mut |drained| {
+    node.drain_states(START_MS, &mut |drained| {
         peer.merge_delta(drained.db, drained.name, drained.state, START_MS);
     });
     let key = KeyRef::new(0, b"single");
@@ -234,7 +235,7 @@ fn a_script_that_writes_during_a_drain_is_not_told_by_halves() {
     let mut script =
         keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS).expect("no other script");
     let mut told = 0;
-    keyspace.drain_beside_script(START_MS, &mut |_| {
+    keyspace.drain_extent(DrainExtent::BesideScript, START_MS, &mut |_| {
         told += 1;
         for key in [first, second] {
             script.lock(key);
@@ -246,7 +247,7 @@ fn a_script_that_writes_during_a_drain_is_not_told_by_halves() {
     let mut script =
         keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS).expect("no other script");
     script.lock(first);
-    keyspace.drain_beside_script(START_MS, &mut |drained| {
+    keyspace.drain_extent(DrainExtent::BesideScript, START_MS, &mut |drained| {
         panic!("half of the script: {}", String::from_utf8_lossy(drained.name));
     });
 }

@@ -1,6 +1,7 @@
 //! Garbage collection of deleted and expired data: it leaves no byte behind, nothing comes back,
 //! and a node that has collected does not differ from one that has not yet.
 
+use crate::drains::Drains;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{Deadline, GcEpoch, MemberDeadline};
 use headcount_store::{
@@ -61,7 +62,7 @@ fn entries(keyspace: &Keyspace) -> Vec<Vec<u8>> {
 /// Delivers to every node what the others drained.
 fn spread(nodes: &[&Keyspace], now_ms: u64) {
     for from in nodes {
-        from.drain(now_ms, &mut |drained| {
+        from.drain_states(now_ms, &mut |drained| {
             for to in nodes.iter().filter(|to| to.me() != from.me()) {
                 to.merge_delta(drained.db, drained.name, drained.state, now_ms);
             }
@@ -137,7 +138,7 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
     let told = a.state(0, b"k").expect("it is known to be deleted");
     assert_eq!(told.incarnations()[0].counter().slots().len(), 1, "its slot too");
     assert!(a.state(0, b"set").expect("its last member was removed later").has_member_tombstones());
-    a.drain(LATER_MS, &mut |_| {});
+    a.drain_states(LATER_MS, &mut |_| {});
     let (second, of_second) = a.close_gc_epoch(START_MS);
     collect(&a, second, &of_second, LATER_MS);
     assert_eq!(entries(&a), Vec::<Vec<u8>>::new());
@@ -196,7 +197,7 @@ fn a_busy_key_is_collected_too() {
     for round in 0..3 {
         assert_eq!(add(&a, b"k", 1, START_MS), Ok(round + 1));
         edit(&a, b"set", &[b"x", b"y"], &[b"y"], MemberDeadline::Keep);
-        a.drain(START_MS, &mut |_| {});
+        a.drain_states(START_MS, &mut |_| {});
         a.close_gc_epoch(START_MS);
     }
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
@@ -225,7 +226,7 @@ fn an_end_that_was_not_noted_is_not_collected() {
     a.seal(&keys, GcEpoch(0), LATER_MS);
     let told = a.state(0, b"set").expect("its end is not confirmed");
     assert!(told.incarnations()[0].is_past(LATER_MS));
-    a.drain(LATER_MS, &mut |_| {});
+    a.drain_states(LATER_MS, &mut |_| {});
     let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
     collect(&a, gc_epoch, &keys, LATER_MS);
     assert_eq!(a.state(0, b"set"), None);
@@ -345,7 +346,7 @@ fn what_comes_back_with_the_clock_ends_with_it() {
     let mut scope = a.open(key(b"k"), Mode::Exclusive, START_MS);
     assert!(scope.set_deadline(key(b"k"), Some(START_MS + 10)));
     drop(scope);
-    a.drain(START_MS, &mut |_| {});
+    a.drain_states(START_MS, &mut |_| {});
     assert_eq!(count(START_MS), (1, false));
     for round in 0..2 {
         a.expire(LATER_MS, 1_000);
@@ -353,7 +354,7 @@ fn what_comes_back_with_the_clock_ends_with_it() {
         assert_eq!(add_shared(START_MS), Err(AccessError::NeedsExclusive));
         assert_eq!(add(&a, b"k", 1, START_MS), Ok(2 * round + 2));
         assert_eq!(add_shared(START_MS), Ok(2 * round + 3));
-        a.drain(START_MS, &mut |_| {});
+        a.drain_states(START_MS, &mut |_| {});
         assert_eq!(count(START_MS), (1, false));
     }
     a.expire(LATER_MS, 1_000);

@@ -1,5 +1,6 @@
 //! What happens while a drain is running, between its two passes.
 
+use crate::drains::Drains;
 use headcount_base::{Replica, Stamp};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::wire::{Decoder, Encoder};
@@ -56,7 +57,7 @@ fn keys_that_are_removed_during_a_drain_stay_removed() {
     push(&keyspace, &names('l'));
     let (mut logged, mut is_due) = (BTreeSet::new(), true);
     thread::scope(|scope| {
-        keyspace.drain_alone(&mut |_, name, delta| {
+        keyspace.drain_deltas(&mut |_, name, delta| {
             log(&mut logged, name, delta);
             if is_due && logged.len() == 2 * KEYS * 9 / 10 {
                 is_due = false;
@@ -74,7 +75,7 @@ fn keys_that_are_removed_during_a_drain_stay_removed() {
         });
     });
     assert_eq!(keyspace.tombstones_waiting(), 0);
-    keyspace.drain_alone(&mut |_, name, delta| log(&mut logged, name, delta));
+    keyspace.drain_deltas(&mut |_, name, delta| log(&mut logged, name, delta));
     let keys = [names('k'), names('l'), names('m')].concat();
     let is_there = |name: &Vec<u8>| {
         let key = KeyRef::new(0, name);
@@ -100,7 +101,7 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
     // Drains the keyspace and replays what the log gets; returns its length.
     let drain = || {
         let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-        keyspace.drain_alone(&mut |_, _, delta| {
+        keyspace.drain_deltas(&mut |_, _, delta| {
             log.delta(delta);
             deltas += 1;
         });
@@ -146,7 +147,7 @@ fn a_text_replaces_a_large_set_whatever_its_size() {
     let key = KeyRef::new(0, b"key");
     let drain = || {
         let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-        keyspace.drain_alone(&mut |_, _, delta| {
+        keyspace.drain_deltas(&mut |_, _, delta| {
             log.delta(delta);
             deltas += 1;
         });

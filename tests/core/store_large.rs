@@ -1,5 +1,6 @@
 //! The cost of changing a large set depends on the size of the change, not on that of the set.
 
+use crate::drains::Drains;
 use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode};
@@ -25,7 +26,7 @@ fn insert(node: &Keyspace, members: impl Iterator<Item = u32>) {
 }
 
 fn tell(from: &Keyspace, to: &Keyspace) {
-    from.drain(NOW_MS, &mut |drained| {
+    from.drain_states(NOW_MS, &mut |drained| {
         assert!(to.merge_delta(drained.db, drained.name, drained.state, NOW_MS).whole);
     });
 }

@@ -1,6 +1,7 @@
 //! Lists in the store. Nodes with and without peers and a log hold them in different forms, and all
 //! show the same.
 
+use crate::drains::Drains;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Item, Key, Tombstones};
@@ -185,7 +186,7 @@ fn a_long_list_comes_back_from_the_log_as_it_was() {
     let (node, replayed) = (store(ChangeHistory::Logged), store(ChangeHistory::Logged));
     let replay = || {
         let mut batches = Vec::new();
-        node.drain_alone(&mut |_, _, delta| {
+        node.drain_deltas(&mut |_, _, delta| {
             let mut batch = Encoder::new(Stamp::at_ms(NOW_MS));
             batch.delta(delta);
             batches.push(batch.finish());

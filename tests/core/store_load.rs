@@ -1,6 +1,7 @@
 //! What is read from disk enters the store by faster paths of its own. For all states, in any order
 //! and any number of times, the result must be that of merging them one after the other.
 
+use crate::drains::Drains;
 use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
@@ -88,7 +89,7 @@ fn sent(steps: &[Step]) -> (Vec<State>, u64) {
         now_ms += 1;
         match step {
             Step::Run { node, command } => command.run(&nodes[*node], now_ms),
-            Step::Drain { node } => nodes[*node].drain(now_ms, &mut |drained| {
+            Step::Drain { node } => nodes[*node].drain_states(now_ms, &mut |drained| {
                 sent.push((drained.db, Name::from_slice(drained.name), drained.state.clone()));
             }),
             Step::Save { node } => {
@@ -242,14 +243,14 @@ impl Reading {
     /// deltas without news.
     fn check_drained(alone: &Keyspace, other: &Keyspace, now_ms: u64) -> Result<(), TestCaseError> {
         let (mut sent, mut expected) = (Vec::new(), Vec::new());
-        alone.drain_alone(&mut |db, name, delta| {
+        alone.drain_deltas(&mut |db, name, delta| {
             let mut encoder = Encoder::new(Stamp::at_ms(now_ms));
             encoder.delta(delta);
             let bytes = encoder.finish();
             let state = Decoder::new(&bytes).expect("a batch").key().expect("a delta");
             sent.push((db, name.to_vec(), state));
         });
-        other.drain(now_ms, &mut |drained| {
+        other.drain_states(now_ms, &mut |drained| {
             let mut state = drained.state.clone();
             state.drop_incarnations(Incarnation::reports_nothing);
             if !state.incarnations().is_empty() {
@@ -285,7 +286,7 @@ impl Reading {
             let (_, keys) = keyspace.close_gc_epoch(now_ms);
             keyspace.drop_sealed(&keys, now_ms);
             let mut drained = Vec::new();
-            keyspace.drain(now_ms, &mut |sent| {
+            keyspace.drain_states(now_ms, &mut |sent| {
                 drained.push((sent.db, sent.name.to_vec(), sent.baseline, sent.state.clone()));
             });
             drained.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));

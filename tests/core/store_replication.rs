@@ -4,6 +4,7 @@
 pub mod commands;
 pub mod mesh;
 
+use crate::drains::Drains;
 use commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::Replica;
 use headcount_crdt::Deadline;
@@ -135,7 +136,7 @@ fn a_page_is_bounded_by_what_was_looked_at() {
         let ends = if n % 2 == 0 { Deadline::At(START_MS + 10) } else { Deadline::Clear };
         keys.set_text(key, b"", ends);
     }
-    node.drain(START_MS, &mut |_| {});
+    node.drain_states(START_MS, &mut |_| {});
     let one = SlotSet::from_iter([7]);
     let mut pages = 0;
     let mut cursor = Some(0);

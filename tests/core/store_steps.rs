@@ -1,6 +1,7 @@
 //! Large collections are drained, saved and sent in steps, between which clients change them. What
 //! the log, the snapshot or the peer gets is whole all the same.
 
+use crate::drains::Drains;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Key, KeyDelta, MemberDeadline};
@@ -62,7 +63,7 @@ fn check_steps(writes: usize) {
     let mut drained = Vec::new();
     thread::scope(|scope| {
         let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-        keyspace.drain_alone(&mut |_, _, delta| {
+        keyspace.drain_deltas(&mut |_, _, delta| {
             log.delta(delta);
             deltas += 1;
             if deltas == 1 {
@@ -79,7 +80,7 @@ fn check_steps(writes: usize) {
     assert!(drained[0].1 > 10, "it was drained at once");
     add(&keyspace, 0..10);
     let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-    keyspace.drain_alone(&mut |_, _, delta| {
+    keyspace.drain_deltas(&mut |_, _, delta| {
         log.delta(delta);
         deltas += 1;
     });
@@ -100,7 +101,7 @@ fn a_snapshot_has_a_large_set_in_several_states() {
     let (keyspace, loaded) = (keyspace(), keyspace());
     add(&keyspace, 0..MEMBERS);
     remove(&keyspace, 0..10);
-    keyspace.drain_alone(&mut |_, _, _| {});
+    keyspace.drain_deltas(&mut |_, _, _| {});
     let mut states = 0;
     for part in 0..keyspace.parts() {
         let load = |name: &Name, state: &Key, _: &[Tag]| -> Result<(), Infallible> {
@@ -115,7 +116,7 @@ fn a_snapshot_has_a_large_set_in_several_states() {
     }
     assert!(states > 4, "it was saved at once");
     // The log has what has changed since the snapshot began.
-    keyspace.drain_alone(&mut |_, name, delta| {
+    keyspace.drain_deltas(&mut |_, name, delta| {
         let mut log = Encoder::new(Stamp::at_ms(NOW_MS));
         log.delta(delta);
         let log = log.finish();
@@ -133,7 +134,7 @@ fn a_peer_gets_a_large_set_in_several_states() {
         [1, 2].map(|node| Keyspace::new(1, replica(node), ChangeHistory::Replicated, NOW_MS));
     add(&one, 0..MEMBERS);
     remove(&one, 0..10);
-    one.drain(NOW_MS, &mut |_| {});
+    one.drain_states(NOW_MS, &mut |_| {});
     let mut states = Vec::new();
     one.read_state(0, SET, |state| {
         states.push(state.clone());
@@ -143,7 +144,7 @@ fn a_peer_gets_a_large_set_in_several_states() {
     });
     assert!(states.len() > 4, "it was read at once");
     // What has changed meanwhile goes ahead, and does not fit yet.
-    one.drain(NOW_MS, &mut |drained| {
+    one.drain_states(NOW_MS, &mut |drained| {
         assert!(!peer.merge_delta(0, SET, drained.state, NOW_MS).whole);
     });
     for state in &states {
@@ -151,7 +152,7 @@ fn a_peer_gets_a_large_set_in_several_states() {
     }
     assert_eq!(members(&peer), members(&one));
     add(&one, 0..1);
-    one.drain(NOW_MS, &mut |drained| {
+    one.drain_states(NOW_MS, &mut |drained| {
         assert!(peer.merge_delta(0, SET, drained.state, NOW_MS).whole, "a change was missed");
     });
     assert_eq!(one.root(0), peer.root(0));

@@ -1,5 +1,6 @@
 //! Changes of long texts, of which a log gets only the parts that have changed.
 
+use crate::drains::Drains;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::Key;
 use headcount_crdt::hll;
@@ -24,7 +25,7 @@ fn a_change_of_a_long_text_is_logged_alone_and_loaded_onto_any_later_snapshot() 
     };
     let drained = || {
         let mut batch = Encoder::new(Stamp::at_ms(START_MS));
-        node.drain_alone(&mut |_, _, delta| batch.delta(delta));
+        node.drain_deltas(&mut |_, _, delta| batch.delta(delta));
         batch.finish()
     };
     write(0, &[b'x'; 10_000], START_MS);
@@ -91,7 +92,7 @@ proptest! {
         node.note_unshared();
         let drain = || {
             let mut batch = Encoder::new(Stamp::at_ms(START_MS));
-            node.drain_alone(&mut |_, _, delta| batch.delta(delta));
+            node.drain_deltas(&mut |_, _, delta| batch.delta(delta));
             batch.finish()
         };
         let mut snapshots = Vec::new();
@@ -129,7 +130,7 @@ fn check_brought_up(node: &Keyspace, snapshot: &Key, batch: &[u8]) {
 /// The bytes that a node without peers logs for what has changed.
 fn drained_bytes(node: &Keyspace) -> usize {
     let mut batch = Encoder::new(Stamp::at_ms(START_MS));
-    node.drain_alone(&mut |_, _, delta| batch.delta(delta));
+    node.drain_deltas(&mut |_, _, delta| batch.delta(delta));
     batch.len()
 }
 

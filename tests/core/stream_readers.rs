@@ -1,6 +1,7 @@
 //! Readers and consumer groups of a stream that three nodes write and trim: each gets every entry
 //! once, and the numbers of XINFO are right when the nodes agree.
 
+use crate::drains::Drains;
 use crate::store_replication::mesh::Mesh;
 use headcount_crdt::{GcEpoch, Key, PartName, Progress, Stream, put_fields};
 use headcount_store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
@@ -107,10 +108,12 @@ impl World {
                 let id = (!ids.is_empty()).then(|| *which.get(&ids));
                 self.edit(node, |stream| stream.delete(id.into_iter(), true));
             }
-            Step::Drain(node) => self.mesh.nodes[node].drain(self.mesh.now_ms, &mut |drained| {
-                let others = self.inboxes.iter_mut().enumerate().filter(|(to, _)| *to != node);
-                others.for_each(|(_, inbox)| inbox.push((node, drained.state.clone())));
-            }),
+            Step::Drain(node) => {
+                self.mesh.nodes[node].drain_states(self.mesh.now_ms, &mut |drained| {
+                    let others = self.inboxes.iter_mut().enumerate().filter(|(to, _)| *to != node);
+                    others.for_each(|(_, inbox)| inbox.push((node, drained.state.clone())));
+                })
+            }
             Step::Deliver(node, _) if self.inboxes[node].is_empty() => {}
             Step::Deliver(node, which) => {
                 let inbox = &mut self.inboxes[node];

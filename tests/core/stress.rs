@@ -1,6 +1,7 @@
 //! Several threads use one store: no write is lost, no reader sees half of a write, and no thread
 //! waits for ever. The tests are bounded by the number of operations, not by time.
 
+use crate::drains::Drains;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::{Deadline, Key, MemberDeadline, Tombstones, Write};
@@ -190,7 +191,7 @@ fn drains_tell_everything_and_no_half_of_a_command() {
     let pair = [KeyRef::new(0, b"left"), KeyRef::new(2, b"right")];
     let running = AtomicBool::new(true);
     let tell = || {
-        keyspace.drain(START_MS, &mut |drained| {
+        keyspace.drain_states(START_MS, &mut |drained| {
             peer.merge_delta(drained.db, drained.name, drained.state, START_MS);
         });
         let keys = peer.open(&pair, Mode::Shared, START_MS);

@@ -3,7 +3,7 @@
 
 use headcount_base::Replica;
 use headcount_replication::{Payload, PayloadError};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
+use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode};
 
 const NOW_MS: u64 = 1_700_000_000_000;
 
@@ -42,7 +42,7 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
         let merged = keys.merge(key, payload.state.clone(), &[], |_| Ok::<(), ()>(()));
         drop(keys);
-        keyspace.drain(NOW_MS, &mut |_| {});
+        keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
         (merged.is_ok(), keyspace.root(0))
     };
     assert_eq!(merge(), merge());

@@ -6,7 +6,7 @@ use headcount_crdt::Key;
 use headcount_replication::Replay;
 use headcount_replication::batch::States;
 use headcount_replication::replay::merge;
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Part};
+use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode, Part};
 use std::convert::Infallible;
 
 pub const NOW_MS: u64 = 1_700_000_000_000;
@@ -62,6 +62,6 @@ pub fn is_a_state(keyspace: &Keyspace) {
         let _ = (keys.exists(key), keys.text(key));
     }
     keyspace.expire(NOW_MS, usize::MAX);
-    keyspace.drain(NOW_MS, &mut |_| {});
+    keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
     let _ = (0..DATABASES).map(|db| keyspace.root(db)).fold(0, |all, root| all ^ root);
 }

@@ -3,8 +3,11 @@
 //! `cargo test -p headcount-simulation --features model --test model`
 
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Deadline, Key, LocalContribution};
-use headcount_store::{AccessError, AtomicCounter, ChangeHistory, KeyRef, Keyspace, Mode, Scope};
+use headcount_crdt::{Deadline, Delta, Key, LocalContribution};
+use headcount_store::{
+    AccessError, AtomicCounter, ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode,
+    Scope,
+};
 use shuttle::rand::{Rng, thread_rng};
 use shuttle::{check_pct, check_random, thread};
 use std::collections::BTreeMap;
@@ -207,10 +210,11 @@ struct Peer(BTreeMap<(u16, Vec<u8>), Key>);
 impl Peer {
     /// Receives a drain. Its earlier contribution must be what the last drain had.
     fn hear(&mut self, keyspace: &Keyspace) {
-        keyspace.drain(NOW_MS, &mut |drained| {
+        keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
             let known = self.0.entry((drained.db, drained.name.to_vec())).or_default();
-            assert_eq!(drained.baseline, known.own(ME));
-            *known = drained.state.clone();
+            assert_eq!(drained.baseline.map(|it| it.own), Some(known.own(ME)));
+            let Delta::Key(state) = drained.delta else { panic!("peers get whole states") };
+            *known = (*state).clone();
         });
     }
 
@@ -319,7 +323,7 @@ fn merge_beside_readers(pair: [KeyRef<'static>; 2], is_together: bool) {
             assert_eq!(first, second, "EXEC counts on both or neither");
             drop(keys);
             let _beside = writing.locks.block_scripts();
-            writing.drain(NOW_MS, &mut |_| ());
+            writing.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| ());
         }),
         Box::new(move || {
             drop(one.open(pair[1], Mode::Exclusive, NOW_MS));

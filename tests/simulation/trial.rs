@@ -3,7 +3,9 @@
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Highest, MemberDeadline};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Loaded, Missing, Mode};
+use headcount_store::{
+    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Loaded, Missing, Mode,
+};
 
 const NOW_MS: u64 = 1_700_000_000_000;
 const NAME: &[u8] = b"records";
@@ -37,7 +39,9 @@ fn a_type_is_merged_logged_copied_and_expires() {
     report(&other, b"jump", 4, MemberDeadline::Keep);
     for (from, to) in [(&one, &other), (&other, &one), (&one, &restarted)] {
         let mut batch = Encoder::new(Stamp::at_ms(NOW_MS));
-        from.drain(NOW_MS, &mut |drained| batch.key(drained.state));
+        from.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
+            batch.delta(drained.delta)
+        });
         batch.key(&from.state(0, NAME).expect("a state"));
         let bytes = batch.finish();
         let mut decoder = Decoder::new(&bytes).expect("a batch");

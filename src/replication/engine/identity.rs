@@ -6,7 +6,7 @@ use crate::caller::Now;
 use crate::identity::Decision;
 use crate::journal::Anew;
 use crate::members::{FailureDetector, View};
-use crate::outbound::{Drain, Extent, SharedPrefix};
+use crate::outbound::{BatchContext, SharedPrefix};
 use crate::rejoin::{Fetched, OwnStreams, Return};
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
@@ -221,9 +221,9 @@ impl Engine {
         let reports = VersionReports { identity, versions, view, peers };
         let fetched = Fetched { reports, division, has_all_abroad };
         for deltas in rejoining.merge_due(keyspace, &fetched, outbound.stream().last(), now) {
-            let (me, progress, extent) = (self.me(), &*self.progress, Extent::Whole);
-            let drain = Drain { keyspace, me, extent, division: None, progress, now };
-            let frame = self.outbound.append_together(&drain, deltas);
+            let (me, progress) = (self.me(), &*self.progress);
+            let context = BatchContext { keyspace, me, division: None, progress, now };
+            let frame = self.outbound.append_together(&context, deltas);
             self.record_batches(&[frame]);
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
             // No group may drop a key before its new one has this batch.

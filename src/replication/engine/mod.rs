@@ -31,7 +31,7 @@ use super::identity::Identity;
 use super::journal::Journal;
 use super::members::{FailureDetector, View};
 use super::merging::Merger;
-use super::outbound::{Drain, Extent, Outbound};
+use super::outbound::{BatchContext, Outbound};
 use super::peers::{KnownTypes, Peers};
 use super::progress::Progress;
 use super::rejoin::Rejoining;
@@ -42,7 +42,7 @@ use super::versions::{DeadStreams, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{SealedFrame, Standing, VersionVector};
 use headcount_base::Replica;
-use headcount_store::Keyspace;
+use headcount_store::{DrainExtent, Keyspace};
 use moves::Moves;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -226,7 +226,7 @@ impl Engine {
             // This drain is never marked as finished, as dirty keys may be left. Clients wait for
             // the next one.
             self.progress.begin();
-            self.drain_to_stream(keyspace, Extent::BesideScript, now);
+            self.drain_to_stream(keyspace, DrainExtent::BesideScript, now);
         }
     }
 
@@ -260,7 +260,7 @@ impl Engine {
     fn drain(&mut self, keyspace: &Keyspace, now: Now) {
         self.note_unshared(keyspace);
         let drain = self.progress.begin();
-        self.drain_to_stream(keyspace, Extent::Whole, now);
+        self.drain_to_stream(keyspace, DrainExtent::Whole, now);
         // The drained batches contain the payloads that were merged, so the upper bound has to
         // cover them.
         let mut merged = self.collector.record().take_merged();
@@ -274,19 +274,16 @@ impl Engine {
         }
     }
 
-    fn drain_to_stream(&mut self, keyspace: &Keyspace, extent: Extent, now: Now) {
+    fn drain_to_stream(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         if keyspace.has_dirty() {
             let Engine { identity, versions, view, peers, progress, division, .. } = self;
             let (me, division) = (identity.replica(), division.as_ref());
-            let drain = Drain { keyspace, me, extent, division, progress, now };
-            let frames = if keyspace.has_peers() {
-                let reports = VersionReports { identity, versions, view, peers };
-                let all_hold = |within: &VersionVector| reports.all_hold(within);
-                self.outbound.drain_for_peers(&drain, versions.may(), all_hold)
-            } else {
-                let is_logged = self.journal.as_ref().is_none_or(Journal::has_states);
-                self.outbound.drain_for_disk(&drain, is_logged)
-            };
+            let context = BatchContext { keyspace, me, division, progress, now };
+            let reports = VersionReports { identity, versions, view, peers };
+            self.outbound.forget_confirmed(|within| reports.all_hold(within));
+            let needs_states =
+                keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
+            let frames = self.outbound.drain(&context, extent, versions.may(), needs_states);
             self.record_batches(&frames);
         } else {
             self.outbound.free_buffers();

@@ -4,17 +4,7 @@ use crate::wire::batch::DbKey;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
 use headcount_base::{Name, Stamp};
 use headcount_crdt::LocalContribution;
-use serde::{Deserialize, Serialize};
-
-/// What this node had contributed to a key before a batch.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Baseline {
-    /// The counts that this node had contributed.
-    pub own: LocalContribution,
-    /// Stamp that is not before any earlier write of this node to the key, and before all later
-    /// ones.
-    pub since: Stamp,
-}
+use headcount_store::Baseline;
 
 /// The baselines of a batch in packed form, because a batch under load has 100,000 of them that are
 /// nearly always dropped without being read.

@@ -1,7 +1,7 @@
-//! Drains the keys that were written out of the store, into batches of this node's stream.
+//! Drains the store into batches of this node's batch log.
 
 use super::Outbound;
-use super::baselines::{Baseline, Baselines};
+use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
 use crate::progress::Progress;
@@ -10,68 +10,49 @@ use crate::wire::{Marks, SealedFrame, VersionVector, vector};
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Delta, Key};
-use headcount_store::{Drained, Keyspace};
+use headcount_crdt::Delta;
+use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
 /// Size at which a batch is cut, even between keys that one command has written.
 const BATCH_BYTES_MAX: usize = 64 << 20;
 
-/// How much of the store a drain covers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
-    Whole,
-    /// Everything except the shards that a running script holds.
-    BesideScript,
-}
-
-impl Extent {
-    /// Returns the stamp up to which all writes are in the stream after a drain that began at
-    /// `stamp`.
-    fn upto(self, stamp: Stamp) -> Stamp {
-        match self {
-            Extent::Whole => stamp,
-            Extent::BesideScript => Stamp::NEVER,
-        }
-    }
-}
-
-/// The context of a drain.
-pub struct Drain<'a> {
+/// What is needed to append a batch to this node's batch log.
+pub struct BatchContext<'a> {
     pub keyspace: &'a Keyspace,
     /// The replica as which this node writes.
     pub me: Replica,
-    pub extent: Extent,
-    /// Which keys other groups need; `None` if all nodes keep all keys.
+    /// Tells which keys other groups need; `None` if they need no batch of their own.
     pub division: Option<&'a Division>,
     /// Receives the size of the encoder's buffer.
     pub progress: &'a Progress,
     pub now: Now,
 }
 
-/// The states of a batch, and which of them commands on several keys have changed.
-pub(super) struct States {
+/// The states of a batch, with marks on those that multi-key commands have changed.
+pub(super) struct MarkedStates {
     pub deltas: Deltas,
     pub marks: Marks,
 }
 
 /// A batch that is being written.
 pub(super) struct Draft<'a> {
-    pub states: States,
+    pub states: MarkedStates,
     pub baselines: Baselines,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
-    pub abroad: Option<(&'a Division, States)>,
+    pub abroad: Option<(&'a Division, MarkedStates)>,
 }
 
-impl States {
-    fn new(deltas: Deltas) -> States {
-        States { deltas, marks: Marks::default() }
+impl MarkedStates {
+    fn new(deltas: Deltas) -> MarkedStates {
+        MarkedStates { deltas, marks: Marks::default() }
     }
 
-    /// Adds a state. If it belongs together with others, `hops` says how often it was forwarded.
-    fn push(&mut self, db: u16, name: &[u8], state: &Key, hops: Option<u8>) {
+    /// Adds a delta. If it was written atomically with others, `hops` says how often it has been
+    /// forwarded.
+    fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) {
         let position = self.deltas.count();
-        self.deltas.push(db, name, state);
-        // A state that is too large is left out.
+        self.deltas.push_delta(db, name, delta);
+        // The encoder skips a delta that is too large.
         if let Some(hops) = hops.filter(|_| self.deltas.count() > position) {
             self.marks.add(position, hops);
         }
@@ -79,91 +60,105 @@ impl States {
 }
 
 impl<'a> Draft<'a> {
-    /// A draft with these deltas, of whose keys nothing else is known.
+    /// Creates a draft that has these deltas, and neither baselines nor marks.
     pub fn new(deltas: Deltas) -> Draft<'a> {
-        Draft { states: States::new(deltas), baselines: Baselines::default(), abroad: None }
+        Draft { states: MarkedStates::new(deltas), baselines: Baselines::default(), abroad: None }
     }
 
-    /// A draft whose states are divided as `division` says.
+    /// Creates a draft that also collects the states for other groups, if there is a `division`.
     fn divided(deltas: Deltas, division: Option<&'a Division>, stamp: Stamp) -> Draft<'a> {
-        let abroad = division.map(|division| (division, States::new(Deltas::new(stamp))));
+        let abroad = division.map(|division| (division, MarkedStates::new(Deltas::new(stamp))));
         Draft { abroad, ..Draft::new(deltas) }
     }
 
-    fn add(&mut self, drained: Drained<'_>) {
-        self.push(drained.db, drained.name, drained.state, drained.is_grouped.then_some(0));
-        let before = Baseline { own: drained.baseline, since: drained.since };
-        self.baselines.note(drained.db, drained.name, before);
+    fn add(&mut self, Drained { db, name, delta, baseline, is_multi_key }: Drained<'_>) {
+        self.push(db, name, delta, is_multi_key.then_some(0));
+        if let Some(baseline) = baseline {
+            self.baselines.note(db, name, baseline);
+        }
     }
 
-    fn push(&mut self, db: u16, name: &[u8], state: &Key, hops: Option<u8>) {
-        self.states.push(db, name, state, hops);
+    fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) {
+        self.states.push(db, name, delta, hops);
         if let Some((division, states)) = &mut self.abroad
             && division.is_abroad(db, name)
         {
-            states.push(db, name, state, hops);
+            states.push(db, name, delta, hops);
         }
     }
 }
 
 impl Outbound {
-    /// Drains the store of a node with peers, and returns the frames of the new batches. `may` is
-    /// the upper bound of this node's state, and `all_hold` tells whether all members have reported
-    /// to hold everything within a vector.
-    pub fn drain_for_peers(
+    /// Drains the store, and returns the frames of the new batches. `may` is the upper bound of
+    /// this node's state. Unless `needs_states` is set, because peers or the log read them, the
+    /// batches are empty.
+    pub fn drain(
         &mut self,
-        drain: &Drain<'_>,
+        context: &BatchContext<'_>,
+        extent: DrainExtent,
         may: &VersionVector,
-        all_hold: impl Fn(&VersionVector) -> bool,
+        needs_states: bool,
     ) -> Vec<SealedFrame> {
-        let (keyspace, wall_ms) = (drain.keyspace, drain.now.wall_ms);
-        let stamp = keyspace.stamp(wall_ms);
-        self.together.forget_known(all_hold);
-        let division = drain.division;
+        let (keyspace, now_ms) = (context.keyspace, context.now.wall_ms);
+        let (target, division) = match keyspace.has_peers() {
+            true => (DrainTarget::Peers { now_ms }, context.division),
+            false => (DrainTarget::Log, None),
+        };
+        let stamp = keyspace.stamp(now_ms);
         let mut draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
-        let (mut frames, mut has_companions) = (Vec::new(), false);
-        let sink = &mut |drained: Drained<'_>| {
-            has_companions |= self.together.concerns(drained.db, drained.name);
+        let (mut frames, mut has_changes, mut splits_command) = (Vec::new(), false, false);
+        keyspace.drain(target, extent, &mut |drained| {
+            has_changes = true;
+            if !needs_states {
+                return;
+            }
+            splits_command |= self.together.concerns(drained.db, drained.name);
             draft.add(drained);
-            drain.progress.set_encoding_bytes(draft.states.deltas.bytes());
+            context.progress.set_encoding_bytes(draft.states.deltas.bytes());
             if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
                 let next = Draft::divided(Deltas::new(stamp), division, stamp);
                 let full = std::mem::replace(&mut draft, next);
-                frames.push(self.push(drain, full, Stamp::NEVER));
+                frames.push(self.push(context, full, Stamp::NEVER));
             }
-        };
-        match drain.extent {
-            Extent::Whole => keyspace.drain(wall_ms, sink),
-            Extent::BesideScript => keyspace.drain_beside_script(wall_ms, sink),
+        });
+        // Multi-key commands cannot be blocked while a script runs.
+        let is_whole = extent == DrainExtent::Whole;
+        if splits_command && is_whole {
+            self.complete_commands(context, &mut draft, may);
         }
-        // While a script runs, commands on several keys cannot be blocked.
-        if has_companions && drain.extent == Extent::Whole {
-            self.add_companions(drain, &mut draft, may);
-        }
-        if draft.states.deltas.count() > 0 {
-            frames.push(self.push(drain, draft, drain.extent.upto(stamp)));
+        // The log needs even an empty batch: its number tells which states precede a deletion.
+        if draft.states.deltas.count() > 0 || has_changes && target == DrainTarget::Log {
+            let upto = if is_whole { stamp } else { Stamp::NEVER };
+            frames.push(self.push(context, draft, upto));
         }
         frames
     }
 
-    /// Adds what others have written together with keys of the batch, for members that may lack it
-    /// (see `together`).
-    fn add_companions(&mut self, drain: &Drain<'_>, draft: &mut Draft<'_>, may: &VersionVector) {
+    /// Adds the keys that other nodes have written atomically with keys of the batch, because some
+    /// members may lack them (see `atomic_writes`).
+    fn complete_commands(
+        &mut self,
+        context: &BatchContext<'_>,
+        draft: &mut Draft<'_>,
+        may: &VersionVector,
+    ) {
         #[cfg(debug_assertions)]
         if planted::is(Bug::ForwardedAlone) {
             return;
         }
-        let (keyspace, wall_ms) = (drain.keyspace, drain.now.wall_ms);
-        let _blocked = keyspace.drain_and_block(wall_ms, &mut |drained| draft.add(drained));
+        let keyspace = context.keyspace;
+        let _blocked = keyspace.merge_together();
+        let target = DrainTarget::Peers { now_ms: context.now.wall_ms };
+        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| draft.add(drained));
         let written = draft.baselines.iter().map(|(key, _)| key);
         for (((db, name), hops), merged) in self.together.take_with(written) {
             if let Some(part) = keyspace.part(db, &name, &merged) {
-                draft.push(db, &name, &part, Some(hops));
+                draft.push(db, &name, &Delta::Key(&part), Some(hops));
             }
         }
         let mut may = may.clone();
         if self.stream.last() > 0 {
-            vector::raise(&mut may, drain.me, self.stream.last());
+            vector::raise(&mut may, context.me, self.stream.last());
         }
         if let Some((_, states)) = &mut draft.abroad {
             states.marks.may.clone_from(&may);
@@ -171,42 +166,12 @@ impl Outbound {
         draft.states.marks.may = may;
     }
 
-    /// Drains the store of a node without peers, and returns the frames of the new batches. Only
-    /// the disk gets them, so they have none of the baselines that rejoining a cluster needs. If
-    /// states are not logged either (`is_logged`), the batches are empty.
-    pub fn drain_for_disk(&mut self, drain: &Drain<'_>, is_logged: bool) -> Vec<SealedFrame> {
-        let stamp = drain.keyspace.stamp(drain.now.wall_ms);
-        let mut deltas = self.buffers.begin(stamp);
-        let (mut frames, mut any) = (Vec::new(), false);
-        let sink = &mut |db, name: &[u8], delta: &Delta<'_>| {
-            any = true;
-            if !is_logged {
-                return;
-            }
-            deltas.push_delta(db, name, delta);
-            drain.progress.set_encoding_bytes(deltas.bytes());
-            if deltas.bytes() >= BATCH_BYTES_MAX {
-                let full = std::mem::replace(&mut deltas, Deltas::new(stamp));
-                frames.push(self.append(drain, full));
-            }
-        };
-        match drain.extent {
-            Extent::Whole => drain.keyspace.drain_alone(sink),
-            Extent::BesideScript => drain.keyspace.drain_alone_beside_script(sink),
-        }
-        // An empty batch has a use, too: its number marks which states are older than a deletion.
-        if any {
-            frames.push(self.push(drain, Draft::new(deltas), drain.extent.upto(stamp)));
-        }
-        frames
-    }
-
-    /// Frees the memory for encoding batches, because nothing was written lately.
+    /// Frees the buffers for encoding batches. The engine calls this when nothing was written.
     pub fn free_buffers(&mut self) {
         self.buffers.free();
     }
 
-    /// Memory that is kept for encoding batches.
+    /// Capacity of the buffers for encoding batches, in bytes.
     pub fn buffer_bytes(&self) -> usize {
         self.buffers.bytes()
     }

@@ -15,14 +15,13 @@ use super::settings::Settings;
 use super::wire::batch::{BatchBuffers, BatchHead, Deltas};
 use super::wire::message::KIND_BATCH;
 use super::wire::{Marked, SealedFrame, VersionVector};
-use drain::{Draft, States};
+use drain::{Draft, MarkedStates};
 use headcount_base::Stamp;
 use std::ops::RangeInclusive;
 use stream::BatchFrames;
 use together::Together;
 
-pub use baselines::Baseline;
-pub use drain::{Drain, Extent};
+pub use drain::BatchContext;
 pub use stream::{AsOf, Reader, SharedPrefix, Stream, Unconfirmed};
 
 /// This node's stream, and what is needed to write it.
@@ -65,6 +64,11 @@ impl Outbound {
         self.stream.trim(doubts, settings.window_bytes, settings.notes_max);
     }
 
+    /// Forgets the atomic writes of other nodes that all members have confirmed.
+    pub fn forget_confirmed(&mut self, all_hold: impl Fn(&VersionVector) -> bool) {
+        self.together.forget_known(all_hold);
+    }
+
     /// Remembers states of other nodes that were merged together, in case this node writes to one
     /// of their keys before all members have the rest. `within` is the upper bound of the states,
     /// which have arrived in a frame of `bytes`, and can have passed this number of `nodes`.
@@ -78,40 +82,35 @@ impl Outbound {
         self.together.note(within, states, bytes, nodes);
     }
 
-    /// Appends a batch with these states, of whose keys nothing else is known, and returns its
-    /// frame.
-    pub fn append(&mut self, drain: &Drain<'_>, deltas: Deltas) -> SealedFrame {
-        self.push(drain, Draft::new(deltas), Stamp::NEVER)
-    }
-
-    /// As [`Outbound::append`], for states of which any may have been written by one command.
-    pub fn append_together(&mut self, drain: &Drain<'_>, deltas: Deltas) -> SealedFrame {
+    /// Appends a batch without baselines, and returns its frame. All of its states are marked as
+    /// written atomically.
+    pub fn append_together(&mut self, context: &BatchContext<'_>, deltas: Deltas) -> SealedFrame {
         let mut draft = Draft::new(deltas);
-        let States { deltas, marks } = &mut draft.states;
+        let MarkedStates { deltas, marks } = &mut draft.states;
         (0..deltas.count()).for_each(|position| marks.add(position, 0));
-        self.push(drain, draft, Stamp::NEVER)
+        self.push(context, draft, Stamp::NEVER)
     }
 
     /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an
     /// earlier one.
-    fn push(&mut self, drain: &Drain<'_>, draft: Draft<'_>, upto: Stamp) -> SealedFrame {
-        let Draft { states: States { deltas, marks }, baselines, abroad } = draft;
+    fn push(&mut self, context: &BatchContext<'_>, draft: Draft<'_>, upto: Stamp) -> SealedFrame {
+        let Draft { states: MarkedStates { deltas, marks }, baselines, abroad } = draft;
         let head = BatchHead {
-            epoch: drain.me.epoch,
+            epoch: context.me.epoch,
             seq: self.stream.last() + 1,
             // This stamp is drawn after the states were read, so it is not before any stamp in
             // them.
-            stamp: drain.keyspace.stamp(drain.now.wall_ms),
+            stamp: context.keyspace.stamp(context.now.wall_ms),
             deltas: deltas.count(),
         };
         let frame = self.buffers.seal(KIND_BATCH, deltas, &head);
         let frames = BatchFrames { marks: marks.seal(head.seq), batch: frame.clone() };
-        let abroad = abroad.map(|(_, States { deltas, marks })| {
+        let abroad = abroad.map(|(_, MarkedStates { deltas, marks })| {
             let head = BatchHead { deltas: deltas.count(), ..head };
             let batch = SealedFrame::new(KIND_BATCH, deltas.finish(&head));
             BatchFrames { marks: marks.seal(head.seq), batch }
         });
-        self.stream.push(drain.now.mono_ms, upto, (frames, abroad), baselines);
+        self.stream.push(context.now.mono_ms, upto, (frames, abroad), baselines);
         frame
     }
 }

@@ -1,8 +1,9 @@
 //! Baselines of batches that had to be dropped from the stream's window, although a member may turn
 //! out not to have them.
 
-use super::baselines::{Baseline, Baselines};
+use super::baselines::Baselines;
 use crate::wire::batch::DbKey;
+use headcount_store::Baseline;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 

@@ -1,12 +1,13 @@
 //! This node's replication stream: the drained batches, kept as long as a member may still need
 //! them.
 
-use super::baselines::{Baseline, Baselines};
+use super::baselines::Baselines;
 use super::overflow::Overflow;
 use crate::wire::SealedFrame;
 use crate::wire::batch::DbKey;
 use headcount_base::{Name, Stamp};
 use headcount_crdt::{Kind, LocalContribution};
+use headcount_store::Baseline;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;

@@ -2,13 +2,13 @@
 
 use super::unreplicated::UnreplicatedKey;
 use crate::identity::Identity;
-use crate::outbound::{Baseline, Stream};
+use crate::outbound::Stream;
 use crate::versions::Versions;
 use crate::wire::KnownStream;
 use crate::wire::batch::DbKey;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::LocalContribution;
-use headcount_store::{Keys, Undrained};
+use headcount_store::{Baseline, Keys, Undrained};
 use std::collections::BTreeMap;
 
 /// The streams that this node has written, which it gives up.
@@ -47,11 +47,9 @@ impl OwnStreams<'_> {
                 baselines.entry(key).or_insert(before);
             }
         }
-        for Undrained { db, name, baseline, since } in keys.take_undrained() {
+        for Undrained { db, name, baseline } in keys.take_undrained() {
             let known = baselines.entry((db, name));
-            known
-                .and_modify(|known| known.own.note_members_of(&baseline))
-                .or_insert_with(|| Baseline { own: baseline.clone(), since });
+            known.and_modify(|known| known.own.note_members_of(&baseline.own)).or_insert(baseline);
         }
         let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (me, held));
         baselines.into_iter().filter_map(of).collect()

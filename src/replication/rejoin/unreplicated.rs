@@ -2,10 +2,9 @@
 //! were away for too long" in docs/design/replication.md.
 
 use super::saved::{self, EncodedKey};
-use crate::outbound::Baseline;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{Delivery, Key, Missing};
-use headcount_store::{KeyRef, Keys, once_tokens};
+use headcount_store::{Baseline, KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

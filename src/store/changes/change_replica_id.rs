@@ -1,11 +1,12 @@
 //! Changing the replica id under which the node writes.
 
+use super::Baseline;
 use crate::forms::{DIRTY, GROUPED, State};
 use crate::key::{KeyRef, REPEATS};
 use crate::scope::{Guards, Keys};
 use crate::table::{Garbage, Keyspace, db_of};
-use headcount_base::{Name, Replica, Stamp};
-use headcount_crdt::{Key, LocalContribution};
+use headcount_base::{Name, Replica};
+use headcount_crdt::Key;
 use parking_lot::MutexGuard;
 
 /// A key that changed since the last drain.
@@ -13,11 +14,7 @@ use parking_lot::MutexGuard;
 pub struct Undrained {
     pub db: u16,
     pub name: Name,
-    /// What this replica had counted on the key by the last drain.
-    pub baseline: LocalContribution,
-    /// A stamp no earlier than any that this replica had written on the key by the last drain, and
-    /// earlier than all that it wrote afterwards.
-    pub since: Stamp,
+    pub baseline: Baseline,
 }
 
 impl Keyspace {
@@ -104,9 +101,9 @@ impl Keys<'_> {
                 };
                 entry.flags.lower(DIRTY | GROUPED);
                 let (db, name) = (db_of(lock), entry.name.clone());
-                let (mut baseline, since) = (dirty.baseline, dirty.since);
-                entry.note_baselines(&mut baseline);
-                undrained.push(Undrained { db, name, baseline, since });
+                let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
+                entry.note_baselines(&mut baseline.own);
+                undrained.push(Undrained { db, name, baseline });
             });
         }
         undrained

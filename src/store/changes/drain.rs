@@ -1,131 +1,202 @@
-//! Draining: taking the keys that have changed, for the stream that peers follow and for the disk.
+//! A drain takes the changes of all dirty keys out of the store, for peers and for the log.
+//!
+//! A drain must contain either all or none of what one command has changed. It visits the shards
+//! one after the other, so a multi-key command may run in between. Therefore it ends by blocking
+//! such commands and visiting their shards again.
+//!
+//! A script is atomic too, so a full drain cannot run beside one. To keep a long script from
+//! delaying everybody's writes, a partial drain skips the shards that the script holds. The script
+//! releases its shards only between two partial drains.
 
-use super::merge::{MultiKeyBlocked, is_ended};
+use super::merge::is_ended;
 use crate::forms::{DIRTY, Entry, GROUPED, State};
 use crate::locks::sync::leave_to_others;
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{DeadlineRegister, Delta, Key, LocalContribution};
+use serde::{Deserialize, Serialize};
 
 /// Number of changed members of a large collection that are drained before others can lock its
 /// shard. Each request on that shard may wait for one such step.
 const MEMBERS_AT_ONCE: usize = 64;
-/// After this many steps the number rises by one. So a drain overtakes clients that go on writing.
-const STEPS_ALIKE: usize = 8;
+/// The step size grows by one member after this many steps, so that a drain eventually overtakes
+/// clients that keep writing.
+const STEPS_PER_GROWTH: usize = 8;
 
-/// A key that changed since the last drain.
-#[derive(Clone, Debug)]
+/// Who receives the deltas of a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrainTarget {
+    /// Peers and the log. Every delta is a [`Delta::Key`] and has a baseline. Fingerprints are
+    /// updated as of `now_ms`.
+    Peers { now_ms: u64 },
+    /// Only the log. Deltas take the form that is cheapest to encode. The removal of a key comes
+    /// before any state with which the key was created again.
+    Log,
+}
+
+/// Which shards a drain visits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrainExtent {
+    /// All dirty shards. The caller blocks scripts.
+    Whole,
+    /// The dirty shards that the running script does not hold, so old writes may remain. Nothing is
+    /// drained if the script has ended.
+    BesideScript,
+    /// The shards in which multi-key commands have written. The caller blocks such commands, and
+    /// until it lets them run again, it can read no undrained write of theirs.
+    MultiKeyWrites,
+}
+
+/// This node's contribution to a key before a change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Baseline {
+    /// The counts that this node had contributed.
+    pub own: LocalContribution,
+    /// This node's earlier writes to the key have stamps up to this one, and its later writes have
+    /// greater stamps.
+    pub since: Stamp,
+}
+
+/// The change of one key since the last drain.
 pub struct Drained<'a> {
     pub db: u16,
     pub name: &'a [u8],
-    /// What this replica had counted on the key by the last drain.
-    pub baseline: LocalContribution,
-    /// A stamp no earlier than any that this replica had written on the key by the last drain, and
-    /// earlier than all that it wrote afterwards.
-    pub since: Stamp,
-    /// Whether a command on several keys has changed the key since the last drain.
-    pub is_grouped: bool,
-    /// The delta to report: the whole key, but of its members only those that this node changed.
-    pub state: &'a Key,
+    /// Of a collection, the delta has only the members that this node has changed.
+    pub delta: &'a Delta<'a>,
+    /// This node's contribution as of the last drain; `None` for [`DrainTarget::Log`].
+    pub baseline: Option<Baseline>,
+    /// Whether a multi-key command has changed the key; false for [`DrainTarget::Log`].
+    pub is_multi_key: bool,
+}
+
+impl<'a> Drained<'a> {
+    fn for_log(db: u16, name: &'a [u8], delta: &'a Delta<'a>) -> Drained<'a> {
+        Drained { db, name, delta, baseline: None, is_multi_key: false }
+    }
 }
 
 impl Keyspace {
-    /// Passes every key that changed since the last drain to `sink`, with its shard locked, and
-    /// updates the fingerprints. Only one drain runs at a time.
-    ///
-    /// One drain holds either all or nothing of what a command changed. Shards are drained one
-    /// after the other, so keys that a command on several shards changed meanwhile are drained
-    /// again at the end, while no such command runs. A key may therefore come twice; the later
-    /// state includes the earlier one.
-    pub fn drain(&self, now_ms: u64, sink: &mut dyn FnMut(Drained<'_>)) {
-        self.drain_each(&mut |lock| {
-            self.drain_shard(db_of(lock), &mut self.shard(lock).write(), now_ms, sink);
-        });
-    }
-
-    /// Drains what commands on several keys have changed, and blocks such commands until the result
-    /// is dropped. What is read meanwhile has nothing of a command that was not drained.
-    #[must_use]
-    pub fn drain_and_block(
+    /// Passes the keys that have changed since the last drain to `sink`, which may be called with
+    /// the key's shard locked. A key may come more than once, and its deltas have to be merged in
+    /// that order. Only one drain may run at a time.
+    pub fn drain(
         &self,
-        now_ms: u64,
-        sink: &mut dyn FnMut(Drained<'_>),
-    ) -> MultiKeyBlocked<'_> {
-        let blocked = self.merge_together();
-        self.drain_grouped(&mut |lock| {
-            self.drain_shard(db_of(lock), &mut self.shard(lock).write(), now_ms, sink);
-        });
-        blocked
-    }
-
-    /// As [`Keyspace::drain`], for a node that reports only to its disk. `sink` gets each key's
-    /// database, name and delta. Removed keys are among them, before their new states if they were
-    /// created anew.
-    pub fn drain_alone(&self, sink: &mut dyn FnMut(u16, &[u8], &Delta<'_>)) {
-        let mut garbage = Vec::new();
-        self.drain_each(&mut |lock| {
-            self.drain_flushed(lock, sink, &mut garbage);
-            for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_ALIKE) {
-                let mut shard = self.shard(lock).write();
-                if self.drain_shard_alone(db_of(lock), &mut shard, max, sink, &mut garbage) {
-                    break;
-                }
-                leave_to_others(shard);
-            }
-        });
-        self.free_later(garbage);
-    }
-
-    /// Calls `drain` with the lock number of each shard that has to be drained.
-    fn drain_each(&self, drain: &mut dyn FnMut(u32)) {
-        for (db, database) in self.all_databases() {
-            let shards: Vec<usize> = database.dirty.take().collect();
-            for shards in shards.chunks(AT_ONCE) {
-                self.prefetch_dirty(db, shards);
-                shards.iter().for_each(|shard| drain(lock_number(db, *shard as u32)));
-            }
-        }
-        if !self.grouped.lock().is_empty() {
-            let _none_under_way = self.locks.block_multi_key();
-            self.drain_grouped(drain);
-        }
-    }
-
-    /// Drains what commands on several keys have changed. The caller blocks such commands.
-    fn drain_grouped(&self, drain: &mut dyn FnMut(u32)) {
-        let grouped = std::mem::take(&mut *self.grouped.lock());
-        let mut locks: Vec<u32> = grouped.into_iter().map(|(lock, _)| lock).collect();
-        locks.sort_unstable();
-        locks.dedup();
-        locks.into_iter().for_each(drain);
-    }
-
-    pub(crate) fn drain_shard(
-        &self,
-        db: u16,
-        shard: &mut Shard,
-        now_ms: u64,
+        target: DrainTarget,
+        extent: DrainExtent,
         sink: &mut dyn FnMut(Drained<'_>),
     ) {
-        shard.drain_dirty(|shard, dirty| self.drain_entry(db, shard, dirty, now_ms, sink));
+        let mut drain = Drain { keyspace: self, target, sink, garbage: Vec::new() };
+        match extent {
+            DrainExtent::Whole => drain.all_shards(),
+            DrainExtent::BesideScript => drain.shards_beside_script(),
+            DrainExtent::MultiKeyWrites => drain.multi_key_shards(),
+        }
+        self.free_later(drain.garbage);
+    }
+}
+
+/// A drain in progress.
+struct Drain<'a> {
+    keyspace: &'a Keyspace,
+    target: DrainTarget,
+    sink: &'a mut dyn FnMut(Drained<'_>),
+    /// Flushed shards, which are freed after all locks are released.
+    garbage: Vec<Garbage>,
+}
+
+impl Drain<'_> {
+    fn all_shards(&mut self) {
+        let keyspace = self.keyspace;
+        for (db, database) in keyspace.all_databases() {
+            let shards: Vec<usize> = database.dirty.take().collect();
+            for shards in shards.chunks(AT_ONCE) {
+                keyspace.prefetch_dirty(db, shards);
+                shards.iter().for_each(|shard| self.shard(lock_number(db, *shard as u32)));
+            }
+        }
+        if !keyspace.grouped.lock().is_empty() {
+            let _blocked = keyspace.locks.block_multi_key();
+            self.multi_key_shards();
+        }
     }
 
-    /// Drains a shard of a node that reports only to its disk. Leaves `garbage` to be freed.
-    ///
-    /// Returns false if a collection has more than `max` changes. Then only so many of them were
-    /// drained, and the caller has to call this again, after it has let others lock the shard.
-    pub(crate) fn drain_shard_alone(
-        &self,
-        db: u16,
-        shard: &mut Shard,
-        max: usize,
-        sink: &mut dyn FnMut(u16, &[u8], &Delta<'_>),
-        garbage: &mut Vec<Garbage>,
-    ) -> bool {
-        self.drain_removed(db, shard, sink, garbage);
+    fn multi_key_shards(&mut self) {
+        let written = std::mem::take(&mut *self.keyspace.grouped.lock());
+        sorted_locks(&written).into_iter().for_each(|lock| self.shard(lock));
+    }
+
+    fn shards_beside_script(&mut self) {
+        let keyspace = self.keyspace;
+        let _script_keeps_its_shards = keyspace.locks.lock_release();
+        // Without a running script, multi-key commands may be writing right now.
+        if !keyspace.locks.runs_script() {
+            return;
+        }
+        let skipped = self.multi_key_shards_beside_script();
+        for (db, database) in keyspace.all_databases() {
+            for shard in database.dirty.iter() {
+                let lock = lock_number(db, shard as u32);
+                if skipped.binary_search(&lock).is_err()
+                    && let Some(mut locked) = keyspace.shard(lock).try_write()
+                {
+                    database.dirty.lower(shard);
+                    self.locked_shard(db, &mut locked, usize::MAX);
+                }
+            }
+        }
+    }
+
+    /// Drains all shards in which multi-key commands wrote before the script began. If the script
+    /// holds one of them, drains none and returns their sorted lock numbers.
+    fn multi_key_shards_beside_script(&mut self) -> Vec<u32> {
+        let keyspace = self.keyspace;
+        // Keys that the script adds to the list from now on stay for the next drain.
+        let written = std::mem::take(&mut *keyspace.grouped.lock());
+        let locks = sorted_locks(&written);
+        let held = locks.iter().map(|lock| keyspace.shard(*lock).try_write());
+        let Some(mut held) = held.collect::<Option<Vec<_>>>() else {
+            keyspace.grouped.lock().extend(written);
+            return locks;
+        };
+        for (lock, shard) in locks.iter().zip(&mut held) {
+            self.locked_shard(db_of(*lock), shard, usize::MAX);
+        }
+        Vec::new()
+    }
+
+    /// Locks and drains a shard. Clients can lock it between two steps of a large collection.
+    fn shard(&mut self, lock: u32) {
+        if self.target == DrainTarget::Log {
+            let Drain { keyspace, sink, garbage, .. } = self;
+            let sink = &mut |db, name: &[u8], delta: &Delta<'_>| {
+                sink(Drained::for_log(db, name, delta));
+            };
+            keyspace.drain_flushed(lock, sink, garbage);
+        }
+        for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_PER_GROWTH) {
+            let mut shard = self.keyspace.shard(lock).write();
+            if self.locked_shard(db_of(lock), &mut shard, max) {
+                break;
+            }
+            leave_to_others(shard);
+        }
+    }
+
+    /// Drains a shard. The log gets at most `max` changed members of each collection, and the
+    /// result is false if more are left.
+    fn locked_shard(&mut self, db: u16, shard: &mut Shard, max: usize) -> bool {
+        if let DrainTarget::Peers { now_ms } = self.target {
+            shard.drain_dirty(|shard, dirty| self.entry_for_peers(db, shard, dirty, now_ms));
+            return true;
+        }
+        let Drain { keyspace, sink, garbage, .. } = self;
+        let sink = &mut |db, name: &[u8], delta: &Delta<'_>| {
+            sink(Drained::for_log(db, name, delta));
+        };
+        keyspace.drain_removed(db, shard, sink, garbage);
         let mut unfinished = Vec::new();
         shard.drain_dirty(|shard, dirty| {
-            if !self.drain_entry_alone(db, shard, &dirty, max, sink) {
+            if !self.entry_for_log(db, shard, &dirty, max) {
                 unfinished.push(dirty.hash);
             }
         });
@@ -134,47 +205,65 @@ impl Keyspace {
         is_done
     }
 
-    /// Drains an entry of a node that reports only to its disk. So it needs neither baselines nor
-    /// fingerprints, and the commonest states are passed on without being copied. Returns false if
-    /// the entry stays dirty, because it has more than `max` changes.
-    fn drain_entry_alone(
-        &self,
-        db: u16,
-        shard: &mut Shard,
-        dirty: &Dirty,
-        max: usize,
-        sink: &mut dyn FnMut(u16, &[u8], &Delta<'_>),
-    ) -> bool {
+    fn entry_for_peers(&mut self, db: u16, shard: &mut Shard, dirty: Dirty, now_ms: u64) {
+        let (keyspace, me) = (self.keyspace, self.keyspace.me());
+        let sealed = shard.sealed_of(dirty.hash);
+        let Some(position) = shard.dirty_position(dirty.hash) else { return };
+        let Some(entry) = shard.at_mut(position) else { return };
+        let is_multi_key = entry.flags.has(GROUPED);
+        entry.flags.lower(DIRTY | GROUPED);
+        let mut state = entry.take_delta(me);
+        entry.state.shrink_emptied(0);
+        let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
+        state.note_baselines(&mut baseline.own);
+        if keyspace.has_peers() {
+            let fingerprint = entry.fingerprint_of(&state, me, now_ms);
+            keyspace.put_fingerprint(db, shard, position, fingerprint);
+        }
+        state.drop_incarnations(|incarnation| is_ended(&sealed, incarnation));
+        if let Some(entry) = shard.at_mut(position).filter(|_| !state.incarnations().is_empty()) {
+            let (delta, baseline) = (&Delta::Key(&state), Some(baseline));
+            (self.sink)(Drained { db, name: &entry.name, delta, baseline, is_multi_key });
+        }
+    }
+
+    /// Drains an entry without copying its state, if it has one of the common forms. Returns false
+    /// if the entry stays dirty, because it has more than `max` changed members.
+    fn entry_for_log(&mut self, db: u16, shard: &mut Shard, dirty: &Dirty, max: usize) -> bool {
+        let me = self.keyspace.me();
+        let mut sink = |name: &[u8], delta: &Delta<'_>| {
+            (self.sink)(Drained::for_log(db, name, delta));
+        };
         let sealed = shard.sealed_of(dirty.hash);
         let position = shard.dirty_position(dirty.hash);
         let Some(entry) = position.and_then(|position| shard.at_mut(position)) else { return true };
         if sealed.is_empty()
-            && let Some(part) = entry.take_part(self.me(), max)
+            && let Some(part) = entry.take_part(me, max)
         {
-            sink(db, &entry.name, &Delta::Key(&part));
+            sink(&entry.name, &Delta::Key(&part));
             return false;
         }
         entry.flags.lower(DIRTY | GROUPED);
-        if let Some((name, patches)) = entry.take_patches(self.me()).filter(|_| sealed.is_empty()) {
-            patches.into_iter().for_each(|patch| sink(db, name, &Delta::Patch(patch)));
+        if let Some((name, patches)) = entry.take_patches(me).filter(|_| sealed.is_empty()) {
+            patches.into_iter().for_each(|patch| sink(name, &Delta::Patch(patch)));
             return true;
         }
-        if let Some(plain) = entry.plain(self.me()).filter(|_| sealed.is_empty()) {
-            sink(db, &entry.name, &Delta::Plain(plain));
+        if let Some(plain) = entry.plain(me).filter(|_| sealed.is_empty()) {
+            sink(&entry.name, &Delta::Plain(plain));
             return true;
         }
-        let ends = entry.ends(self.me());
+        let ends = entry.ends(me);
         if let Some(members) = entry.state.members_mut().filter(|_| sealed.is_empty())
-            && members.begin_delta(self.me())
+            && members.begin_delta(me)
         {
-            // After mere removals, which the log has by name, there is nothing else to report.
+            // The log has removed members by name, so removals alone leave nothing to report.
             if !members.reports_nothing() || ends != DeadlineRegister::default() {
-                sink(db, &entry.name, &Delta::Members(ends, members));
+                sink(&entry.name, &Delta::Members(ends, members));
             }
             members.finish_delta();
             return true;
         }
-        let mut state = entry.take_delta(self.me());
+        let mut state = entry.take_delta(me);
         if let Some(members) = entry.state.members_mut() {
             members.shrink();
         }
@@ -182,37 +271,18 @@ impl Keyspace {
             is_ended(&sealed, incarnation) || incarnation.reports_nothing()
         });
         if !state.incarnations().is_empty() {
-            sink(db, &entry.name, &Delta::Key(&state));
+            sink(&entry.name, &Delta::Key(&state));
         }
         true
     }
+}
 
-    fn drain_entry(
-        &self,
-        db: u16,
-        shard: &mut Shard,
-        dirty: Dirty,
-        now_ms: u64,
-        sink: &mut dyn FnMut(Drained<'_>),
-    ) {
-        let sealed = shard.sealed_of(dirty.hash);
-        let Some(position) = shard.dirty_position(dirty.hash) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
-        let is_grouped = entry.flags.has(GROUPED);
-        entry.flags.lower(DIRTY | GROUPED);
-        let mut state = entry.take_delta(self.me());
-        entry.state.shrink_emptied(0);
-        let Dirty { mut baseline, since, .. } = dirty;
-        state.note_baselines(&mut baseline);
-        if self.has_peers() {
-            let fingerprint = entry.fingerprint_of(&state, self.me(), now_ms);
-            self.put_fingerprint(db, shard, position, fingerprint);
-        }
-        state.drop_incarnations(|incarnation| is_ended(&sealed, incarnation));
-        if let Some(entry) = shard.at_mut(position).filter(|_| !state.incarnations().is_empty()) {
-            sink(Drained { db, name: &entry.name, baseline, since, is_grouped, state: &state });
-        }
-    }
+/// The distinct lock numbers of a list of keys, in ascending order.
+fn sorted_locks<T>(keys: &[(u32, T)]) -> Vec<u32> {
+    let mut locks: Vec<u32> = keys.iter().map(|(lock, _)| *lock).collect();
+    locks.sort_unstable();
+    locks.dedup();
+    locks
 }
 
 impl Entry {

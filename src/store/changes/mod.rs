@@ -5,7 +5,6 @@
 mod change_replica_id;
 mod collect;
 mod drain;
-mod drain_beside;
 mod load;
 mod merge;
 mod restore;
@@ -13,7 +12,7 @@ mod saving;
 
 pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
-pub use drain::Drained;
+pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};
 pub use load::{Loaded, Part};
 pub use merge::{Merged, MultiKeyBlocked, Readers};
 pub use restore::NotMerged;

@@ -1,5 +1,6 @@
 //! Three nodes that receive each other's deltas in order, but at different times.
 
+use crate::drains::Drains;
 use crate::store_replication::commands::DATABASES;
 use headcount_base::{KEY_SLOTS, Name, Replica, key_slot};
 use headcount_crdt::{Incarnation, Key, Taken, Tombstones};
@@ -31,7 +32,7 @@ impl Mesh {
 
     pub fn drain(&mut self, node: usize) {
         let links = &mut self.links[node];
-        self.nodes[node].drain(self.now_ms, &mut |drained| {
+        self.nodes[node].drain_states(self.now_ms, &mut |drained| {
             for link in &mut *links {
                 let name = Name::from_slice(drained.name);
                 link.push_back((drained.db, name, drained.state.clone()));

@@ -219,9 +219,11 @@ fn peers_hear_of_all_of_a_transaction_or_of_nothing() {
     let hear = || {
         let mut batch = Vec::new();
         let mut take = |drained: headcount_store::Drained<'_>| {
-            batch.push((drained.db, drained.name.to_vec(), drained.state.clone()));
+            let headcount_crdt::Delta::Key(state) = drained.delta else { panic!("no state") };
+            batch.push((drained.db, drained.name.to_vec(), (*state).clone()));
         };
-        node.keyspace.drain(NOW_MS, &mut take);
+        let target = headcount_store::DrainTarget::Peers { now_ms: NOW_MS };
+        node.keyspace.drain(target, headcount_store::DrainExtent::Whole, &mut take);
         for (db, name, state) in batch {
             there.merge_delta(db, &name, &state, NOW_MS);
         }
