@@ -157,7 +157,7 @@ impl Engine {
             node,
             group: self.settings().group.clone(),
             slot_map: self.view.slot_map().clone(),
-            moves_wait_for: self.moves_wait_for(),
+            moves_wait_for: self.moves.waits_for(&self.move_facts()),
             losses: self.losses(),
             epoch,
             incarnation,

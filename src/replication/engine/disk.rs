@@ -220,7 +220,7 @@ impl Engine {
         let mut engine = Engine { empty_start: None, ..Engine::new(settings, seed, now) };
         replica_state.view.iter().for_each(|entry| engine.admit(entry, now));
         engine.view.merge_slot_map(&replica_state.slot_map);
-        engine.begin_anew();
+        engine.restart_move_step();
         engine.versions = Versions::restored(
             replica_state.holds,
             replica_state.may,
@@ -265,8 +265,11 @@ impl Engine {
         let restored = Engine::restored(settings, replica_state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
         (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
-        self.slot_table = before.slot_table;
-        self.publish_slots();
+        self.moves.take_table_of(
+            before.moves,
+            self.view.slot_map(),
+            &self.identity.settings().group,
+        );
         self.identity.count_on(&before.identity);
         self.notices = before.notices.unconnected();
         self.peers.publish_types_to(before.peers.known_types());

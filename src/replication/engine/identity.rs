@@ -132,7 +132,8 @@ impl Engine {
                     "The cluster had forgotten this node, and no member is known to have its keys. \
                      The node rejoins and keeps them. Those that were deleted meanwhile may come back"
                 );
-                self.drop_copies(keyspace, now);
+                self.drain(keyspace, now);
+                self.drop_slots(keyspace, &slot_map.stale_slots(&self.settings().group));
                 self.close_gc_epoch(keyspace, now);
                 self.collector.doubt_confirmations();
                 self.identity.renew_incarnation(latest);
@@ -167,7 +168,7 @@ impl Engine {
     fn forget_members(&mut self) {
         self.peers.start_anew();
         self.view = View::new(self.identity.entry(), &self.settings().group);
-        self.begin_anew();
+        self.restart_move_step();
         self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());
     }
 
@@ -215,8 +216,8 @@ impl Engine {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
         }
-        let Engine { identity, versions, view, peers, division, rejoining, outbound, .. } = self;
-        let division = division.as_ref();
+        let Engine { identity, versions, view, peers, moves, rejoining, outbound, .. } = self;
+        let division = moves.division();
         let has_all_abroad = division.is_none_or(|it| rejoining.fetch_abroad(view, it, peers));
         let reports = VersionReports { identity, versions, view, peers };
         let fetched = Fetched { reports, division, has_all_abroad };
@@ -227,7 +228,7 @@ impl Engine {
             self.record_batches(&[frame]);
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
             // No group may drop a key before its new one has this batch.
-            self.begin_anew();
+            self.restart_move_step();
         }
     }
 

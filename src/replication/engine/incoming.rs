@@ -205,8 +205,8 @@ impl Engine {
     /// state.
     fn merge(&mut self, keyspace: &Keyspace, states: &[Received], now: Now) -> Vec<(u16, Vec<u8>)> {
         let Merged { misfits, revived } =
-            self.merger.merge(keyspace, &self.slot_table, states, now);
-        self.look_for_foreign_states(states);
+            self.merger.merge(keyspace, self.moves.table(), states, now);
+        self.moves.check_for_foreign_states(states);
         self.peers.note_revived(&revived);
         self.progress.note_merged(states.len() as u64);
         misfits
@@ -333,11 +333,11 @@ impl Engine {
             // them before.
             self.close_gc_epoch(keyspace, now);
         }
-        let (needed, is_alike) = (self.slots_of(node), self.view.is_in_my_group(node));
+        let (view, slot_map) = (&self.view, self.view.slot_map());
+        let (group, is_alike) = (slot_map.group_of(node), view.is_in_my_group(node));
+        let needed = self.moves.division().map(|_| slot_map.slots(|home| home.is_kept_by(group)));
         // A group that is getting slots needs their tokens, even if it has written them earlier.
-        let (view, group) = (&self.view, self.view.slot_map().group_of(node));
-        let gets_slots =
-            view.slot_map().runs().any(|run| run.home.is_moving() && run.home.to() == group);
+        let gets_slots = slot_map.is_moving_to(group);
         let withholds = |writer| !is_alike && !gets_slots && view.are_in_one_group(writer, node);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let known = Known {

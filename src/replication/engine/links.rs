@@ -78,7 +78,7 @@ impl Engine {
         let delivered = resume.delivered.min(self.outbound.stream().last());
         // The notice goes first, because a peer that begins with another frame is taken for an
         // older release.
-        let slot_map = self.division.is_some().then(|| self.view.slot_map().seal());
+        let slot_map = self.moves.division().is_some().then(|| self.view.slot_map().seal());
         let first = [self.notices.latest().seal(), Message::View(self.view.entries()).seal()];
         let first = first.into_iter().chain(slot_map);
         self.peers.opened(peer.node, link, address, delivered, first, now);
@@ -346,7 +346,7 @@ impl Engine {
             kept: self.journal.as_ref().map_or(0, |journal| journal.counted().1),
             met: self.peers.met(),
             parted: Appended(self.peers.parted(self.view.others())),
-            move_progress: Appended(self.move_progress()),
+            move_progress: Appended(self.moves.progress(&self.move_facts())),
             empty_start: Appended(self.empty_start),
         }
     }

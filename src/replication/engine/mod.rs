@@ -26,7 +26,7 @@ mod ticks;
 use super::anti_entropy::Companions;
 use super::caller::Now;
 use super::garbage::{Collected, Collector};
-use super::groups::{Division, SlotTable};
+use super::groups::{Moves, SlotTable};
 use super::identity::Identity;
 use super::journal::Journal;
 use super::members::{FailureDetector, View};
@@ -43,7 +43,6 @@ use super::wire::message::{EmptyStart, Finding};
 use super::wire::{SealedFrame, Standing, VersionVector};
 use headcount_base::Replica;
 use headcount_store::{DrainExtent, Keyspace};
-use moves::Moves;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
@@ -77,11 +76,7 @@ pub struct Engine {
     rejoining: Rejoining,
     /// Records for the disk; `None` on a node that keeps nothing on disk.
     journal: Option<Journal>,
-    /// Which keys this node keeps; `None` if all nodes keep all keys.
-    division: Option<Division>,
     moves: Moves,
-    /// Which slots this node answers for. Other threads read it without the engine's lock.
-    slot_table: Arc<SlotTable>,
     /// Whether clients are answered.
     gate: Gate,
     notices: Notices,
@@ -127,13 +122,11 @@ impl Engine {
             empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
             rejoining: Rejoining::default(),
             journal: None,
-            division: None,
             moves: Moves::default(),
-            slot_table: Arc::default(),
             gate: Gate::closed(now),
             notices: Notices::default(),
         };
-        engine.begin_anew();
+        engine.restart_move_step();
         engine.open_if_alone(now);
         engine
     }
@@ -159,7 +152,7 @@ impl Engine {
 
     /// Returns a handle by which commands learn which slots this node answers for.
     pub fn slot_table(&self) -> Arc<SlotTable> {
-        self.slot_table.clone()
+        self.moves.table().clone()
     }
 
     /// Returns a handle by which other threads learn whether clients are answered.
@@ -276,8 +269,8 @@ impl Engine {
 
     fn drain_to_stream(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         if keyspace.has_dirty() {
-            let Engine { identity, versions, view, peers, progress, division, .. } = self;
-            let (me, division) = (identity.replica(), division.as_ref());
+            let Engine { identity, versions, view, peers, progress, moves, .. } = self;
+            let (me, division) = (identity.replica(), moves.division());
             let context = BatchContext { keyspace, me, division, progress, now };
             let reports = VersionReports { identity, versions, view, peers };
             self.outbound.forget_confirmed(|within| reports.all_hold(within));
@@ -313,8 +306,8 @@ impl Engine {
         }
         self.close_dead_gaps(now);
         self.review_epochs();
-        self.look_for_foreign(keyspace);
-        if self.is_settled() {
+        self.moves.check_for_foreign_keys(keyspace);
+        if self.moves.allows_collection(&self.move_facts()) {
             self.collect(keyspace, now);
         }
         self.trim_stream();

@@ -30,6 +30,11 @@ impl Division {
         &self.kept
     }
 
+    /// Whether this node keeps a key. All nodes keep the hidden databases.
+    pub fn keeps(&self, db: u16, name: &[u8]) -> bool {
+        is_hidden(db) || self.kept.contains(key_slot(name))
+    }
+
     /// Whether nodes of other groups need what is written to a key. All nodes keep function
     /// libraries and the tokens of ONCE.
     pub fn is_abroad(&self, db: u16, name: &[u8]) -> bool {

@@ -2,11 +2,14 @@
 //! what that means for this node. docs/design/groups.md explains it.
 
 mod division;
+mod moves;
 mod owners;
 mod slot_map;
 mod slot_table;
+mod step;
 
 pub use division::Division;
-pub use owners::{Owner, Owners, Sender, Stage};
+pub use moves::{MoveEffect, MoveFacts, Moves};
+pub use owners::{Owner, Owners, Sender};
 pub use slot_map::{HandingOver, Home, Phase, Run, SlotMap};
 pub use slot_table::SlotTable;

@@ -1,6 +1,7 @@
 //! A snapshot of which group answers for each key slot, as one node sees it.
 
-use super::slot_map::{Home, Phase, SlotMap};
+use super::slot_map::SlotMap;
+use super::step::MoveStep;
 use headcount_base::FIRST_GROUP;
 
 /// Who has sent a request to this node.
@@ -10,32 +11,6 @@ pub enum Sender {
     /// A node that forwards the requests of its clients. It may be one step of a move ahead of this
     /// node, or behind it.
     Peer,
-}
-
-/// How far the present step of all moves has come, as far as commands have to know it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Stage {
-    /// Some members may not have heard of the step, so the old groups still answer.
-    #[default]
-    Announced,
-    /// All have heard of it, and some lack what others had written until then. Commands on slots
-    /// that are handed over wait for a moment.
-    Settling,
-    /// The new groups answer.
-    Settled,
-}
-
-impl Stage {
-    /// Whether the nodes of `group` execute the requests of this sender for a slot.
-    pub(crate) fn answers(self, home: &Home, group: &str, sender: Sender) -> bool {
-        match (home.phase(), self, sender) {
-            (Phase::HandingOver, Stage::Announced, Sender::Client) => home.from() == group,
-            // Another node may know already that the new group answers.
-            (Phase::HandingOver, Stage::Announced, Sender::Peer) => home.is_kept_by(group),
-            (Phase::HandingOver, Stage::Settling, Sender::Client) => false,
-            _ => home.owner() == group,
-        }
-    }
 }
 
 /// Where the requests for a slot are executed.
@@ -68,7 +43,7 @@ struct OwnedRun {
 
 impl Default for Owners {
     fn default() -> Owners {
-        Owners::new(&SlotMap::default(), Stage::Settled, FIRST_GROUP, 0)
+        Owners::new(&SlotMap::default(), &MoveStep::default(), FIRST_GROUP, 0)
     }
 }
 
@@ -76,7 +51,12 @@ impl Owners {
     /// The index of this node's group in [`Owners::groups`].
     pub const OWN_GROUP: usize = 0;
 
-    pub(super) fn new(slot_map: &SlotMap, stage: Stage, own_group: &str, version: u64) -> Owners {
+    pub(super) fn new(
+        slot_map: &SlotMap,
+        step: &MoveStep,
+        own_group: &str,
+        version: u64,
+    ) -> Owners {
         let mut groups = vec![own_group.to_owned()];
         let mut index_of = |name: &str| {
             groups.iter().position(|known| known == name).unwrap_or_else(|| {
@@ -87,13 +67,14 @@ impl Owners {
         let mut runs = Vec::new();
         for run in slot_map.runs() {
             let home = run.home;
-            let to = index_of(home.to());
-            let from = if home.is_moving() { index_of(home.from()) } else { to };
-            let owner = |sender| match (home.phase(), stage) {
-                _ if stage.answers(home, own_group, sender) => Owner::ThisNode,
-                (Phase::Copying, _) | (Phase::HandingOver, Stage::Announced) => Owner::Group(from),
-                (Phase::HandingOver, Stage::Settling) => Owner::Settling,
-                _ => Owner::Group(to),
+            index_of(home.to());
+            if home.is_moving() {
+                index_of(home.from());
+            }
+            let mut owner = |sender| match step.serving_group(home, own_group, sender) {
+                Some(group) if group == own_group => Owner::ThisNode,
+                Some(group) => Owner::Group(index_of(group)),
+                None => Owner::Settling,
             };
             let (for_clients, for_peers) = (owner(Sender::Client), owner(Sender::Peer));
             runs.push(OwnedRun { last: run.last, for_clients, for_peers });

@@ -181,6 +181,21 @@ impl SlotMap {
         self.homes.values().any(Home::is_moving)
     }
 
+    /// Whether any slot is moving to this group.
+    pub fn is_moving_to(&self, group: &str) -> bool {
+        self.homes.values().any(|home| home.is_moving() && home.to == group)
+    }
+
+    /// The slots that a removed node of `group` drops when it rejoins with its data: those that the
+    /// group has not begun to serve, or no longer serves. The group that has them may have deleted
+    /// some of their keys meanwhile.
+    pub fn stale_slots(&self, group: &str) -> SlotSet {
+        self.slots(|home| match home.phase {
+            Phase::HandingOver => !home.is_kept_by(group),
+            Phase::Copying | Phase::Done => home.owner() != group,
+        })
+    }
+
     /// The slots whose homes meet a condition.
     pub fn slots(&self, is_met: impl Fn(&Home) -> bool) -> SlotSet {
         self.runs().filter(|run| is_met(run.home)).map(|run| run.first..=run.last).collect()

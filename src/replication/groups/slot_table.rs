@@ -1,8 +1,9 @@
 //! Which key slots a node answers for, as the command dispatcher reads it for every request,
 //! without the engine's lock.
 
-use super::owners::{Owners, Sender, Stage};
+use super::owners::{Owners, Sender};
 use super::slot_map::SlotMap;
+use super::step::MoveStep;
 use headcount_base::KEY_SLOTS;
 use headcount_store::SlotSet;
 use parking_lot::RwLock;
@@ -84,12 +85,13 @@ impl SlotTable {
     }
 
     /// Tells commands for which slots a node of `group` answers.
-    pub(crate) fn publish(&self, slot_map: &SlotMap, stage: Stage, group: &str) {
-        let slots = |sender| slot_map.slots(|home| stage.answers(home, group, sender));
+    pub(super) fn publish(&self, slot_map: &SlotMap, step: &MoveStep, group: &str) {
+        let slots =
+            |sender| slot_map.slots(|home| step.serving_group(home, group, sender) == Some(group));
         let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
         // The bits change under the lock, so that no reader gets owners that are ahead of them.
         let mut published = self.published.write();
-        let owners = Owners::new(slot_map, stage, group, published.owners.version + 1);
+        let owners = Owners::new(slot_map, step, group, published.owners.version + 1);
         *published = Published { slot_map: Arc::new(slot_map.clone()), owners: Arc::new(owners) };
         self.for_clients.set(&for_clients);
         self.for_peers.set(&for_peers);

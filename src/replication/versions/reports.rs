@@ -150,8 +150,13 @@ impl<'a> VersionReports<'a> {
 
     /// Whether a round with each other member has finished that began after `since_ms`.
     pub fn has_compared_since(&self, since_ms: u64) -> bool {
-        let compared = |node| self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
-        self.others().all(|node| compared(node).is_some_and(|began_ms| began_ms > since_ms))
+        self.others().all(|node| self.has_compared_with(node, since_ms))
+    }
+
+    /// Whether a round with this member has finished that began after `since_ms`.
+    pub fn has_compared_with(&self, node: u32, since_ms: u64) -> bool {
+        let compared_ms = self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
+        compared_ms.is_some_and(|began_ms| began_ms > since_ms)
     }
 
     /// The latest report of a node.

@@ -1,0 +1,360 @@
+//! The protocol that moves key slots between groups, as a state machine without I/O.
+//! docs/design/groups.md explains why it is safe.
+//!
+//! All moves advance together, one *step* for each [`Phase`] of a slot. A step is identified by the
+//! hash of the membership view, which includes the slot map. Once all members have agreed on that
+//! view, each member
+//!
+//! 1. *delivers* what it had written until then,
+//! 2. *exchanges*: fetches what the others have for it, and makes both durable,
+//! 3. *drops* the keys that it does not keep, but only if no slot is moving any more.
+//!
+//! Members report their [`MoveProgress`] in version reports. A node that sees that all have
+//! exchanged writes the next phase into the slot map. So no member is more than one step behind,
+//! and every step has the consent of all. Any change of the view restarts the step.
+//!
+//! [`Phase`]: super::Phase
+
+use super::division::Division;
+use super::slot_map::{Home, SlotMap};
+use super::slot_table::SlotTable;
+use super::step::{MoveStep, SlotExchange};
+use crate::caller::Now;
+use crate::settings::Settings;
+use crate::wire::batch::Received;
+use crate::wire::message::MoveProgress;
+#[cfg(debug_assertions)]
+use headcount_base::planted::{self, Bug};
+use headcount_store::{Keyspace, SlotSet};
+use std::sync::Arc;
+
+/// What the move protocol has to know about this node and the other members.
+pub trait MoveFacts {
+    fn settings(&self) -> &Settings;
+    fn slot_map(&self) -> &SlotMap;
+    /// The node ids of the other members.
+    fn others(&self) -> impl Iterator<Item = u32>;
+    /// The hash of the membership view, including the slot map.
+    fn view_hash(&self) -> u64;
+    /// The hash of the membership view without the slot map.
+    fn members_hash(&self) -> u64;
+    /// Whether all members agree on the view and are connected with each other.
+    fn is_view_agreed(&self) -> bool;
+    /// Whether both connections with a member are open.
+    fn is_up(&self, node: u32) -> bool;
+    /// Whether a member has this node's batches up to `seq`, at least in memory.
+    fn has_batch(&self, node: u32, seq: u64) -> bool;
+    /// Whether this node has finished an anti-entropy round with a member that began after
+    /// `since_ms` (monotonic).
+    fn has_compared(&self, node: u32, since_ms: u64) -> bool;
+    /// Whether a member has reported at least this progress under this node's view.
+    fn has_reached(&self, node: u32, progress: MoveProgress) -> bool;
+    /// Whether all other members have reported at least this progress under this node's view.
+    fn have_reached(&self, progress: MoveProgress) -> bool;
+    /// Whether this node is rejoining, and has yet to merge writes from before its removal.
+    fn has_undelivered_writes(&self) -> bool;
+    /// The record group that will contain everything in the journal so far; 0 without a journal.
+    fn next_record_group(&self) -> u64;
+    /// Whether the record groups up to this one are durable; true without a journal.
+    fn is_durable(&self, record_group: u64) -> bool;
+    /// Whether the record groups up to this one are durable here, and this node's batches up to
+    /// `seq` on all members; true if this node keeps no full log.
+    fn is_exchange_durable(&self, record_group: u64, seq: u64) -> bool;
+}
+
+/// What the engine has to do for the move protocol.
+#[derive(Debug)]
+pub enum MoveEffect {
+    /// Begin an anti-entropy round with every member.
+    CompareWithAll,
+    /// Drain the store, call [`Moves::note_drained`], and advance again.
+    Drain,
+    /// Send version reports, because this node's progress has changed.
+    Report,
+    /// Withdraw what was announced as causally stable: the fetched keys may have expired
+    /// incarnations that are not.
+    WithdrawStable,
+    /// Record the other nodes of this group as its in-sync replicas.
+    RecordInSyncReplicas,
+    /// Merge this slot map, which begins the next step.
+    ChangeSlotMap(SlotMap),
+    /// Drop all keys in these slots, and call [`Moves::note_dropped`].
+    DropSlots(SlotSet),
+}
+
+/// This node's side of the move protocol.
+#[derive(Debug, Default)]
+pub struct Moves {
+    step: MoveStep,
+    /// Which keys this node keeps; `None` if all nodes keep all keys.
+    division: Option<Division>,
+    /// Tells commands which slots this node serves, without the engine's lock.
+    table: Arc<SlotTable>,
+    /// The hash of the members at the last exchange. While they stay the same, their batches bring
+    /// every change to the slots that this node has.
+    exchanged_with: Option<u64>,
+    /// The slots that this node kept when it last dropped all others.
+    dropped_all_but: Option<SlotSet>,
+    /// The record group that contains the last drop of keys.
+    dropped_in: u64,
+}
+
+impl Moves {
+    /// Which keys this node keeps; `None` if all nodes keep all keys.
+    pub fn division(&self) -> Option<&Division> {
+        self.division.as_ref()
+    }
+
+    /// The table from which commands learn which slots this node serves.
+    pub fn table(&self) -> &Arc<SlotTable> {
+        &self.table
+    }
+
+    /// Publishes to the table of `before` from now on, because commands hold that one already.
+    pub fn take_table_of(&mut self, before: Moves, slot_map: &SlotMap, group: &str) {
+        self.table = before.table;
+        self.table.publish(slot_map, &self.step, group);
+    }
+
+    /// Restarts the current step on a node of `group`, because the slot map or the members have
+    /// changed.
+    pub fn restart_step(&mut self, slot_map: &SlotMap, group: &str) {
+        self.step = MoveStep::Announced;
+        self.division = Division::of(slot_map, group);
+        self.table.publish(slot_map, &self.step, group);
+    }
+
+    /// Does as much of this node's part of the step as the facts allow, and begins the next step if
+    /// all members have done theirs.
+    pub fn advance(
+        &mut self,
+        facts: &impl MoveFacts,
+        keyspace: &Keyspace,
+        now: Now,
+    ) -> Vec<MoveEffect> {
+        let mut effects = Vec::new();
+        if self.division.is_none() {
+            return effects;
+        }
+        if !facts.is_view_agreed() {
+            if self.step.exchange().is_some() {
+                self.restart_step(facts.slot_map(), &facts.settings().group);
+            }
+            return effects;
+        }
+        if self.step.exchange().is_none_or(|exchange| exchange.view != facts.view_hash()) {
+            return self.begin_exchange(facts, now);
+        }
+        self.deliver(facts, &mut effects);
+        self.settle(facts, now);
+        self.exchange(facts, &mut effects);
+        self.finish_step(facts, keyspace, &mut effects);
+        effects
+    }
+
+    /// Begins this node's part of a step that all members know of. The node stops serving the slots
+    /// that it hands over, so the next drain has all that it writes to them.
+    fn begin_exchange(&mut self, facts: &impl MoveFacts, now: Now) -> Vec<MoveEffect> {
+        let needs_comparison = self.needs_comparison(facts);
+        let exchange = SlotExchange {
+            view: facts.view_hash(),
+            since_ms: now.mono_ms,
+            last_batch: 0,
+            fetched_in: (!needs_comparison).then_some(0),
+            progress: MoveProgress::Begun,
+        };
+        self.set_step(MoveStep::Settling(exchange), facts);
+        let compare = needs_comparison.then_some(MoveEffect::CompareWithAll);
+        compare.into_iter().chain([MoveEffect::Drain]).collect()
+    }
+
+    /// Records the last batch after [`MoveEffect::Drain`].
+    pub fn note_drained(&mut self, last_batch: u64) {
+        if let Some(exchange) = self.step.exchange_mut() {
+            exchange.last_batch = last_batch;
+        }
+    }
+
+    /// Whether other members may have data for this node that their batches do not bring: keys of
+    /// slots that it gets, or what they had before they met. This applies to the hand-over too,
+    /// because a member that tried to cancel the move too late has left keys out of its batches.
+    fn needs_comparison(&self, facts: &impl MoveFacts) -> bool {
+        self.exchanged_with != Some(facts.members_hash())
+            || facts.slot_map().is_moving_to(&facts.settings().group)
+    }
+
+    fn deliver(&mut self, facts: &impl MoveFacts, effects: &mut Vec<MoveEffect>) {
+        if let Some(exchange) = self.step.exchange_at(MoveProgress::Begun)
+            && facts.others().all(|node| facts.has_batch(node, exchange.last_batch))
+        {
+            exchange.progress = MoveProgress::Delivered;
+            effects.push(MoveEffect::Report);
+        }
+    }
+
+    /// Lets the new groups serve clients once they have every write that the old groups had
+    /// acknowledged, or when that takes so long that a member has probably failed.
+    fn settle(&mut self, facts: &impl MoveFacts, now: Now) {
+        let MoveStep::Settling(exchange) = self.step else { return };
+        let is_late = now.mono_ms >= exchange.since_ms + facts.settings().node_timeout_ms / 3;
+        let have_delivered = exchange.progress >= MoveProgress::Delivered
+            && facts.have_reached(MoveProgress::Delivered);
+        if have_delivered || is_late {
+            self.set_step(MoveStep::Settled(exchange), facts);
+        }
+    }
+
+    fn exchange(&mut self, facts: &impl MoveFacts, effects: &mut Vec<MoveEffect>) {
+        let Some(exchange) = self.step.exchange_at(MoveProgress::Delivered) else { return };
+        // Other nodes must not drop keys that this node has yet to compare with its own writes.
+        if facts.has_undelivered_writes() {
+            return;
+        }
+        if exchange.fetched_in.is_none()
+            && facts.others().all(|node| facts.has_compared(node, exchange.since_ms))
+        {
+            exchange.fetched_in = Some(facts.next_record_group());
+        }
+        if exchange.fetched_in.is_some_and(|it| facts.is_exchange_durable(it, exchange.last_batch))
+        {
+            exchange.progress = MoveProgress::Exchanged;
+            self.exchanged_with = Some(facts.members_hash());
+            effects.extend([MoveEffect::WithdrawStable, MoveEffect::Report]);
+        }
+    }
+
+    /// Once all members have exchanged, begins the next step or, after the last one, drops the keys
+    /// that only other groups keep.
+    fn finish_step(
+        &mut self,
+        facts: &impl MoveFacts,
+        keyspace: &Keyspace,
+        effects: &mut Vec<MoveEffect>,
+    ) {
+        let Some(exchange) = self.step.exchange_at(MoveProgress::Exchanged) else { return };
+        let has_consent = facts.have_reached(MoveProgress::Exchanged);
+        #[cfg(debug_assertions)]
+        let has_consent = has_consent || planted::is(Bug::MovedWithoutConsent);
+        if !has_consent {
+            return;
+        }
+        effects.push(MoveEffect::RecordInSyncReplicas);
+        if empty_target_group(facts).is_some() {
+            // Nobody would have the keys once the old group has dropped them.
+        } else if facts.slot_map().is_moving() {
+            let mut next = facts.slot_map().clone();
+            next.step();
+            effects.push(MoveEffect::ChangeSlotMap(next));
+        } else if let Some(kept) = self.division.as_ref().map(Division::kept) {
+            let foreign = kept.others();
+            if self.dropped_all_but.as_ref() == Some(kept) && !keyspace.has_keys_in(&foreign) {
+                exchange.progress = MoveProgress::Dropped;
+                effects.push(MoveEffect::Report);
+            } else {
+                effects.push(MoveEffect::DropSlots(foreign));
+            }
+        }
+    }
+
+    /// Records the outcome of [`MoveEffect::DropSlots`]. `record_group` contains the drop; it is
+    /// `None` if there was no key to drop, or there is no journal.
+    pub fn note_dropped(&mut self, has_dropped_all: bool, record_group: Option<u64>) {
+        self.dropped_in = record_group.unwrap_or(self.dropped_in);
+        self.dropped_all_but =
+            self.division().filter(|_| has_dropped_all).map(Division::kept).cloned();
+        if has_dropped_all && let Some(exchange) = self.step.exchange_mut() {
+            exchange.progress = MoveProgress::Dropped;
+        }
+    }
+
+    /// Schedules another drop if keys of other groups were written here since the last one.
+    pub fn check_for_foreign_keys(&mut self, keyspace: &Keyspace) {
+        if let Some(exchange) = self.step.exchange_at(MoveProgress::Dropped)
+            && self.division.as_ref().is_some_and(|it| keyspace.has_keys_in(&it.kept().others()))
+        {
+            exchange.progress = MoveProgress::Exchanged;
+        }
+    }
+
+    /// Schedules another drop if any of these merged states belongs to another group. The drop must
+    /// come before tombstones are collected: otherwise this node could take a bare deadline for
+    /// that of a deleted key, and reset it on all nodes.
+    pub fn check_for_foreign_states(&mut self, states: &[Received]) {
+        let Some(division) = &self.division else { return };
+        if states.iter().any(|state| !division.keeps(state.db, &state.name)) {
+            self.dropped_all_but = None;
+            if let Some(exchange) = self.step.exchange_at(MoveProgress::Dropped) {
+                exchange.progress = MoveProgress::Exchanged;
+            }
+        }
+    }
+
+    /// The progress that this node reports under its current view.
+    pub fn progress(&self, facts: &impl MoveFacts) -> MoveProgress {
+        match self.step.exchange().filter(|exchange| exchange.view == facts.view_hash()) {
+            None => MoveProgress::Begun,
+            Some(exchange) if facts.is_durable(self.dropped_in) => exchange.progress,
+            // Keys that a crash would bring back still need the tombstones of their group.
+            Some(exchange) => exchange.progress.min(MoveProgress::Exchanged),
+        }
+    }
+
+    /// Whether tombstones may be collected. Until all members have dropped, one of them may have
+    /// keys that it does not keep, or confirm batches without having their keys.
+    pub fn allows_collection(&self, facts: &impl MoveFacts) -> bool {
+        #[cfg(debug_assertions)]
+        if planted::is(Bug::CollectsDuringMoves) {
+            return true;
+        }
+        self.division.is_none()
+            || self.progress(facts) == MoveProgress::Dropped
+                && facts.have_reached(MoveProgress::Dropped)
+    }
+
+    /// Describes for operators what the moves are waiting for.
+    pub fn waits_for(&self, facts: &impl MoveFacts) -> Vec<String> {
+        if !facts.slot_map().is_moving() {
+            return Vec::new();
+        }
+        if let Some(group) = empty_target_group(facts) {
+            return vec![format!("a node of group '{group}'")];
+        }
+        let mut awaited = Vec::new();
+        let mut wait_for = |what: &str, is_done: &dyn Fn(u32) -> bool| {
+            let late = facts.others().filter(|node| !is_done(*node));
+            awaited.extend(late.map(|node| format!("node {node:08x} {what}")));
+        };
+        let Some(exchange) = self.step.exchange() else {
+            wait_for("to be back", &|node| facts.is_up(node));
+            if awaited.is_empty() {
+                awaited.push("all nodes to hear of the move".to_owned());
+            }
+            return awaited;
+        };
+        if exchange.fetched_in.is_none() {
+            wait_for("to send its keys", &|node| facts.has_compared(node, exchange.since_ms));
+        }
+        let has_batch = |node| facts.has_batch(node, exchange.last_batch);
+        wait_for("to confirm this node's writes", &has_batch);
+        let has_exchanged = |node| facts.has_reached(node, MoveProgress::Exchanged);
+        wait_for("to have exchanged its keys", &has_exchanged);
+        awaited
+    }
+
+    fn set_step(&mut self, step: MoveStep, facts: &impl MoveFacts) {
+        self.step = step;
+        self.table.publish(facts.slot_map(), &self.step, &facts.settings().group);
+    }
+}
+
+/// Returns a group that slots are moving to and that has no member. All of its nodes may have been
+/// removed since the move was requested.
+fn empty_target_group(facts: &impl MoveFacts) -> Option<&str> {
+    let slot_map = facts.slot_map();
+    let has_node = |group: &str| {
+        facts.settings().group == group
+            || facts.others().any(|node| slot_map.group_of(node) == group)
+    };
+    let moving = slot_map.runs().map(|run| run.home).filter(|home| home.is_moving());
+    moving.map(Home::to).find(|group| !has_node(group))
+}

@@ -1,0 +1,76 @@
+//! The state of the current step of the move protocol (see `moves`), and which group serves a slot
+//! in each state.
+
+use super::owners::Sender;
+use super::slot_map::{Home, Phase};
+use crate::wire::message::MoveProgress;
+
+/// What this node knows of the current step of all moves.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) enum MoveStep {
+    /// Some members may not have heard of the step, so the old groups still serve clients.
+    #[default]
+    Announced,
+    /// All members know of the step, but some may lack what others had written until then. Commands
+    /// on slots that are being handed over wait.
+    Settling(SlotExchange),
+    /// The new groups serve the slots that are being handed over.
+    Settled(SlotExchange),
+}
+
+/// This node's part of a step that all members know of.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SlotExchange {
+    /// The hash of the membership view, which identifies the step.
+    pub view: u64,
+    /// When this node learned that all members know of the step (monotonic ms).
+    pub since_ms: u64,
+    /// This node's last batch at that time, which it has to deliver to all members.
+    pub last_batch: u64,
+    /// The record group that completes what this node has fetched; `None` while it is fetching.
+    pub fetched_in: Option<u64>,
+    pub progress: MoveProgress,
+}
+
+impl MoveStep {
+    pub fn exchange(&self) -> Option<&SlotExchange> {
+        match self {
+            MoveStep::Announced => None,
+            MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
+        }
+    }
+
+    pub fn exchange_mut(&mut self) -> Option<&mut SlotExchange> {
+        match self {
+            MoveStep::Announced => None,
+            MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
+        }
+    }
+
+    /// Returns this node's part of the step if its progress is exactly `progress`.
+    pub fn exchange_at(&mut self, progress: MoveProgress) -> Option<&mut SlotExchange> {
+        self.exchange_mut().filter(|exchange| exchange.progress == progress)
+    }
+
+    /// Returns the group that executes a request which `sender` has sent to a node of `own_group`;
+    /// `None` if the request has to wait.
+    pub fn serving_group<'a>(
+        &self,
+        home: &'a Home,
+        own_group: &'a str,
+        sender: Sender,
+    ) -> Option<&'a str> {
+        if home.phase() != Phase::HandingOver {
+            return Some(home.owner());
+        }
+        // A peer may know already that the new group serves the slot.
+        if sender == Sender::Peer && home.to() == own_group {
+            return Some(own_group);
+        }
+        match self {
+            MoveStep::Announced => Some(home.from()),
+            MoveStep::Settling(_) => None,
+            MoveStep::Settled(_) => Some(home.to()),
+        }
+    }
+}
