@@ -2,8 +2,8 @@
 //! contributed, and with nothing that was deleted meanwhile: rule R8 in
 //! `docs/design/replication.md`.
 
+use crate::simulator::keys::place_of;
 use crate::simulator::oracle::View;
-use crate::simulator::places::place_of;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
 use crate::simulator::runner::{explore, fix_hash_seed, replay, replay_in, run};

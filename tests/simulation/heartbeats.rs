@@ -2,7 +2,7 @@
 //! partition has ended. A session without heartbeats expires on all nodes at its deadline, to the
 //! millisecond, partition or not.
 
-use crate::simulator::places::place_of;
+use crate::simulator::keys::place_of;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, NodeIndex, Plan, Setting, Step};
 use crate::simulator::profile::Profile;
 use crate::simulator::runner::fix_hash_seed;

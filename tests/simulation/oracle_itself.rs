@@ -4,8 +4,8 @@
 use crate::random::Random;
 use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
+use crate::simulator::keys::{DATABASES, PLACES, key_of, show};
 use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin, expect};
-use crate::simulator::places::{DATABASES, PLACES, key_of, show};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
 use headcount_base::{Replica, hash};

@@ -5,7 +5,6 @@
 mod changes;
 pub mod clients;
 mod collection;
-mod figures;
 mod history;
 mod leases;
 mod outcomes;
@@ -14,6 +13,7 @@ mod random;
 mod rig;
 mod rules;
 mod said;
+mod statistics;
 mod wire;
 pub mod world;
 

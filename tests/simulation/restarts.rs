@@ -1,7 +1,7 @@
 //! A node that restarts again and again reuses its epochs, and no count is lost or counted twice:
 //! rule R1 in `docs/design/replication.md`.
 
-use crate::simulator::places::places_in;
+use crate::simulator::keys::places_in;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY_AND_EMPTIED, RESTARTS};
 use crate::simulator::runner::{explore, replay, run};

@@ -3,10 +3,10 @@
 //! `client` describes a round.
 
 mod client;
-mod companions;
 mod peer_sync;
+mod recent_merges;
 mod server;
 
-pub use companions::Companions;
 pub use peer_sync::PeerSync;
+pub use recent_merges::Companions;
 pub use server::{Found, Known};

@@ -1,6 +1,6 @@
 //! The answering side of an anti-entropy round. The protocol is described in `client`.
 
-use super::companions::{Companions, Lacked};
+use super::recent_merges::{Companions, Lacked};
 use crate::garbage::{Collector, Keys};
 use crate::wire::batch::{Deltas, Of, StatesHead};
 use crate::wire::message::{Ask, KIND_STATES, Question, Reply};

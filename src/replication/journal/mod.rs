@@ -6,7 +6,7 @@
 //! group is durable. docs/design/file-format.md describes the payloads.
 
 mod coverage;
-mod group_count;
+mod record_group_count;
 pub mod replay;
 mod replica_state;
 pub mod saving;
@@ -19,9 +19,9 @@ use super::progress::Progress;
 use super::wire::vector::covers;
 use super::wire::{SealedFrame, VersionVector};
 use coverage::{Coverage, suspended};
-use group_count::GroupCount;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_store::{KeyTombstones, SlotSet};
+use record_group_count::GroupCount;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 

@@ -5,24 +5,24 @@
 //! For each key they have a *baseline*: what this node had contributed before. A node that was
 //! forgotten can so tell which of its writes are missing elsewhere (R8).
 
+mod atomic_writes;
 mod baselines;
+mod batch_log;
 mod drain;
-mod overflow;
-mod stream;
-mod together;
+mod dropped_baselines;
 
 use super::settings::Settings;
 use super::wire::batch::{BatchBuffers, BatchHead, Deltas};
 use super::wire::message::KIND_BATCH;
 use super::wire::{Marked, SealedFrame, VersionVector};
+use atomic_writes::Together;
+use batch_log::BatchFrames;
 use drain::{Draft, MarkedStates};
 use headcount_base::Stamp;
 use std::ops::RangeInclusive;
-use stream::BatchFrames;
-use together::Together;
 
+pub use batch_log::{AsOf, Reader, SharedPrefix, Stream, Unconfirmed};
 pub use drain::BatchContext;
-pub use stream::{AsOf, Reader, SharedPrefix, Stream, Unconfirmed};
 
 /// This node's stream, and what is needed to write it.
 #[derive(Debug, Default)]

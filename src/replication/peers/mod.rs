@@ -11,8 +11,8 @@ mod dial_scheduler;
 mod dialling;
 mod known_types;
 mod peer;
+mod position;
 mod rounds;
-mod stream_copy;
 
 pub use clock_offset::ClockOffset;
 pub use known_types::KnownTypes;

@@ -4,7 +4,7 @@ mod status;
 
 use super::clocks::PeerClock;
 use super::connection::{Incoming, Outgoing};
-use super::stream_copy::StreamCopy;
+use super::position::StreamCopy;
 use crate::anti_entropy::{Found, Known, PeerSync};
 use crate::caller::{LinkId, Now};
 use crate::outbound::{Reader, Stream};

@@ -2,10 +2,10 @@
 //! and fetches that of the members. Then it merges its undelivered writes and its tombstones under
 //! their original tags (see "Members that were away for too long" in docs/design/replication.md).
 
+mod own_logs;
 mod refusal;
 mod refused;
 mod saved;
-mod streams;
 mod unreplicated;
 
 use super::caller::Now;
@@ -21,9 +21,9 @@ use headcount_store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
 use unreplicated::UnreplicatedKey;
 
+pub use own_logs::OwnStreams;
 pub use refusal::check;
 pub use refused::Return;
-pub use streams::OwnStreams;
 pub use unreplicated::UnreplicatedKeys;
 
 /// Size at which a batch of undelivered writes is cut.

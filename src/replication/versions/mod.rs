@@ -1,11 +1,11 @@
 //! What this node has of all streams, as version vectors. The section "Version vectors" of
 //! docs/design/replication.md explains what each of them means, and what raises it.
 
-mod dead_streams;
+mod ended_logs;
 mod inbound;
 mod reports;
 
-pub use dead_streams::DeadStreams;
+pub use ended_logs::DeadStreams;
 pub use inbound::Inbound;
 pub use reports::VersionReports;
 

@@ -1,9 +1,9 @@
 //! Simulated clients. They run commands on a node's store as the server does, check what they see,
 //! and record the commands in the history.
 
+use super::keys::{FIELD, PAIR_PLACES, PLACES, Place, Use, key_of, places_in, show, use_of};
 use super::oracle::{Author, FirstIncarnation, History, Intent, KeyContents, View, record};
 use super::pairs::pair;
-use super::places::{FIELD, PAIR_PLACES, PLACES, Place, Use, key_of, places_in, show, use_of};
 use super::plan::{Command, MemberTtl};
 use super::reading::{look, state};
 use headcount_base::decimal::Decimal;

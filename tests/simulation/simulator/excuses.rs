@@ -1,8 +1,8 @@
 //! The limits that the documentation names for groups that lose their data and for removed nodes,
 //! as conditions on single events.
 
+use super::keys::{Place, is_typed};
 use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents, WriteId};
-use super::places::{Place, is_typed};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;

@@ -1,7 +1,7 @@
 //! Generates random commands.
 
 use super::clients::MEMBERS;
-use super::places::{HASH_PLACES, NAMED, PAIR_PLACES, Place, TYPED_PLACES, Use, place_of, use_of};
+use super::keys::{HASH_PLACES, NAMED, PAIR_PLACES, Place, TYPED_PLACES, Use, place_of, use_of};
 use super::plan::{Command, MemberTtl};
 use crate::random::Random;
 use headcount_crdt::Deadline;

@@ -1,8 +1,8 @@
 //! Groups of nodes that divide the keys among them: clients' commands are forwarded to a node that
 //! has the key, and operators move keys between the groups.
 
+use super::keys::{COPIES, NAMED, PAIR_PLACES, Place, Use, name_of, use_of};
 use super::node::Node;
-use super::places::{COPIES, NAMED, PAIR_PLACES, Place, Use, name_of, use_of};
 use super::plan::{Command, NodeIndex};
 use super::world::World;
 use headcount_base::key_slot;

@@ -2,7 +2,7 @@
 
 use super::disk::{Disk, Log};
 use super::groups::GROUPS;
-use super::places::DATABASES;
+use super::keys::DATABASES;
 use super::plan::{NodeIndex, Setting};
 use crate::faulty_storage::Faults;
 use crate::random::Random;

@@ -1,8 +1,8 @@
 //! Two keys that hold the same number at all times, because commands only write them together.
 
 use super::clients::{Client, Intents};
+use super::keys::{PAIR_PLACES, Place, key_of};
 use super::oracle::Intent;
-use super::places::{PAIR_PLACES, Place, key_of};
 use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::world::World;

@@ -1,7 +1,7 @@
 //! A simulation run as data: which commands and faults happen at which virtual time. A plan is
 //! generated from a seed, and shrunk when its run fails.
 
-use super::places::Place;
+use super::keys::Place;
 use headcount_crdt::Deadline;
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! The profiles by which the simulation tests its properties.
 
 use super::generate::Mix;
-use super::places::Use;
+use super::keys::Use;
 use super::profile::{Profile, Troubles};
 
 /// Mostly increments, and commands that remove them.

@@ -1,7 +1,7 @@
 //! Reads a key on a node: its replicated state, and the value that clients see.
 
+use super::keys::{FIELD, Place, key_of, show};
 use super::oracle::View;
-use super::places::{FIELD, Place, key_of, show};
 use headcount_crdt::{Key, Kind};
 use headcount_store::{Keyspace, Mode};
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 //! may count for a later incarnation of their key. Everything else has exactly one right value.
 
 use super::excuses::Excuses;
+use super::keys::{Place, Use, use_of};
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
-use super::places::{Place, Use, use_of};
 use super::plan::Setting;
 use super::world::World;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,8 +5,8 @@
 //! order, so what is missing of its commands is always the last drains, and each of them as a
 //! whole.
 
+use super::keys::is_typed;
 use super::oracle::{EventId, KeyContents};
-use super::places::is_typed;
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;

@@ -1,8 +1,8 @@
 //! The end of a run: all faults are repaired, and after a while all nodes must agree on the right
 //! values.
 
+use super::keys::{COPIES, Place, TYPED_PLACES, is_typed, show};
 use super::oracle::{Choice, EventId, Fate, Spent, View, expect};
-use super::places::{COPIES, Place, TYPED_PLACES, is_typed, show};
 use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::room::Room;
@@ -171,7 +171,7 @@ impl World<'_> {
             let process = self.nodes[*index].process.as_ref();
             process.map(|process| process.keyspace.root(db))
         };
-        for db in 0..super::places::DATABASES {
+        for db in 0..super::keys::DATABASES {
             let roots: Vec<_> = running.iter().map(|index| root(index, db)).collect();
             if roots.windows(2).any(|pair| pair[0] != pair[1]) {
                 return Err(format!("digests of slots differ in database {db}: {roots:?}"));

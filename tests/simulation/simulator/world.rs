@@ -3,12 +3,12 @@
 
 use super::clients::Client;
 use super::delivery::Deliveries;
+use super::keys::{Place, is_typed, key_of, show};
 use super::network::{Network, Side};
 use super::node::Node;
 use super::oracle::{
     Author, DeadlineWrite, EventId, FirstIncarnation, History, IncarnationId, Origin, WriteId,
 };
-use super::places::{Place, is_typed, key_of, show};
 use super::plan::{Action, Command, Fault, NodeIndex, Plan, Step};
 use super::reading::state;
 use super::room::LARGE_WINDOW_BYTES;

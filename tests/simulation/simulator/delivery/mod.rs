@@ -6,8 +6,8 @@ mod counts;
 mod entries;
 mod readers;
 
+use super::keys::{PAIR_PLACES, key_of};
 use super::oracle::{EventId, Origin};
-use super::places::{PAIR_PLACES, key_of};
 use super::plan::NodeIndex;
 use super::world::World;
 use crate::random::Random;

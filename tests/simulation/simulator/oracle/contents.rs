@@ -1,7 +1,7 @@
 //! Translates a node's state of a key into the history: which increments, texts and members it
 //! contains. The value that a client must see follows from them.
 
-use super::super::places::{Place, counter_of, show};
+use super::super::keys::{Place, counter_of, show};
 use super::history::{DeadlineWrite, Effect, EventId, History, IncarnationId, WriteId};
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Counter, Incarnation, Key, Kind};

@@ -1,7 +1,7 @@
 //! Computes the value that a key must have once all nodes have heard of everything. It uses events
 //! only, no states and no merges.
 
-use super::super::places::Place;
+use super::super::keys::Place;
 use super::contents::{IncarnationContents, KeyContents};
 use super::history::{DeadlineWrite, Effect, Event, EventId, History, IncarnationId, WriteId};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! The history of a run: every acknowledged command, and what its node had seen of the key when the
 //! command ran.
 
-use super::super::places::{Place, show};
+use super::super::keys::{Place, show};
 use super::super::types::{Change, Seen};
 use headcount_base::Tag;
 use headcount_crdt::Kind;

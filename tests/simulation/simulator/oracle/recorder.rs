@@ -2,7 +2,7 @@
 //! had before, and from the semantics of the command. The state that the node has afterwards must
 //! agree with them.
 
-use super::super::places::{Place, Use, counter_of, show, use_of};
+use super::super::keys::{Place, Use, counter_of, show, use_of};
 use super::contents::{IncarnationContents, KeyContents, View};
 use super::history::{
     DeadlineWrite, Effect, Event, EventId, History, IncarnationId, Origin, WriteId,

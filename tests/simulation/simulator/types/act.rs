@@ -6,7 +6,7 @@ use super::{
 };
 use crate::random::Random;
 use crate::simulator::generate::NEVER_REACHED_MS;
-use crate::simulator::places::{Place, Use, has_ends, use_of};
+use crate::simulator::keys::{Place, Use, has_ends, use_of};
 
 /// Runs a random command on a key.
 pub fn act(task: &mut Task<'_, '_>, place: Place, ttl_max_ms: u64) -> Acted {

@@ -8,8 +8,8 @@
 
 use super::once::tokens;
 use super::{Atom, Seen, Slot, look, slot_of, visible_value};
+use crate::simulator::keys::{Place, Use, has_ends, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
-use crate::simulator::places::{Place, Use, has_ends, key_of, show, use_of};
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
 use headcount_store::Mode;

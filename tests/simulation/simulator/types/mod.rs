@@ -21,7 +21,7 @@ mod scores;
 mod visible;
 mod witness;
 
-use super::places::{Place, Use, use_of};
+use super::keys::{Place, Use, use_of};
 use crate::random::Random;
 use headcount_store::{KeyRef, Keys};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! Finds the commands whose effects a node has.
 
 use super::look;
+use crate::simulator::keys::{Place, key_of};
 use crate::simulator::oracle::{Done, Effect, EventId, History};
-use crate::simulator::places::{Place, key_of};
 use headcount_store::{Keyspace, Mode};
 
 /// The commands on a key that must have reached the node, because it shows something that no other

@@ -2,7 +2,7 @@
 //! them.
 
 use super::baselines::Baselines;
-use super::overflow::Overflow;
+use super::dropped_baselines::Overflow;
 use crate::wire::SealedFrame;
 use crate::wire::batch::DbKey;
 use headcount_base::{Name, Stamp};
