@@ -2,7 +2,7 @@
 
 use headcount_base::Replica;
 use headcount_config::{Config, LogOutput, Process, Supervised};
-use headcount_disk::Files;
+use headcount_disk::DataFiles;
 use headcount_node::clock::unix_ms;
 use headcount_node::{Disk, Node};
 use headcount_server::open_files;
@@ -100,8 +100,8 @@ fn run_node(
     open_files::raise_limit();
     open_files::fit_clients(&mut config, open_files::limit())?;
     let databases = u16::try_from(config.databases).unwrap_or(u16::MAX);
-    let files = headcount_disk::Files::open(&config)?;
-    let has_data = files.as_ref().is_some_and(Files::exist);
+    let files = headcount_disk::DataFiles::open(&config)?;
+    let has_data = files.as_ref().is_some_and(DataFiles::exist);
     let import = StartImport::find(&config, has_data, started_in)?;
     let cluster = headcount_peer::make_cluster(&config, has_data)?;
     let keyspace = match &cluster {

@@ -7,7 +7,7 @@ use std::io;
 
 /// Why a node that keeps its data on disk cannot start.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum DiskStartError {
     #[error(
         "Cannot keep the data in {directory}: {error}. Let this user write there, or choose another directory by --dir"
     )]
@@ -29,32 +29,32 @@ pub enum StartError {
 
 /// The files in `dir`, which is locked for this process as long as this value lives.
 #[derive(Debug)]
-pub struct Files {
+pub struct DataFiles {
     pub(super) directory: Directory,
     pub(super) found: Found,
     /// Keeps other processes out of the directory.
     _lock: DirectoryLock,
 }
 
-impl Files {
+impl DataFiles {
     /// Locks the directory and lists its files; returns `None` if the node keeps its data in memory
     /// only.
     ///
     /// # Errors
     /// The directory cannot be used, or its files do not belong together.
-    pub fn open(config: &Config) -> Result<Option<Files>, StartError> {
+    pub fn open(config: &Config) -> Result<Option<DataFiles>, DiskStartError> {
         if !config.keeps_data() {
             return Ok(None);
         }
         let directory_name = || config.dir.display().to_string();
-        let unusable = |error| StartError::Directory { directory: directory_name(), error };
+        let unusable = |error| DiskStartError::Directory { directory: directory_name(), error };
         let lock = DirectoryLock::take(&config.dir).map_err(unusable)?;
-        let lock = lock.ok_or_else(|| StartError::Locked { directory: directory_name() })?;
+        let lock = lock.ok_or_else(|| DiskStartError::Locked { directory: directory_name() })?;
         let directory = Directory::new(config.dir.clone());
         remove_unfinished(&directory).map_err(unusable)?;
         let found = find(&directory)
-            .map_err(|error| StartError::Unreadable { directory: directory_name(), error })?;
-        Ok(Some(Files { directory, found, _lock: lock }))
+            .map_err(|error| DiskStartError::Unreadable { directory: directory_name(), error })?;
+        Ok(Some(DataFiles { directory, found, _lock: lock }))
     }
 
     /// Whether there are files that an earlier process has written.

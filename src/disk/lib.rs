@@ -13,7 +13,7 @@ mod tail;
 mod thread;
 mod work;
 
-pub use files::{Files, StartError};
+pub use files::{DataFiles, DiskStartError};
 pub use inspect::{check_directory, repair_directory};
 pub use lock::DirectoryLock;
 pub use thread::DiskThread;

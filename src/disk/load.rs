@@ -1,16 +1,16 @@
 //! Loading the snapshot and the log into the store at startup.
 
-use super::files::Files;
+use super::files::DataFiles;
 use super::tail;
 use crossbeam::channel::{Receiver, Sender, bounded};
 use headcount_log::{Recovered, SnapshotReader, StoredBlock};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
-use headcount_replication::batch::States;
-use headcount_replication::replay::{self, Replay};
+use headcount_replication::batch::EncodedStates;
+use headcount_replication::replay::{self, JournalReplay};
 use headcount_replication::saving::{self, SIZES};
-use headcount_replication::{Fault, ReplicaState};
-use headcount_store::Part;
+use headcount_replication::{InputFault, ReplicaState};
+use headcount_store::LoadPartition;
 use std::fs::File;
 use std::num::NonZeroUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -26,7 +26,7 @@ const STOPPED: &str = "the server was shut down while it was loading";
 const LOG_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The result of a load.
-pub struct Loaded {
+pub struct LoadedData {
     pub recovered: Recovered,
     /// The replica state that was read; `None` if there was none.
     pub replica_state: Option<ReplicaState>,
@@ -36,9 +36,9 @@ pub struct Loaded {
 ///
 /// # Errors
 /// What is wrong, with the file, the position and what to do.
-pub fn load(node: &Node, files: &Files) -> Result<Loaded, String> {
+pub fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String> {
     let begun = Instant::now();
-    let mut load = Load::new(node, files);
+    let mut load = Loader::new(node, files);
     if let Some(snapshot) = &files.found.snapshot {
         load.snapshot(files, &snapshot.file)?;
     }
@@ -67,16 +67,16 @@ pub fn load(node: &Node, files: &Files) -> Result<Loaded, String> {
              after its last snapshot, {ago_s} seconds ago, is lost"
         );
     }
-    Ok(Loaded { recovered, replica_state })
+    Ok(LoadedData { recovered, replica_state })
 }
 
 /// Merges blocks of states until the channel is closed.
 fn merge_all(node: &Node, file: &str, blocks: &Receiver<StoredBlock>) -> Result<(), String> {
     let merge = |block: StoredBlock| {
         let bytes = block.open().map_err(|error| error.to_string())?;
-        let states = States { bytes: &bytes, count: block.entries };
+        let states = EncodedStates { bytes: &bytes, count: block.entries };
         // A snapshot has whole keys, so there are no deltas whose predecessor may be missing.
-        replay::merge(&node.keyspace, states, Part::WHOLE, unix_ms())
+        replay::merge(&node.keyspace, states, LoadPartition::WHOLE, unix_ms())
             .map(drop)
             .map_err(|fault| at_block(file, &block, &fault))
     };
@@ -89,7 +89,7 @@ fn merge_all(node: &Node, file: &str, blocks: &Receiver<StoredBlock>) -> Result<
     result
 }
 
-fn at_block(file: &str, block: &StoredBlock, fault: &Fault) -> String {
+fn at_block(file: &str, block: &StoredBlock, fault: &InputFault) -> String {
     format!("{file}, byte {}: {fault}. Run `headcount check` for details", block.offset)
 }
 
@@ -98,14 +98,14 @@ pub(super) fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
 
-struct Load<'n> {
+struct Loader<'n> {
     node: &'n Node,
-    replay: Replay,
-    progress: Progress<'n>,
+    replay: JournalReplay,
+    progress: LoadProgress<'n>,
 }
 
-impl Load<'_> {
-    fn new<'n>(node: &'n Node, files: &Files) -> Load<'n> {
+impl Loader<'_> {
+    fn new<'n>(node: &'n Node, files: &DataFiles) -> Loader<'n> {
         let snapshot = files.found.snapshot.iter().map(|snapshot| snapshot.bytes);
         let bytes = snapshot.chain(files.found.segments.iter().map(|segment| segment.bytes)).sum();
         if let Some(disk) = node.disk() {
@@ -113,13 +113,13 @@ impl Load<'_> {
             let log_bytes = files.found.segments.iter().map(|segment| segment.bytes).sum();
             disk.stats.log_bytes.store(log_bytes, Relaxed);
         }
-        let progress = Progress { node, last_logged: Instant::now() };
-        Load { node, replay: Replay::default(), progress }
+        let progress = LoadProgress { node, last_logged: Instant::now() };
+        Loader { node, replay: JournalReplay::default(), progress }
     }
 
     /// Loads a snapshot. Several threads open and merge its blocks of states, in any order. Records
     /// before these blocks are applied first, and records after them once all states are merged.
-    fn snapshot(&mut self, files: &Files, file: &str) -> Result<(), String> {
+    fn snapshot(&mut self, files: &DataFiles, file: &str) -> Result<(), String> {
         let mut reader =
             SnapshotReader::open(&files.directory, file).map_err(|error| error.to_string())?;
         let threads = threads();
@@ -176,12 +176,12 @@ impl Load<'_> {
 }
 
 /// The progress of the load, for INFO and for the log of the server.
-pub(super) struct Progress<'n> {
+pub(super) struct LoadProgress<'n> {
     node: &'n Node,
     last_logged: Instant,
 }
 
-impl Progress<'_> {
+impl LoadProgress<'_> {
     /// Notes that further bytes were read.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use headcount_log::{
     Block, Compression, Directory, Fault, Header, SnapshotError, SnapshotWriter, remove_covered,
 };
 use headcount_node::{Disk, Node};
-use headcount_replication::{Record, Saving, StateBlock, saving};
+use headcount_replication::{JournalRecord, Saving, StateBlock, saving};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,10 +16,10 @@ const BLOCK_BYTES: usize = 256 << 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is determined when a snapshot begins.
-pub struct Plan {
+pub struct SnapshotPlan {
     pub header: Header,
     /// The replica state at the moment when the snapshot begins.
-    pub replica_state: Record,
+    pub replica_state: JournalRecord,
     /// Bytes of log that the snapshot makes obsolete.
     pub log_bytes: u64,
 }
@@ -42,7 +42,7 @@ enum Failed {
 }
 
 /// Writes a snapshot and reports the result.
-pub fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: Plan) {
+pub fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: SnapshotPlan) {
     let (number, log_bytes) = (plan.header.number, plan.log_bytes);
     let written = guarded(|| write(node, disk, directory, plan));
     match &written {
@@ -88,7 +88,12 @@ fn guarded(write: impl FnOnce() -> Result<u64, Failed>) -> Result<u64, Failed> {
     catch_unwind(AssertUnwindSafe(write)).unwrap_or(Err(Failed::Panicked))
 }
 
-fn write(node: &Node, disk: &Disk, directory: &Directory, plan: Plan) -> Result<u64, Failed> {
+fn write(
+    node: &Node,
+    disk: &Disk,
+    directory: &Directory,
+    plan: SnapshotPlan,
+) -> Result<u64, Failed> {
     let mut writer = SnapshotWriter::create(directory.clone(), plan.header)?;
     let keyspace = &node.keyspace;
     for record in [plan.replica_state, saving::sizes(keyspace)] {
@@ -100,8 +105,8 @@ fn write(node: &Node, disk: &Disk, directory: &Directory, plan: Plan) -> Result<
             if node.shutdown.requested().is_some() {
                 return Err(Failed::Stopped);
             }
-            keyspace.save(db, part, |name, state, sealed| {
-                if !saving.push(db, name, state, sealed) {
+            keyspace.save(db, part, |name, state, stable| {
+                if !saving.push(db, name, state, stable) {
                     return Err(Failed::TooLarge);
                 }
                 match saving.bytes() >= BLOCK_BYTES {

@@ -5,17 +5,19 @@
 //! keys does not matter. All other changes that a record makes wait until the states before it are
 //! merged.
 
-use super::files::Files;
-use super::load::{Progress, threads};
+use super::files::DataFiles;
+use super::load::{LoadProgress, threads};
 use crossbeam::channel::{Receiver, Sender, bounded};
 use crossbeam::sync::WaitGroup;
 use headcount_log::{Record, Recovered, replay};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
-use headcount_replication::Fault;
-use headcount_replication::batch::States;
-use headcount_replication::replay::{Change, RecordStates, Replay, ReplayStep, merge};
-use headcount_store::{Keyspace, Part};
+use headcount_replication::InputFault;
+use headcount_replication::batch::EncodedStates;
+use headcount_replication::replay::{
+    JournalReplay, RecordStates, RecordedChange, ReplayStep, merge,
+};
+use headcount_store::{Keyspace, LoadPartition};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -27,7 +29,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 
 /// The states of consecutive records.
 #[derive(Default)]
-struct Chunk {
+struct StateChunk {
     bytes: Vec<u8>,
     records: Vec<ChunkRecord>,
 }
@@ -36,7 +38,7 @@ struct Chunk {
 struct ChunkRecord {
     /// The record's number in the log.
     number: u64,
-    /// The record's number in [`Replay`].
+    /// The record's number in [`JournalReplay`].
     record: u64,
     bytes: Range<usize>,
     count: u32,
@@ -44,7 +46,7 @@ struct ChunkRecord {
 
 /// An instruction to the merging threads.
 enum Instruction {
-    Merge(Arc<Chunk>),
+    Merge(Arc<StateChunk>),
     /// Signals, by dropping the wait group, that all earlier instructions are done.
     Barrier(WaitGroup),
 }
@@ -55,26 +57,27 @@ enum Instruction {
 /// What is wrong with the log, and at which record.
 pub fn read(
     node: &Node,
-    files: &Files,
-    replay: &mut Replay,
-    progress: &mut Progress<'_>,
+    files: &DataFiles,
+    replay: &mut JournalReplay,
+    progress: &mut LoadProgress<'_>,
 ) -> Result<Recovered, String> {
     let of = threads().min(THREADS_MAX) as u32;
     std::thread::scope(|scope| {
         let (mut senders, mut workers) = (Vec::new(), Vec::new());
         for nth in 0..of {
             let (sender, instructions) = bounded(2);
-            let part = Part { nth, of };
+            let part = LoadPartition { nth, of };
             senders.push(sender);
             workers.push(scope.spawn(move || merge_part(&node.keyspace, part, &instructions)));
         }
-        let mut tail = Tail { keyspace: &node.keyspace, replay, senders, chunk: Chunk::default() };
+        let mut tail =
+            Tail { keyspace: &node.keyspace, replay, senders, chunk: StateChunk::default() };
         let recovered = tail.read(files, progress);
         // This drops the senders, which ends the merging threads.
         let replay = tail.finish();
         for worker in workers {
-            let misfits = worker.join().map_err(|_| "a panic while loading")??;
-            misfits.into_iter().for_each(|record| replay.misfit(record));
+            let gap_records = worker.join().map_err(|_| "a panic while loading")??;
+            gap_records.into_iter().for_each(|record| replay.note_causal_gap(record));
         }
         recovered
     })
@@ -83,7 +86,7 @@ pub fn read(
 /// Merges one part of the keys. Returns the records with deltas whose predecessor is missing.
 fn merge_part(
     keyspace: &Keyspace,
-    part: Part,
+    part: LoadPartition,
     instructions: &Receiver<Instruction>,
 ) -> Result<Vec<u64>, String> {
     let mut result = Ok(Vec::new());
@@ -91,8 +94,8 @@ fn merge_part(
         // After an error the remaining instructions are still received, or the sending thread would
         // block.
         match (instruction, &mut result) {
-            (Instruction::Merge(chunk), Ok(misfits)) => {
-                if let Err(why) = chunk.merge(keyspace, part, misfits) {
+            (Instruction::Merge(chunk), Ok(gap_records)) => {
+                if let Err(why) = chunk.merge(keyspace, part, gap_records) {
                     result = Err(why);
                 }
             }
@@ -103,22 +106,27 @@ fn merge_part(
     result
 }
 
-impl Chunk {
+impl StateChunk {
     fn push(&mut self, number: u64, record: &RecordStates<'_>) {
-        let States { bytes, count } = record.states();
+        let EncodedStates { bytes, count } = record.states();
         let start = self.bytes.len();
         self.bytes.extend_from_slice(bytes);
         let bytes = start..self.bytes.len();
         self.records.push(ChunkRecord { number, record: record.record, bytes, count });
     }
 
-    fn merge(&self, keyspace: &Keyspace, part: Part, misfits: &mut Vec<u64>) -> Result<(), String> {
+    fn merge(
+        &self,
+        keyspace: &Keyspace,
+        part: LoadPartition,
+        gap_records: &mut Vec<u64>,
+    ) -> Result<(), String> {
         let now_ms = unix_ms();
         for record in &self.records {
             let bytes = self.bytes.get(record.bytes.clone()).unwrap_or_default();
-            let states = States { bytes, count: record.count };
+            let states = EncodedStates { bytes, count: record.count };
             match merge(keyspace, states, part, now_ms) {
-                Ok(true) => misfits.push(record.record),
+                Ok(true) => gap_records.push(record.record),
                 Ok(false) => {}
                 Err(fault) => return Err(at_record(record.number, &fault.to_string())),
             }
@@ -134,13 +142,17 @@ fn at_record(number: u64, fault: &str) -> String {
 /// The reader of the log, which distributes its states.
 struct Tail<'t> {
     keyspace: &'t Keyspace,
-    replay: &'t mut Replay,
+    replay: &'t mut JournalReplay,
     senders: Vec<Sender<Instruction>>,
-    chunk: Chunk,
+    chunk: StateChunk,
 }
 
 impl<'t> Tail<'t> {
-    fn read(&mut self, files: &Files, progress: &mut Progress<'_>) -> Result<Recovered, String> {
+    fn read(
+        &mut self,
+        files: &DataFiles,
+        progress: &mut LoadProgress<'_>,
+    ) -> Result<Recovered, String> {
         let mut result = Ok(());
         let recovered = replay(&files.directory, &files.found, |record| {
             if result.is_ok() {
@@ -157,13 +169,13 @@ impl<'t> Tail<'t> {
     }
 
     /// Closes the channels to the merging threads.
-    fn finish(self) -> &'t mut Replay {
+    fn finish(self) -> &'t mut JournalReplay {
         self.replay
     }
 
     fn record(&mut self, record: Record<'_>) -> Result<(), String> {
         let Record { number, kind, payload } = record;
-        let at = |fault: Fault| at_record(number, &fault.to_string());
+        let at = |fault: InputFault| at_record(number, &fault.to_string());
         match self.replay.take(self.keyspace, kind, payload).map_err(at)? {
             ReplayStep::Done => Ok(()),
             ReplayStep::Merge(states) => self.merge(number, &states),
@@ -181,7 +193,7 @@ impl<'t> Tail<'t> {
     }
 
     /// Applies a change once everything before it is merged.
-    fn change(&mut self, change: Change) -> Result<Result<(), Fault>, String> {
+    fn change(&mut self, change: RecordedChange) -> Result<Result<(), InputFault>, String> {
         self.distribute()?;
         self.wait_for_merges()?;
         Ok(self.replay.change(self.keyspace, change, unix_ms()))

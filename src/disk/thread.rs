@@ -1,6 +1,6 @@
 //! The disk thread, from loading at startup to the last write.
 
-use super::files::{Files, StartError};
+use super::files::{DataFiles, DiskStartError};
 use super::load::load;
 use super::work::LogWriterLoop;
 use headcount_log::{Identity, Settings, Writer};
@@ -26,7 +26,7 @@ impl DiskThread {
     ///
     /// # Errors
     /// The operating system cannot create the thread.
-    pub fn start(node: &Arc<Node>, files: Option<Files>) -> io::Result<Option<DiskThread>> {
+    pub fn start(node: &Arc<Node>, files: Option<DataFiles>) -> io::Result<Option<DiskThread>> {
         let (Some(files), Some(disk)) = (files, node.disk().cloned()) else { return Ok(None) };
         let (own, shared) = (node.clone(), disk.clone());
         let work = move || match begin(&own, &shared, &files) {
@@ -51,11 +51,11 @@ impl DiskThread {
     pub fn begin(
         node: &Arc<Node>,
         cluster: Arc<Cluster>,
-        files: Files,
-    ) -> Result<DiskThread, StartError> {
+        files: DataFiles,
+    ) -> Result<DiskThread, DiskStartError> {
         let directory = || node.config().dir.display().to_string();
         if files.has_data() {
-            return Err(StartError::Unread { directory: directory() });
+            return Err(DiskStartError::Unread { directory: directory() });
         }
         let disk = Arc::new(Disk::without_files(cluster));
         disk.cluster.engine.lock().begin_journal(unix_ms());
@@ -76,7 +76,7 @@ impl DiskThread {
             }
             Err(why) => {
                 disk.cluster.engine.lock().abandon_journal();
-                Err(StartError::Failed { directory: directory(), why })
+                Err(DiskStartError::Failed { directory: directory(), why })
             }
         }
     }
@@ -127,7 +127,7 @@ fn stop_at_once(node: &Node) {
 
 /// Loads all files and makes their contents durable again, before any client or peer can learn of
 /// them.
-fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &Files) -> Result<LogWriterLoop, String> {
+fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWriterLoop, String> {
     let loaded = load(node, files)?;
     let (cluster, keyspace) = (&disk.cluster, &node.keyspace);
     let written_by = {

@@ -5,7 +5,7 @@ mod snapshots;
 use headcount_config::AppendFsync;
 use headcount_log::{Directory, Fault, RecordKind, Refused, Writer};
 use headcount_node::{CachedConfig, Disk, Node};
-use headcount_replication::{Group, Record};
+use headcount_replication::{JournalRecord, RecordGroup};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,8 +23,8 @@ const UNSYNCED_BYTES_MAX: usize = 32 << 20;
 const UNSYNCED_MAX: Duration = Duration::from_secs(30);
 
 /// A group of records that has been appended to the log.
-struct Appended {
-    group: u64,
+struct AppendedRecordGroup {
+    record_group: u64,
     /// The number of its last record.
     record: u64,
     taken_at: Instant,
@@ -48,9 +48,9 @@ pub struct LogWriterLoop {
     is_suspension_due: bool,
     config: CachedConfig,
     /// Records of the last group for which the writer had no room yet.
-    unappended: VecDeque<Record>,
+    unappended: VecDeque<JournalRecord>,
     /// Groups that are appended completely, but not durable yet.
-    groups: VecDeque<Appended>,
+    record_groups: VecDeque<AppendedRecordGroup>,
     /// The last group that was taken from the engine, and when.
     taken: u64,
     taken_at: Instant,
@@ -80,7 +80,7 @@ impl LogWriterLoop {
             is_suspension_due: false,
             config: CachedConfig::default(),
             unappended: VecDeque::new(),
-            groups: VecDeque::new(),
+            record_groups: VecDeque::new(),
             taken: 0,
             taken_at: now,
             ticked: now,
@@ -130,7 +130,7 @@ impl LogWriterLoop {
         loop {
             self.commit_unappended()?;
             // While too many records wait, the engine drains nothing, so another round is needed.
-            let is_last = !self.disk.cluster.engine.lock().is_clogged();
+            let is_last = !self.disk.cluster.engine.lock().is_under_back_pressure();
             self.take();
             if is_last {
                 break;
@@ -171,7 +171,8 @@ impl LogWriterLoop {
 
     fn report_pending(&self) {
         let unfinished = (!self.unappended.is_empty()).then_some(self.taken_at);
-        self.disk.set_pending(self.groups.front().map(|first| first.taken_at).or(unfinished));
+        self.disk
+            .set_pending(self.record_groups.front().map(|first| first.taken_at).or(unfinished));
     }
 
     /// Ticks the engine of a node without peers, which has no other thread for this.
@@ -195,7 +196,7 @@ impl LogWriterLoop {
             return;
         }
         let cluster = &self.disk.cluster;
-        let (group, is_awaited) = {
+        let (record_group, is_awaited) = {
             let beside_scripts = self.node.keyspace.locks.block_scripts_for(SCRIPT);
             let mut engine = cluster.engine.lock();
             match &beside_scripts {
@@ -207,20 +208,20 @@ impl LogWriterLoop {
                     self.disk.request_write();
                 }
             }
-            let group = engine.take_group(&self.node.keyspace, cluster.now());
-            (group, engine.wants_sync())
+            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
+            (record_group, engine.wants_sync())
         };
         if is_awaited {
             self.disk.request_sync();
         }
-        self.accept(group);
+        self.accept(record_group);
         if let Some(cluster) = &self.node.cluster {
             cluster.wake.notify_one();
         }
     }
 
-    fn accept(&mut self, group: Option<Group>) {
-        if let Some(Group { number, records }) = group {
+    fn accept(&mut self, record_group: Option<RecordGroup>) {
+        if let Some(RecordGroup { number, records }) = record_group {
             (self.taken, self.taken_at) = (number, Instant::now());
             self.unappended.extend(records);
             self.report_buffers();
@@ -255,9 +256,15 @@ impl LogWriterLoop {
                 }
             }
         }
-        if self.groups.back().is_none_or(|last| last.group < self.taken) && self.taken > 0 {
-            let (group, record) = (self.taken, self.writer.appended());
-            self.groups.push_back(Appended { group, record, taken_at: self.taken_at });
+        if self.record_groups.back().is_none_or(|last| last.record_group < self.taken)
+            && self.taken > 0
+        {
+            let (record_group, record) = (self.taken, self.writer.appended());
+            self.record_groups.push_back(AppendedRecordGroup {
+                record_group,
+                record,
+                taken_at: self.taken_at,
+            });
         }
         true
     }
@@ -313,12 +320,12 @@ impl LogWriterLoop {
         }
         let durable = self.writer.durable();
         let mut durable_group = None;
-        while self.groups.front().is_some_and(|first| first.record <= durable) {
-            durable_group = self.groups.pop_front().map(|first| first.group);
+        while self.record_groups.front().is_some_and(|first| first.record <= durable) {
+            durable_group = self.record_groups.pop_front().map(|first| first.record_group);
         }
         self.report_pending();
-        if let Some(group) = durable_group {
-            self.disk.cluster.engine.lock().kept(group);
+        if let Some(record_group) = durable_group {
+            self.disk.cluster.engine.lock().note_durable(record_group);
             // Peers may now get batches and acknowledgements that had to wait for the disk.
             self.disk.cluster.wake.notify_one();
         }

@@ -43,7 +43,7 @@ impl Source {
         let slot = key_slot(key);
         match node.cluster.as_ref().map(|cluster| &cluster.slot_table) {
             Some(table) if table.is_partial() && !table.answers(slot, Sender::Client) => {
-                Source::Group(table.slot_map().home(slot).owner().to_owned())
+                Source::Group(table.slot_map().assignment(slot).owner().to_owned())
             }
             _ => Source::Here,
         }

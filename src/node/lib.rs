@@ -56,7 +56,7 @@ pub use tracking::{Overlap, Remember, Tracking, TrackingOptions};
 
 use headcount_config::Config;
 use headcount_net::Tls;
-use headcount_replication::Progress;
+use headcount_replication::DrainProgress;
 use headcount_store::{Keyspace, Room};
 use pubsub::notify::Notifier;
 use std::net::SocketAddr;
@@ -271,14 +271,14 @@ impl Node {
 
     /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node
     /// has neither peers nor a disk.
-    pub fn progress(&self) -> Option<&Progress> {
+    pub fn progress(&self) -> Option<&DrainProgress> {
         Some(&self.engine()?.progress)
     }
 
     /// Number of changes since the start, by clients, peers and garbage collection. Save points
     /// count them.
     pub fn changes(&self) -> u64 {
-        let merged = self.progress().map_or(0, Progress::merged);
+        let merged = self.progress().map_or(0, DrainProgress::merged);
         self.stats.changes() + merged + self.keyspace.gc_changes()
     }
 

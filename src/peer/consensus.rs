@@ -1,6 +1,6 @@
 //! Carries envelopes of the consensus protocol between this node's consensus thread and its peers.
 
-use super::shared::{Link, Shared};
+use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
 use headcount_node::Consensus;
 use headcount_paxos::router::PeerId;
@@ -18,7 +18,7 @@ pub async fn waiting(consensus: Option<&Consensus>) {
 
 /// Passes waiting envelopes to the peers' connections. Envelopes for peers without a connection are
 /// dropped; the protocol tolerates lost messages.
-pub fn send(shared: &Shared) {
+pub fn send(shared: &PeerContext) {
     let Some(consensus) = &shared.node.consensus else { return };
     let waiting = consensus.take_outgoing();
     let links = shared.engine(|engine, _| engine.links_to());
@@ -32,7 +32,7 @@ pub fn send(shared: &Shared) {
 }
 
 /// Handles a frame of envelopes from a peer.
-pub fn receive(link: &Link, payload: &[u8]) -> Result<(), LinkError> {
+pub fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     link.shared.engine(|engine, now| engine.heard(link.id, now))?;
     if let Some(consensus) = &link.shared.node.consensus {
         consensus.receive(PeerId(link.peer), payload.to_vec());

@@ -3,9 +3,9 @@
 //! Most of them concern keys, and wait in their order until the script ends. Heartbeats are handled
 //! at once, or the peers would take this node for dead.
 
-use super::shared::Link;
+use super::shared::PeerLink;
 use super::wire::LinkError;
-use headcount_replication::Frame;
+use headcount_replication::PeerFrame;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub const LOOK: Duration = Duration::from_millis(10);
 /// Frames that wait for the end of a script.
 #[derive(Default)]
 pub struct DeferredFrames {
-    frames: VecDeque<Frame>,
+    frames: VecDeque<PeerFrame>,
     bytes: usize,
 }
 
@@ -31,7 +31,7 @@ impl DeferredFrames {
     }
 
     /// Handles a frame now, or keeps it until no script runs.
-    pub fn take_in(&mut self, link: &Link, frame: Frame) -> Result<(), LinkError> {
+    pub fn take_in(&mut self, link: &PeerLink, frame: PeerFrame) -> Result<(), LinkError> {
         if self.is_empty()
             && let Some(beside) = link.shared.block_scripts()
         {
@@ -48,7 +48,7 @@ impl DeferredFrames {
     }
 
     /// Handles the waiting frames, if no script runs any more.
-    pub fn retry(&mut self, link: &Link) -> Result<(), LinkError> {
+    pub fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
         let Some(beside) = link.shared.block_scripts() else {
             // This node is held up, not the peer, so the peer does not count as silent.
             return Ok(link.shared.engine(|engine, now| engine.heard(link.id, now))?);

@@ -1,10 +1,10 @@
 //! Dials peers: resolves their names, connects by TCP and runs the handshake.
 
-use super::shared::{Link, Shared};
-use super::wire::{LinkError, Wire};
+use super::shared::{PeerContext, PeerLink};
+use super::wire::{FramedSocket, LinkError};
 use super::{outgoing, secure};
 use headcount_config::{Config, TlsCluster};
-use headcount_replication::Refusal;
+use headcount_replication::PeerRefusal;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -27,13 +27,13 @@ const DIALLED_MAX: usize = 2 * ADDRESSES_MAX;
 
 /// Marks an address as being dialled until the value is dropped.
 struct Dialling<'s> {
-    shared: &'s Shared,
+    shared: &'s PeerContext,
     address: &'s str,
 }
 
 impl<'s> Dialling<'s> {
     /// Returns `None` if the address is being dialled already.
-    fn begin(shared: &'s Shared, address: &'s str) -> Option<Dialling<'s>> {
+    fn begin(shared: &'s PeerContext, address: &'s str) -> Option<Dialling<'s>> {
         let is_new = shared.dialling.borrow_mut().insert(address.to_owned());
         is_new.then_some(Dialling { shared, address })
     }
@@ -46,7 +46,7 @@ impl Drop for Dialling<'_> {
 }
 
 /// Dials an address, and sends to the peer until the connection ends.
-pub async fn dial(shared: Rc<Shared>, address: String) {
+pub async fn dial(shared: Rc<PeerContext>, address: String) {
     let Some(dialling) = Dialling::begin(&shared, &address) else { return };
     let reached = reach(&shared, &address).await;
     drop(dialling);
@@ -64,7 +64,10 @@ pub async fn dial(shared: Rc<Shared>, address: String) {
 }
 
 /// Tries all addresses of a name, until the node at one of them admits this node.
-async fn reach(shared: &Rc<Shared>, address: &str) -> Result<(Link, Wire), Vec<LinkError>> {
+async fn reach(
+    shared: &Rc<PeerContext>,
+    address: &str,
+) -> Result<(PeerLink, FramedSocket), Vec<LinkError>> {
     let sockets = resolve(address).await.map_err(|error| vec![error])?;
     let mut errors = Vec::new();
     for socket in &sockets {
@@ -91,7 +94,7 @@ async fn resolve(address: &str) -> Result<Vec<SocketAddr>, LinkError> {
 
 /// Makes the engine dial the other addresses of a name too, because they may belong to other nodes.
 /// The engine dials each address until it has reached the node there.
-fn meet_others(shared: &Shared, name: &str, sockets: &[SocketAddr], reached: SocketAddr) {
+fn meet_others(shared: &PeerContext, name: &str, sockets: &[SocketAddr], reached: SocketAddr) {
     let others = sockets.iter().copied().filter(|socket| *socket != reached);
     let others: Vec<SocketAddr> = others.collect();
     if others.is_empty() {
@@ -124,10 +127,10 @@ fn keep_latest(latest: &mut Vec<SocketAddr>, present: &[SocketAddr]) -> Vec<Sock
 /// Connects to one address as `tls-cluster` configures it. With `optional`, a peer that does not
 /// answer a TLS handshake is reached without TLS.
 async fn try_with_tls(
-    shared: &Rc<Shared>,
+    shared: &Rc<PeerContext>,
     address: &str,
     socket: SocketAddr,
-) -> Result<(Link, Wire), LinkError> {
+) -> Result<(PeerLink, FramedSocket), LinkError> {
     let mode = shared.node.config().tls.cluster;
     match try_one(shared, address, socket, mode).await {
         Err(LinkError::Tls(_) | LinkError::Silent) if mode == TlsCluster::Optional => {
@@ -139,22 +142,22 @@ async fn try_with_tls(
 
 /// Connects to one address and runs the handshakes.
 async fn try_one(
-    shared: &Rc<Shared>,
+    shared: &Rc<PeerContext>,
     address: &str,
     socket: SocketAddr,
     mode: TlsCluster,
-) -> Result<(Link, Wire), LinkError> {
+) -> Result<(PeerLink, FramedSocket), LinkError> {
     let config = shared.node.config();
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
     let stream = stream.map_err(|_| LinkError::Slow)??;
     set_options(&stream, &config)?;
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
-    let mut wire = Wire::new(secured.map_err(|_| LinkError::Silent)??);
+    let mut wire = FramedSocket::new(secured.map_err(|_| LinkError::Silent)??);
     // Links are numbered in the order of their greetings.
     let id = shared.next_link();
     let greeting = shared.engine(|engine, now| match engine.may_dial(address, now) {
         true => Ok(engine.greeting()),
-        false => Err(Refusal::NotReady),
+        false => Err(PeerRefusal::NotReady),
     })?;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
@@ -162,7 +165,7 @@ async fn try_one(
     let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
     let node = peer.node;
     shared.engine(|engine, now| engine.opened(id, address, peer, resume, now))?;
-    Ok((Link::new(shared.clone(), (id, node), true, title, &config), wire))
+    Ok((PeerLink::new(shared.clone(), (id, node), true, title, &config), wire))
 }
 
 /// Connects to a peer, from the address `source` if it is of the peer's IP version.
@@ -192,14 +195,14 @@ pub fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()> {
 
 /// Logs why no address of a name has led to a connection, and reports it to the engine and to
 /// clients that wait for CLUSTER MEET.
-fn give_up(shared: &Shared, address: &str, errors: &[LinkError]) {
+fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
     let reasons: Vec<_> = errors.iter().map(LinkError::to_string).collect();
     let reasons = reasons.join("; ");
     let refusal = joint_refusal(errors);
     let needs_change = errors.iter().any(LinkError::needs_change);
     shared.cluster.set_refusal(address, needs_change.then(|| reasons.clone()));
     if errors.iter().all(LinkError::is_harmless)
-        || !shared.repeated_errors.borrow_mut().is_news(address, &reasons)
+        || !shared.repeated_errors.borrow_mut().is_new(address, &reasons)
     {
         tracing::debug!("Not connected to {address}: {reasons}");
     } else if errors.iter().any(LinkError::is_duplicate_id) {
@@ -207,7 +210,7 @@ fn give_up(shared: &Shared, address: &str, errors: &[LinkError]) {
     } else {
         tracing::warn!("Cannot connect to the peer at {address}: {reasons}");
     }
-    if refusal != Some(Refusal::NotReady) {
+    if refusal != Some(PeerRefusal::NotReady) {
         let result = if needs_change {
             Err(format!("ERR Cannot meet {address}: {reasons}"))
         } else {
@@ -230,18 +233,18 @@ fn give_up(shared: &Shared, address: &str, errors: &[LinkError]) {
     shared.cluster.wake.notify_one();
 }
 
-/// Combines the errors of all addresses of a name into one refusal. [`Refusal::Myself`] is returned
+/// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is returned
 /// only if all addresses have answered it, and any other refusal if one address has.
-fn joint_refusal(errors: &[LinkError]) -> Option<Refusal> {
+fn joint_refusal(errors: &[LinkError]) -> Option<PeerRefusal> {
     let refusals = || errors.iter().filter_map(refusal_of);
-    let of_others = refusals().find(|refusal| *refusal != Refusal::Myself);
+    let of_others = refusals().find(|refusal| *refusal != PeerRefusal::Myself);
     of_others.or_else(|| refusals().next().filter(|_| refusals().count() == errors.len()))
 }
 
-fn refusal_of(error: &LinkError) -> Option<Refusal> {
+fn refusal_of(error: &LinkError) -> Option<PeerRefusal> {
     match error {
         LinkError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal.clone()),
-        LinkError::Handshake(HandshakeError::Secret) => Some(Refusal::Secret),
+        LinkError::Handshake(HandshakeError::Secret) => Some(PeerRefusal::Secret),
         _ => None,
     }
 }
@@ -296,13 +299,16 @@ mod tests {
     fn a_name_belongs_to_this_node_only_if_all_its_addresses_do() {
         let refused = |refusal| LinkError::Handshake(HandshakeError::Refused(refusal));
         assert_eq!(joint_refusal(&[LinkError::Slow]), None);
-        assert_eq!(joint_refusal(&[refused(Refusal::Myself)]), Some(Refusal::Myself));
-        assert_eq!(joint_refusal(&[refused(Refusal::Myself), LinkError::Slow]), None);
+        assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself)]), Some(PeerRefusal::Myself));
+        assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself), LinkError::Slow]), None);
         let secret = LinkError::Handshake(HandshakeError::Secret);
-        assert_eq!(joint_refusal(&[refused(Refusal::Myself), secret]), Some(Refusal::Secret));
+        assert_eq!(
+            joint_refusal(&[refused(PeerRefusal::Myself), secret]),
+            Some(PeerRefusal::Secret)
+        );
         // A refusal by this node is no refusal by the peer.
-        assert_eq!(joint_refusal(&[LinkError::RefusedPeer(Refusal::SameId)]), None);
-        let forgotten = Refusal::Forgotten(Box::default());
+        assert_eq!(joint_refusal(&[LinkError::RefusedPeer(PeerRefusal::SameId)]), None);
+        let forgotten = PeerRefusal::Removed(Box::default());
         assert_eq!(joint_refusal(&[LinkError::Slow, refused(forgotten.clone())]), Some(forgotten));
     }
 }

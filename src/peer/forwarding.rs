@@ -3,8 +3,8 @@
 
 use super::dial::{connect, set_options};
 use super::secure;
-use super::shared::Shared;
-use super::wire::{LinkError, Wire};
+use super::shared::PeerContext;
+use super::wire::{FramedSocket, LinkError};
 use headcount_net::Stream;
 use headcount_node::Node;
 use headcount_replication::handshake::{Forwarder, HandshakeClient};
@@ -53,7 +53,7 @@ async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkE
     }
     let stream = reached?;
     set_options(&stream, &config)?;
-    let mut wire = Wire::new(secure::dial(node, config.tls.cluster, stream).await?);
+    let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
     let forwarder = Forwarder { node: node.keyspace.me().node, is_link };
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), forwarder);
     wire.begin_forwarding(dialler).await?;
@@ -61,7 +61,7 @@ async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkE
 }
 
 /// Has this node's server execute what another node forwards.
-pub async fn serve(shared: &Shared, forwarder: Forwarder, mut stream: Stream) {
+pub async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
     let served = match stream {
         Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
             // The state of TLS cannot leave this thread, which therefore copies what is sent.

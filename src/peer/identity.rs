@@ -1,7 +1,7 @@
 //! The identity of a node, kept in `dir` so that it survives a restart.
 
 use headcount_config::Config;
-use headcount_replication::Settings;
+use headcount_replication::ReplicationSettings;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -12,14 +12,14 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// A node's id and its incarnation. A node that has lost its state gets a later incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct StoredIdentity {
     pub node: u32,
     pub incarnation: u64,
 }
 
-impl Identity {
-    pub fn of(settings: &Settings) -> Identity {
-        Identity { node: settings.node, incarnation: settings.incarnation }
+impl StoredIdentity {
+    pub fn of(settings: &ReplicationSettings) -> StoredIdentity {
+        StoredIdentity { node: settings.node, incarnation: settings.incarnation }
     }
 }
 
@@ -58,12 +58,12 @@ impl IdentityFile {
         configured: Option<u32>,
         drawn: u32,
         now_ms: u64,
-    ) -> Result<Identity, IdentityError> {
+    ) -> Result<StoredIdentity, IdentityError> {
         let kept = self.read()?;
         let node = configured.or(kept.map(|kept| kept.node)).unwrap_or(drawn);
         // The incarnation has to be later than the last one, even if the clock was set back.
         let last = kept.filter(|kept| kept.node == node).map_or(0, |kept| kept.incarnation);
-        let identity = Identity { node, incarnation: now_ms.max(last.saturating_add(1)) };
+        let identity = StoredIdentity { node, incarnation: now_ms.max(last.saturating_add(1)) };
         match self.keep(identity) {
             Err(error) if configured.is_none() => {
                 Err(IdentityError::Write { path: self.shown(), error })
@@ -80,8 +80,8 @@ impl IdentityFile {
     ///
     /// # Errors
     /// The system reports an I/O error.
-    pub fn keep(&self, identity: Identity) -> io::Result<()> {
-        let Identity { node, incarnation } = identity;
+    pub fn keep(&self, identity: StoredIdentity) -> io::Result<()> {
+        let StoredIdentity { node, incarnation } = identity;
         let unfinished = self.path.with_extension("id.new");
         let mut file = File::create(&unfinished)?;
         write!(file, "node {node:08x}\nincarnation {incarnation}\n")?;
@@ -95,7 +95,7 @@ impl IdentityFile {
     ///
     /// # Errors
     /// The file cannot be read, or is malformed.
-    pub fn read(&self) -> Result<Option<Identity>, IdentityError> {
+    pub fn read(&self) -> Result<Option<StoredIdentity>, IdentityError> {
         let text = match fs::read_to_string(&self.path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -113,26 +113,26 @@ impl IdentityFile {
 }
 
 /// The identity file of a running node, whose identity can change.
-pub struct IdentityKeeper {
+pub struct IdentitySaver {
     file: IdentityFile,
     /// The identity that the file contains.
-    kept: Identity,
+    kept: StoredIdentity,
     /// When to try again; `None` if the last attempt succeeded.
     retry: Option<Instant>,
 }
 
-impl IdentityKeeper {
-    pub fn new(file: IdentityFile, kept: Identity) -> IdentityKeeper {
-        IdentityKeeper { file, kept, retry: None }
+impl IdentitySaver {
+    pub fn new(file: IdentityFile, kept: StoredIdentity) -> IdentitySaver {
+        IdentitySaver { file, kept, retry: None }
     }
 
     /// The identity that the file contains.
-    pub fn kept(&self) -> Identity {
+    pub fn kept(&self) -> StoredIdentity {
         self.kept
     }
 
     /// Writes the identity if it has changed. If that fails, a later call tries again.
-    pub fn keep(&mut self, identity: Identity, now: Instant) {
+    pub fn keep(&mut self, identity: StoredIdentity, now: Instant) {
         if identity == self.kept || self.retry.is_some_and(|at| now < at) {
             return;
         }
@@ -153,11 +153,11 @@ impl IdentityKeeper {
     }
 }
 
-fn parse(text: &str) -> Option<Identity> {
+fn parse(text: &str) -> Option<StoredIdentity> {
     let (node, incarnation) = text.strip_suffix('\n')?.split_once('\n')?;
     let node = u32::from_str_radix(node.strip_prefix("node ")?, 16).ok()?;
     let incarnation = incarnation.strip_prefix("incarnation ")?.parse().ok()?;
-    (node != 0).then_some(Identity { node, incarnation })
+    (node != 0).then_some(StoredIdentity { node, incarnation })
 }
 
 #[cfg(test)]
@@ -174,11 +174,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = file(&folder);
         let first = file.begin(None, 7, 1000).unwrap();
-        assert_eq!(first, Identity { node: 7, incarnation: 1000 });
+        assert_eq!(first, StoredIdentity { node: 7, incarnation: 1000 });
         // The clock was set back.
         let second = file.begin(None, 8, 500).unwrap();
-        assert_eq!(second, Identity { node: 7, incarnation: 1001 });
-        assert_eq!(file.begin(None, 9, 5000).unwrap(), Identity { node: 7, incarnation: 5000 });
+        assert_eq!(second, StoredIdentity { node: 7, incarnation: 1001 });
+        assert_eq!(
+            file.begin(None, 9, 5000).unwrap(),
+            StoredIdentity { node: 7, incarnation: 5000 }
+        );
     }
 
     #[test]
@@ -186,8 +189,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = file(&folder);
         file.begin(None, 7, 9000).unwrap();
-        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), Identity { node: 5, incarnation: 1 });
-        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), Identity { node: 5, incarnation: 2 });
+        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), StoredIdentity { node: 5, incarnation: 1 });
+        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), StoredIdentity { node: 5, incarnation: 2 });
     }
 
     #[test]
@@ -219,15 +222,15 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (file, now) = (file(&folder), Instant::now());
         let first = file.begin(None, 7, 1000).unwrap();
-        let second = Identity { node: 8, incarnation: 2000 };
-        let mut keeper = IdentityKeeper::new(file.clone(), first);
+        let second = StoredIdentity { node: 8, incarnation: 2000 };
+        let mut saver = IdentitySaver::new(file.clone(), first);
         let obstacle = folder.path().join("node-7000.id.new");
         fs::create_dir(&obstacle).unwrap();
-        keeper.keep(second, now);
+        saver.keep(second, now);
         fs::remove_dir(&obstacle).unwrap();
-        keeper.keep(second, now);
+        saver.keep(second, now);
         assert_eq!(file.read().unwrap(), Some(first), "it waits before it tries again");
-        keeper.keep(second, now + RETRY);
-        assert_eq!((file.read().unwrap(), keeper.kept()), (Some(second), second));
+        saver.keep(second, now + RETRY);
+        assert_eq!((file.read().unwrap(), saver.kept()), (Some(second), second));
     }
 }

@@ -3,13 +3,13 @@
 use super::deferred_frames::{DeferredFrames, LOOK};
 use super::dial::set_options;
 use super::listener::PendingPeer;
-use super::shared::{Link, Shared};
-use super::wire::{Caller, LinkError, Wire};
+use super::shared::{PeerContext, PeerLink};
+use super::wire::{DialledBy, FramedSocket, LinkError};
 use super::{consensus, forwarding, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
-use headcount_replication::handshake::{Acceptor, Forwarder, HandshakeError};
+use headcount_replication::handshake::{Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS};
-use headcount_replication::{Fault, Frame, Refusal};
+use headcount_replication::{InputFault, PeerFrame, PeerRefusal};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -26,25 +26,25 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 const STAMP_PAUSE: Duration = Duration::from_secs(1);
 
 /// Serves a connection from its handshake to its end.
-pub async fn serve(shared: Rc<Shared>, pending: PendingPeer) {
-    let PendingPeer { stream, from, place } = pending;
+pub async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
+    let PendingPeer { stream, from, permit } = pending;
     if let Err(error) = set_options(&stream, &shared.node.config()) {
         tracing::debug!("Cannot set up the connection from {from}: {error}");
     }
     let admitted = tokio::select! {
         biased;
         admitted = admit(&shared, stream) => admitted,
-        () = place.lost() => Err(LinkError::Crowded),
+        () = permit.lost() => Err(LinkError::Crowded),
         () = sleep(HANDSHAKE) => Err(LinkError::Slow),
     };
-    drop(place);
+    drop(permit);
     match admitted {
         Ok(Admitted::Forwarder(forwarder, wire)) => {
-            shared.forget_stranger(from);
+            shared.clear_unauthenticated(from);
             forwarding::serve(&shared, forwarder, wire.into_parts().0).await;
         }
         Ok(Admitted::Peer(link, mut wire)) => {
-            shared.forget_stranger(from);
+            shared.clear_unauthenticated(from);
             link.log_connected(&format!(" (from {from})"));
             let reason = receive_until_closed(&link, &mut wire).await;
             link.log_disconnected(&reason);
@@ -56,10 +56,10 @@ pub async fn serve(shared: Rc<Shared>, pending: PendingPeer) {
 /// Logs that a connection was refused. Many connections are not from peers and appear at debug
 /// level only. A node that is nearly a peer, for example one with another secret, is worth a
 /// warning.
-fn tell_refused(shared: &Shared, from: SocketAddr, error: &LinkError) {
+fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &LinkError) {
     let near = match error {
-        LinkError::RefusedPeer(Refusal::Databases { .. }) => Some("databases"),
-        LinkError::RefusedPeer(Refusal::SameId) => Some("id"),
+        LinkError::RefusedPeer(PeerRefusal::Databases { .. }) => Some("databases"),
+        LinkError::RefusedPeer(PeerRefusal::SameId) => Some("id"),
         LinkError::RefusedPeer(_) => Some("refusal"),
         LinkError::Tls(_) => Some("TLS"),
         LinkError::Plain => Some("no TLS"),
@@ -68,7 +68,8 @@ fn tell_refused(shared: &Shared, from: SocketAddr, error: &LinkError) {
         _ => None,
     };
     let is_told = !error.is_harmless()
-        && near.is_some_and(|kind| shared.is_news_of_stranger(from, kind, &error.to_string()));
+        && near
+            .is_some_and(|kind| shared.should_log_unauthenticated(from, kind, &error.to_string()));
     if !is_told {
         tracing::debug!("Refused a connection from {from}: {error}");
     } else if error.is_duplicate_id() {
@@ -80,18 +81,18 @@ fn tell_refused(shared: &Shared, from: SocketAddr, error: &LinkError) {
 
 /// A connection whose handshake has succeeded.
 enum Admitted {
-    Peer(Link, Wire),
-    Forwarder(Forwarder, Wire),
+    Peer(PeerLink, FramedSocket),
+    Forwarder(Forwarder, FramedSocket),
 }
 
 /// Runs the handshake, after which the peer may send.
-async fn admit(shared: &Rc<Shared>, stream: TcpStream) -> Result<Admitted, LinkError> {
+async fn admit(shared: &Rc<PeerContext>, stream: TcpStream) -> Result<Admitted, LinkError> {
     let config = shared.node.config();
-    let mut wire = Wire::new(secure::accept(&shared.node, stream).await?);
-    let acceptor = Acceptor::new(config.cluster_secret.as_bytes(), rand::random());
+    let mut wire = FramedSocket::new(secure::accept(&shared.node, stream).await?);
+    let acceptor = HandshakeServer::new(config.cluster_secret.as_bytes(), rand::random());
     let proven = match wire.examine(acceptor).await? {
-        Caller::Peer(proven) => proven,
-        Caller::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
+        DialledBy::Peer(proven) => proven,
+        DialledBy::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
     };
     let (id, peer) = (shared.next_link(), proven.peer());
     let title = format!("From peer {:08x} ({})", peer.node, peer.address.escape_debug());
@@ -103,7 +104,7 @@ async fn admit(shared: &Rc<Shared>, stream: TcpStream) -> Result<Admitted, LinkE
     });
     match answer {
         Ok((greeting, resume)) => {
-            let link = Link::new(shared.clone(), (id, peer.node), false, title, &config);
+            let link = PeerLink::new(shared.clone(), (id, peer.node), false, title, &config);
             wire.send(&proven.welcome(greeting, resume)).await?;
             wire.set_limit(FRAME_BYTES_MAX);
             // The store has to be drained from now on, because there is a peer to send to.
@@ -117,18 +118,18 @@ async fn admit(shared: &Rc<Shared>, stream: TcpStream) -> Result<Admitted, LinkE
     }
 }
 
-async fn receive_until_closed(link: &Link, wire: &mut Wire) -> LinkError {
+async fn receive_until_closed(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
     tokio::select! {
         reason = link.signals.closing() => LinkError::ClosedHere(reason),
         error = receive(link, wire) => error,
     }
 }
 
-async fn receive(link: &Link, wire: &mut Wire) -> LinkError {
+async fn receive(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
     let mut deferred_frames = DeferredFrames::default();
     loop {
         if let Err(error) = receive_some(link, wire, &mut deferred_frames).await {
-            if matches!(error, LinkError::Fault(Fault::StampAhead)) {
+            if matches!(error, LinkError::Fault(InputFault::StampAhead)) {
                 // The peer dials again at once, and it takes longer to set a clock right.
                 sleep(STAMP_PAUSE).await;
             }
@@ -139,8 +140,8 @@ async fn receive(link: &Link, wire: &mut Wire) -> LinkError {
 
 /// Handles the frames that have arrived completely, then waits for more.
 async fn receive_some(
-    link: &Link,
-    wire: &mut Wire,
+    link: &PeerLink,
+    wire: &mut FramedSocket,
     deferred_frames: &mut DeferredFrames,
 ) -> Result<(), LinkError> {
     while let Some(frame) = wire.read_frame()? {
@@ -168,9 +169,9 @@ async fn receive_some(
     Ok(())
 }
 
-impl Link {
+impl PeerLink {
     /// Handles a frame that concerns keys.
-    pub fn receive(&self, beside: &ScriptsBlocked<'_>, frame: &Frame) -> Result<(), LinkError> {
+    pub fn receive(&self, beside: &ScriptsBlocked<'_>, frame: &PeerFrame) -> Result<(), LinkError> {
         let shared = &self.shared;
         shared.engine_with_keys(beside, |engine, keyspace, now| {
             engine.receive(keyspace, self.id, frame.kind, &frame.payload, now)

@@ -30,4 +30,4 @@ mod wire;
 pub use forwarding::{open_link, open_session};
 pub use identity::IdentityError;
 pub use settings::{make_cluster, make_standalone_cluster};
-pub use thread::{PeerError, Peers};
+pub use thread::{PeerError, PeerThread};

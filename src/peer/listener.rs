@@ -1,7 +1,7 @@
 //! The listeners of `cluster-port`.
 
-use super::pending::{PendingPeers, Place};
-use super::shared::Shared;
+use super::pending::{HandshakePermit, PendingPeers};
+use super::shared::PeerContext;
 use headcount_config::Config;
 use headcount_net::tcp::{self, BindError};
 use headcount_replication::handshake::is_short;
@@ -21,7 +21,7 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 pub struct PendingPeer {
     pub stream: TcpStream,
     pub from: SocketAddr,
-    pub place: Place,
+    pub permit: HandshakePermit,
 }
 
 /// The listeners, and the connections that are still in their handshake.
@@ -54,15 +54,19 @@ impl PeerListener {
 
     /// Gives a connection its place among the pending ones. If there are too many, the oldest is
     /// closed.
-    pub fn admit(&self, (stream, from): (TcpStream, SocketAddr), shared: &Shared) -> PendingPeer {
-        let (place, ousted) = self.pending.admit(from.ip());
-        if ousted && shared.is_news_of_stranger(from, "crowd", "too many") {
+    pub fn admit(
+        &self,
+        (stream, from): (TcpStream, SocketAddr),
+        shared: &PeerContext,
+    ) -> PendingPeer {
+        let (permit, ousted) = self.pending.admit(from.ip());
+        if ousted && shared.should_log_unauthenticated(from, "crowd", "too many") {
             tracing::warn!(
                 "Too many connections to the cluster-port have not authenticated, the last from {from}: \
                  the oldest are closed"
             );
         }
-        PendingPeer { stream, from, place }
+        PendingPeer { stream, from, permit }
     }
 
     fn poll_accept(&self, context: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
@@ -72,8 +76,8 @@ impl PeerListener {
 
     /// Handles an error of [`PeerListener::accept`]: logs it, and pauses if no file descriptor is
     /// left.
-    pub fn trouble(&mut self, error: &io::Error, shared: &Shared) {
-        if shared.repeated_errors.borrow_mut().is_news("the listener", &error.to_string()) {
+    pub fn trouble(&mut self, error: &io::Error, shared: &PeerContext) {
+        if shared.repeated_errors.borrow_mut().is_new("the listener", &error.to_string()) {
             tracing::warn!("Error accepting a peer's connection: {error}");
         }
         if tcp::is_exhausted(error) {
@@ -100,12 +104,12 @@ pub fn warn_of_secret(secret: &str) {
 }
 
 /// Whether protected mode refuses connections from this address. A refusal is logged.
-pub fn is_denied(from: SocketAddr, config: &Config, shared: &Shared) -> bool {
+pub fn is_denied(from: SocketAddr, config: &Config, shared: &PeerContext) -> bool {
     let is_open = !config.protected_mode || !config.cluster_secret.is_empty();
     if is_open || from.ip().to_canonical().is_loopback() {
         return false;
     }
-    if shared.is_news_of_stranger(from, "protected mode", "protected mode") {
+    if shared.should_log_unauthenticated(from, "protected mode", "protected mode") {
         tracing::warn!(
             "Refused a peer at {from}: in protected mode other machines need a cluster-secret"
         );

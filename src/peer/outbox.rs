@@ -7,7 +7,7 @@ use std::io::IoSlice;
 
 /// Frames that are written together, with as few system calls as the socket allows.
 #[derive(Debug, Default)]
-pub struct Outbox {
+pub struct WriteBuffer {
     /// The headers and payloads of the frames. None of these is empty.
     pieces: VecDeque<Bytes>,
     remaining: usize,
@@ -15,7 +15,7 @@ pub struct Outbox {
     number: u32,
 }
 
-impl Outbox {
+impl WriteBuffer {
     pub fn push(&mut self, frame: &SealedFrame) {
         let header = Bytes::copy_from_slice(&frame.header(self.number));
         self.number = self.number.wrapping_add(1);
@@ -28,7 +28,7 @@ impl Outbox {
     }
 }
 
-impl Buf for Outbox {
+impl Buf for WriteBuffer {
     fn remaining(&self) -> usize {
         self.remaining
     }
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn frames_leave_in_order_however_the_socket_takes_them() {
-        let mut outbox = Outbox::default();
+        let mut outbox = WriteBuffer::default();
         let mut reader = FrameReader::new(100);
         let payloads = [&b"one"[..], b"", b"three", b""];
         for (kind, payload) in (0..).zip(payloads) {

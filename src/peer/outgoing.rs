@@ -1,9 +1,9 @@
 //! A connection that this node has dialled: it sends what the engine has for the peer.
 
 use super::halves::Half;
-use super::outbox::Outbox;
-use super::shared::Link;
-use super::wire::{LinkError, Wire};
+use super::outbox::WriteBuffer;
+use super::shared::PeerLink;
+use super::wire::{FramedSocket, LinkError};
 use bytes::Buf;
 use std::cell::RefCell;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -18,7 +18,7 @@ const TURN_BYTES: usize = 16 << 10;
 const BATCH_FRAMES: usize = 32;
 
 /// Sends until the connection ends, and returns the reason for its end.
-pub async fn send_until_closed(link: &Link, wire: Wire) -> LinkError {
+pub async fn send_until_closed(link: &PeerLink, wire: FramedSocket) -> LinkError {
     let (stream, outbox) = wire.into_parts();
     let stream = RefCell::new(stream);
     let (reader, writer) = (Half(&stream), Half(&stream));
@@ -42,7 +42,11 @@ async fn watch(mut reader: Half<'_>) -> LinkError {
 }
 
 /// Writes what the engine has, as fast as the socket takes it, until the node leaves.
-async fn send(link: &Link, mut writer: Half<'_>, mut outbox: Outbox) -> std::io::Result<()> {
+async fn send(
+    link: &PeerLink,
+    mut writer: Half<'_>,
+    mut outbox: WriteBuffer,
+) -> std::io::Result<()> {
     loop {
         // What the socket does not take stays with the engine, which bounds it.
         writer.writable().await?;
@@ -63,7 +67,7 @@ async fn send(link: &Link, mut writer: Half<'_>, mut outbox: Outbox) -> std::io:
     }
 }
 
-fn pull(link: &Link, outbox: &mut Outbox) {
+fn pull(link: &PeerLink, outbox: &mut WriteBuffer) {
     link.shared.engine(|engine, now| {
         for _ in 0..BATCH_FRAMES {
             match engine.next_frame(link.id) {

@@ -19,18 +19,18 @@ const ALL_MAX: usize = 256;
 /// The connections that are in their handshake, the oldest first.
 #[derive(Default)]
 pub struct PendingPeers {
-    waiting: RefCell<VecDeque<Waiting>>,
+    waiting: RefCell<VecDeque<PendingConnection>>,
     last_id: Cell<u64>,
 }
 
-struct Waiting {
+struct PendingConnection {
     id: u64,
     network: IpAddr,
     ousted: Rc<Notify>,
 }
 
 /// The place of a pending connection, which is free again when this value is dropped.
-pub struct Place {
+pub struct HandshakePermit {
     pending: Rc<PendingPeers>,
     id: u64,
     ousted: Rc<Notify>,
@@ -39,13 +39,17 @@ pub struct Place {
 impl PendingPeers {
     /// Gives a new connection a place. Also returns whether another connection loses its place for
     /// it.
-    pub fn admit(self: &Rc<PendingPeers>, from: IpAddr) -> (Place, bool) {
+    pub fn admit(self: &Rc<PendingPeers>, from: IpAddr) -> (HandshakePermit, bool) {
         let network = network_of(from);
         let ousted = self.oust_for(network);
         self.last_id.set(self.last_id.get() + 1);
         let (id, notify) = (self.last_id.get(), Rc::new(Notify::new()));
-        self.waiting.borrow_mut().push_back(Waiting { id, network, ousted: notify.clone() });
-        (Place { pending: self.clone(), id, ousted: notify }, ousted)
+        self.waiting.borrow_mut().push_back(PendingConnection {
+            id,
+            network,
+            ousted: notify.clone(),
+        });
+        (HandshakePermit { pending: self.clone(), id, ousted: notify }, ousted)
     }
 
     fn oust_for(&self, network: IpAddr) -> bool {
@@ -67,14 +71,14 @@ impl PendingPeers {
     }
 }
 
-impl Place {
+impl HandshakePermit {
     /// Returns when the connection has to make way for another one.
     pub async fn lost(&self) {
         self.ousted.notified().await;
     }
 }
 
-impl Drop for Place {
+impl Drop for HandshakePermit {
     fn drop(&mut self) {
         self.pending.waiting.borrow_mut().retain(|one| one.id != self.id);
     }
@@ -98,11 +102,11 @@ mod tests {
     use std::pin::pin;
     use std::task::{Context, Waker};
 
-    fn is_lost(place: &Place) -> bool {
-        pin!(place.lost()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+    fn is_lost(permit: &HandshakePermit) -> bool {
+        pin!(permit.lost()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
     }
 
-    fn admit(pending: &Rc<PendingPeers>, from: &str) -> Place {
+    fn admit(pending: &Rc<PendingPeers>, from: &str) -> HandshakePermit {
         pending.admit(from.parse().expect("an address")).0
     }
 
@@ -110,14 +114,14 @@ mod tests {
     fn the_oldest_of_an_address_makes_way() {
         let pending = Rc::new(PendingPeers::default());
         let other = admit(&pending, "10.0.0.2");
-        let mut places: Vec<Place> =
+        let mut permits: Vec<HandshakePermit> =
             (0..OF_NETWORK_MAX).map(|_| admit(&pending, "10.0.0.1")).collect();
         // A connection that has ended its handshake leaves room for another.
-        drop(places.remove(5));
-        places.push(admit(&pending, "10.0.0.1"));
-        assert!(!places.iter().any(is_lost));
+        drop(permits.remove(5));
+        permits.push(admit(&pending, "10.0.0.1"));
+        assert!(!permits.iter().any(is_lost));
         let newest = admit(&pending, "::ffff:10.0.0.1");
-        let lost: Vec<usize> = (0..places.len()).filter(|at| is_lost(&places[*at])).collect();
+        let lost: Vec<usize> = (0..permits.len()).filter(|at| is_lost(&permits[*at])).collect();
         assert_eq!((lost, is_lost(&newest), is_lost(&other)), (vec![0], false, false));
     }
 
@@ -128,9 +132,10 @@ mod tests {
         let many = |network: usize| {
             (0..OF_NETWORK_MAX).map(move |host| format!("2001:db8:0:{network}::{host:x}"))
         };
-        let places: Vec<Place> = (0..4).flat_map(many).map(|from| admit(&pending, &from)).collect();
+        let permits: Vec<HandshakePermit> =
+            (0..4).flat_map(many).map(|from| admit(&pending, &from)).collect();
         assert_eq!(pending.waiting.borrow().len(), ALL_MAX);
         assert!(!is_lost(&peer));
-        assert_eq!(places.iter().filter(|place| is_lost(place)).count(), 1);
+        assert_eq!(permits.iter().filter(|permit| is_lost(permit)).count(), 1);
     }
 }

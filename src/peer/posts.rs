@@ -2,15 +2,15 @@
 //! to this node's subscribers. A message from a peer is not forwarded, because every node sends to
 //! all others itself.
 
-use super::shared::{Link, Shared};
+use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
 use headcount_node::Space;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{Fault, Post, SealedFrame};
+use headcount_replication::{InputFault, Post, SealedFrame};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.
-pub fn send(shared: &Shared) {
+pub fn send(shared: &PeerContext) {
     let posts = &shared.cluster.posts;
     let waiting = posts.take();
     let (links, peers) = shared.engine(|engine, _| (engine.links_to(), engine.peer_count()));
@@ -25,9 +25,9 @@ pub fn send(shared: &Shared) {
 }
 
 /// Delivers the messages in a peer's frame to this node's subscribers.
-pub fn receive(link: &Link, payload: &[u8]) -> Result<(), LinkError> {
+pub fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     let shared = &link.shared;
-    let posts = Post::read_all(payload).map_err(|malformed| Fault::Malformed(malformed.0))?;
+    let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
     shared.engine(|engine, now| engine.heard(link.id, now))?;
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
     for post in posts {

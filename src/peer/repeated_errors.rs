@@ -34,7 +34,7 @@ impl RepeatedErrors {
     }
 
     /// Records an error of `source`. Returns true if the previous one was different.
-    pub fn is_news(&mut self, source: &str, what: &str) -> bool {
+    pub fn is_new(&mut self, source: &str, what: &str) -> bool {
         self.note(source, what) == 1
     }
 
@@ -54,17 +54,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_trouble_is_news_once() {
+    fn a_repeated_error_is_new_once() {
         let mut repeated_errors = RepeatedErrors::default();
-        assert!(repeated_errors.is_news("a", "refused"));
-        assert!(!repeated_errors.is_news("a", "refused"));
+        assert!(repeated_errors.is_new("a", "refused"));
+        assert!(!repeated_errors.is_new("a", "refused"));
         assert_eq!((repeated_errors.times("a"), repeated_errors.times("b")), (2, 0));
-        assert!(repeated_errors.is_news("b", "refused"));
-        assert!(repeated_errors.is_news("a", "timed out"));
+        assert!(repeated_errors.is_new("b", "refused"));
+        assert!(repeated_errors.is_new("a", "timed out"));
         repeated_errors.clear("a");
-        assert!(repeated_errors.is_news("a", "timed out"));
+        assert!(repeated_errors.is_new("a", "timed out"));
         for who in 0..10 * REMEMBERED {
-            assert!(repeated_errors.is_news(&who.to_string(), "refused"));
+            assert!(repeated_errors.is_new(&who.to_string(), "refused"));
             assert!(repeated_errors.last.len() <= REMEMBERED);
         }
     }

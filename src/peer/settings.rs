@@ -1,12 +1,12 @@
 //! Derives the settings of the replication engine from the configuration.
 
 use super::announce;
-use super::identity::{Identity, IdentityError, IdentityFile};
+use super::identity::{IdentityError, IdentityFile, StoredIdentity};
 use headcount_base::Replica;
 use headcount_config::{AppendFsync, Config};
 use headcount_node::Cluster;
 use headcount_node::clock::unix_ms;
-use headcount_replication::{Engine, Now, Settings};
+use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
 use std::num::NonZeroU32;
 
 /// Interval at which local writes are drained into a batch.
@@ -27,7 +27,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
         return Ok(None);
     }
     let now = Now { wall_ms: unix_ms(), mono_ms: 0 };
-    let Identity { node, incarnation } = identity(config, has_files, now.wall_ms)?;
+    let StoredIdentity { node, incarnation } = identity(config, has_files, now.wall_ms)?;
     let address = if is_standalone { String::new() } else { announce::address(config) };
     if !is_standalone {
         tracing::info!("Node {node:08x}; other nodes connect to it at {address}");
@@ -36,7 +36,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     let id = NodeIdentity { node, epoch: rand::random(), incarnation, address, survives };
     let settings =
         if is_standalone { standalone_settings(config, id) } else { settings(config, id) };
-    let mut engine = Engine::new(settings, rand::random(), now);
+    let mut engine = ReplicationEngine::new(settings, rand::random(), now);
     let clients = announce::for_clients(config, &engine.settings().address);
     engine.serve_clients_at(clients);
     if survives {
@@ -52,24 +52,33 @@ pub fn make_standalone_cluster(config: &Config, me: Replica) -> Cluster {
     let Replica { node, epoch } = me;
     let (incarnation, address) = (now.wall_ms, String::new());
     let id = NodeIdentity { node, epoch, incarnation, address, survives: true };
-    Cluster::new(Engine::new(standalone_settings(config, id), rand::random(), now))
+    Cluster::new(ReplicationEngine::new(standalone_settings(config, id), rand::random(), now))
 }
 
-fn standalone_settings(config: &Config, id: NodeIdentity) -> Settings {
-    Settings { seeds: Vec::new(), tick_ms: STANDALONE_TICK_MS, grace_ms: 0, ..settings(config, id) }
+fn standalone_settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
+    ReplicationSettings {
+        seeds: Vec::new(),
+        tick_ms: STANDALONE_TICK_MS,
+        grace_ms: 0,
+        ..settings(config, id)
+    }
 }
 
-fn identity(config: &Config, has_files: bool, now_ms: u64) -> Result<Identity, IdentityError> {
+fn identity(
+    config: &Config,
+    has_files: bool,
+    now_ms: u64,
+) -> Result<StoredIdentity, IdentityError> {
     let drawn = rand::random::<NonZeroU32>().get();
     let (file, configured) = (IdentityFile::of(config), config.cluster_member.id);
     match (config.cluster_port, has_files) {
         (_, true) => {
             // The engine later adopts the identity in the log. It refuses a log that is older than
             // the identity in the file, because the node has run without the log since.
-            let known = file.read()?.unwrap_or(Identity { node: drawn, incarnation: 0 });
-            Ok(Identity { node: configured.unwrap_or(known.node), ..known })
+            let known = file.read()?.unwrap_or(StoredIdentity { node: drawn, incarnation: 0 });
+            Ok(StoredIdentity { node: configured.unwrap_or(known.node), ..known })
         }
-        (0, false) => Ok(Identity { node: configured.unwrap_or(drawn), incarnation: now_ms }),
+        (0, false) => Ok(StoredIdentity { node: configured.unwrap_or(drawn), incarnation: now_ms }),
         (_, false) => file.begin(configured, drawn, now_ms),
     }
 }
@@ -87,16 +96,16 @@ pub struct NodeIdentity {
 
 impl NodeIdentity {
     /// Returns the identity that `settings` contains.
-    pub fn of(settings: &Settings) -> NodeIdentity {
-        let Settings { node, epoch, incarnation, ref address, survives, .. } = *settings;
+    pub fn of(settings: &ReplicationSettings) -> NodeIdentity {
+        let ReplicationSettings { node, epoch, incarnation, ref address, survives, .. } = *settings;
         NodeIdentity { node, epoch, incarnation, address: address.clone(), survives }
     }
 }
 
 /// Returns the settings of the replication engine for a configuration and the node's identity.
-pub fn settings(config: &Config, id: NodeIdentity) -> Settings {
+pub fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
     let NodeIdentity { node, epoch, incarnation, address, survives } = id;
-    Settings {
+    ReplicationSettings {
         node,
         epoch,
         incarnation,

@@ -5,7 +5,7 @@ use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
 use headcount_config::Config;
 use headcount_node::{Cluster, InternalConnector, Node};
-use headcount_replication::{Engine, Fault, LinkId, Now, SealedFrame};
+use headcount_replication::{InputFault, LinkId, Now, ReplicationEngine, SealedFrame};
 use headcount_store::{Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -27,13 +27,13 @@ const SCRIPT_AGAIN: Duration = Duration::from_millis(1);
 const JOURNAL_BYTES: usize = 8 << 20;
 
 /// What the tasks of the peers' thread share.
-pub struct Shared {
+pub struct PeerContext {
     pub node: Arc<Node>,
     /// Hands the connections of nodes that forward commands over to this node's server.
     pub connector: InternalConnector,
     pub cluster: Arc<Cluster>,
     /// The connections that the engine knows.
-    links: RefCell<BTreeMap<LinkId, Rc<Signals>>>,
+    links: RefCell<BTreeMap<LinkId, Rc<LinkSignals>>>,
     last_link: Cell<LinkId>,
     /// Addresses that are being dialled at this moment.
     pub dialling: RefCell<BTreeSet<String>>,
@@ -45,14 +45,14 @@ pub struct Shared {
     pub repeated_errors: RefCell<RepeatedErrors>,
     /// Errors of connections whose peer has not been admitted, by address. They are kept apart, as
     /// many strangers would make the node forget which errors of its peers it has logged.
-    strangers: RefCell<RepeatedErrors>,
+    unauthenticated: RefCell<RepeatedErrors>,
     /// Whether a long-running script kept the thread from the keys the last time.
     meets_script: Cell<bool>,
 }
 
 /// What the task of a connection waits for.
 #[derive(Default)]
-pub struct Signals {
+pub struct LinkSignals {
     /// Whether this node has dialled the connection, and so sends on it.
     sends: bool,
     /// Notified when the engine may have something to send.
@@ -65,7 +65,7 @@ pub struct Signals {
     reason: RefCell<Option<String>>,
 }
 
-impl Signals {
+impl LinkSignals {
     /// The next frame to send of those that bypass the engine.
     pub fn next_post(&self) -> Option<SealedFrame> {
         let frame = self.posts.borrow_mut().pop_front()?;
@@ -92,9 +92,13 @@ impl Signals {
     }
 }
 
-impl Shared {
-    pub fn new(node: Arc<Node>, cluster: Arc<Cluster>, connector: InternalConnector) -> Rc<Shared> {
-        Rc::new(Shared {
+impl PeerContext {
+    pub fn new(
+        node: Arc<Node>,
+        cluster: Arc<Cluster>,
+        connector: InternalConnector,
+    ) -> Rc<PeerContext> {
+        Rc::new(PeerContext {
             node,
             connector,
             cluster,
@@ -104,42 +108,48 @@ impl Shared {
             latest_addresses: RefCell::default(),
             leaving: Cell::default(),
             repeated_errors: RefCell::default(),
-            strangers: RefCell::default(),
+            unauthenticated: RefCell::default(),
             meets_script: Cell::default(),
         })
     }
 
     /// Whether to log an error of a connection whose peer has not been admitted: it is not the last
     /// one from that address again, and strangers have not caused too many lines.
-    pub fn is_news_of_stranger(&self, from: SocketAddr, kind: &'static str, what: &str) -> bool {
-        let (from, mut strangers) = (from.ip().to_string(), self.strangers.borrow_mut());
-        if !strangers.is_news(&from, what) {
+    pub fn should_log_unauthenticated(
+        &self,
+        from: SocketAddr,
+        kind: &'static str,
+        what: &str,
+    ) -> bool {
+        let (from, mut unauthenticated) =
+            (from.ip().to_string(), self.unauthenticated.borrow_mut());
+        if !unauthenticated.is_new(&from, what) {
             return false;
         }
         let is_admitted = self.node.log_limits.peers.admits(kind);
         if !is_admitted {
             // If it is a configuration error, it occurs again, and is logged then.
-            strangers.clear(&from);
+            unauthenticated.clear(&from);
         }
         is_admitted
     }
 
     /// Notes that a peer at this address was admitted.
-    pub fn forget_stranger(&self, from: SocketAddr) {
-        self.strangers.borrow_mut().clear(&from.ip().to_string());
+    pub fn clear_unauthenticated(&self, from: SocketAddr) {
+        self.unauthenticated.borrow_mut().clear(&from.ip().to_string());
     }
 
     /// Calls the engine for something that does not concern keys.
-    pub fn engine<R>(&self, ask: impl FnOnce(&mut Engine, Now) -> R) -> R {
+    pub fn engine<R>(&self, ask: impl FnOnce(&mut ReplicationEngine, Now) -> R) -> R {
         ask(&mut self.cluster.engine.lock(), self.cluster.now())
     }
 
     /// Calls the engine for something that concerns keys. Meanwhile the caller [blocks
-    /// scripts](Shared::block_scripts).
+    /// scripts](PeerContext::block_scripts).
     pub fn engine_with_keys<R>(
         &self,
         _beside_scripts: &ScriptsBlocked<'_>,
-        ask: impl FnOnce(&mut Engine, &Keyspace, Now) -> R,
+        ask: impl FnOnce(&mut ReplicationEngine, &Keyspace, Now) -> R,
     ) -> R {
         let answer = ask(&mut self.cluster.engine.lock(), &self.node.keyspace, self.cluster.now());
         self.node.tracking.broadcast();
@@ -244,33 +254,33 @@ const STEADY: Duration = Duration::from_secs(10);
 const REPEATS: u32 = 3;
 
 /// A connection that the engine knows, for as long as this value lives.
-pub struct Link {
+pub struct PeerLink {
     /// What the log messages about the connection begin with.
     pub title: String,
     begun: Instant,
-    pub shared: Rc<Shared>,
+    pub shared: Rc<PeerContext>,
     pub id: LinkId,
     /// The peer's node id.
     pub peer: u32,
-    pub signals: Rc<Signals>,
+    pub signals: Rc<LinkSignals>,
 }
 
-impl Link {
+impl PeerLink {
     /// Registers a connection that the engine has just admitted. `sends` means that this node has
     /// dialled it. `config` is the configuration whose secret the peer has proven.
     pub fn new(
-        shared: Rc<Shared>,
+        shared: Rc<PeerContext>,
         (id, peer): (LinkId, u32),
         sends: bool,
         title: String,
         config: &Config,
-    ) -> Link {
-        let signals = Rc::new(Signals { sends, ..Signals::default() });
+    ) -> PeerLink {
+        let signals = Rc::new(LinkSignals { sends, ..LinkSignals::default() });
         shared.links.borrow_mut().insert(id, signals.clone());
         if shared.node.config().cluster_secret != config.cluster_secret {
             shared.close(id, SECRET_CHANGED.to_owned());
         }
-        Link { title, begun: Instant::now(), shared, id, peer, signals }
+        PeerLink { title, begun: Instant::now(), shared, id, peer, signals }
     }
 
     /// Logs that the connection stands.
@@ -289,7 +299,7 @@ impl Link {
         if self.begun.elapsed() >= STEADY {
             repeated_errors.clear(&self.title);
         }
-        if matches!(reason, LinkError::Fault(Fault::StampAhead)) {
+        if matches!(reason, LinkError::Fault(InputFault::StampAhead)) {
             // The engine has logged this with the clocks, and logs when it is over.
             repeated_errors.note_told(&self.title, &reason.to_string());
         }
@@ -301,7 +311,7 @@ impl Link {
     }
 }
 
-impl Drop for Link {
+impl Drop for PeerLink {
     fn drop(&mut self) {
         self.shared.links.borrow_mut().remove(&self.id);
         self.shared.engine(|engine, now| engine.closed(self.id, now));
@@ -318,10 +328,10 @@ mod tests {
     use headcount_node::Disk;
     use headcount_store::ChangeHistory;
 
-    fn engine(node: u32, now: Now) -> Engine {
+    fn engine(node: u32, now: Now) -> ReplicationEngine {
         let address = format!("node-{node}:7000");
         let id = NodeIdentity { node, epoch: node, incarnation: 1, address, survives: true };
-        Engine::new(settings(&Config::default(), id), 1, now)
+        ReplicationEngine::new(settings(&Config::default(), id), 1, now)
     }
 
     /// The disk thread wakes by itself only once a second. Nodes that start together would answer
@@ -336,15 +346,15 @@ mod tests {
         let disk = Arc::new(Disk::without_files(cluster.clone()));
         let node = Node::new(Config::default(), keyspace, 1);
         node.set_disk(disk.clone());
-        let shared = Shared::new(Arc::new(node), cluster, InternalConnector::new().0);
+        let shared = PeerContext::new(Arc::new(node), cluster, InternalConnector::new().0);
         let wakes_disk = || {
             shared.write_if_awaited();
             disk.wait_until(Instant::now())
         };
         let sync = || {
             shared.engine(|engine, now| {
-                let group = engine.take_group(&shared.node.keyspace, now).expect("records");
-                engine.kept(group.number);
+                let group = engine.take_record_group(&shared.node.keyspace, now).expect("records");
+                engine.note_durable(group.number);
             });
         };
         assert!(wakes_disk(), "the log does not name this node's epoch yet");

@@ -1,13 +1,13 @@
 //! The thread that runs the connections to peers, from the first to the last.
 
 use super::listener::{PeerListener, is_denied};
-use super::shared::Shared;
+use super::shared::PeerContext;
 use super::ticker::Ticker;
 use super::{consensus, dial, incoming, posts};
 use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
-use headcount_replication::Engine;
+use headcount_replication::ReplicationEngine;
 use headcount_store::Keyspace;
 use std::io;
 use std::net::SocketAddr;
@@ -34,12 +34,12 @@ pub enum PeerError {
 }
 
 /// A handle of the thread that runs the connections to peers.
-pub struct Peers {
+pub struct PeerThread {
     stop: Arc<Notify>,
     thread: JoinHandle<()>,
 }
 
-impl Peers {
+impl PeerThread {
     /// Begins to listen for peers and to dial them; `None` for a node that is not in a cluster.
     /// `connector` leads to this node's server.
     ///
@@ -48,7 +48,7 @@ impl Peers {
     pub fn start(
         node: &Arc<Node>,
         connector: InternalConnector,
-    ) -> Result<Option<Peers>, PeerError> {
+    ) -> Result<Option<PeerThread>, PeerError> {
         let Some(cluster) = node.cluster.clone() else { return Ok(None) };
         let (node, stop) = (node.clone(), Arc::new(Notify::new()));
         let stopped = stop.clone();
@@ -63,9 +63,8 @@ impl Peers {
                 {
                     return;
                 }
-                let shared = Shared::new(node, cluster, connector);
-                LocalSet::new()
-                    .block_on(&runtime, Connections::new(shared, listener).run(&stopped));
+                let shared = PeerContext::new(node, cluster, connector);
+                LocalSet::new().block_on(&runtime, PeerTasks::new(shared, listener).run(&stopped));
             }
             Err(error) => {
                 let _ = started.send(Err(error));
@@ -73,7 +72,7 @@ impl Peers {
         };
         let thread = std::thread::Builder::new().name("peers".to_owned()).spawn(work)?;
         start.recv().map_err(io::Error::other)??;
-        Ok(Some(Peers { stop, thread }))
+        Ok(Some(PeerThread { stop, thread }))
     }
 
     /// Says goodbye to the peers, and returns when all connections are closed.
@@ -96,17 +95,17 @@ fn open(config: &Config) -> Result<(Runtime, PeerListener), PeerError> {
 }
 
 /// What the thread owns while it runs.
-struct Connections {
-    shared: Rc<Shared>,
+struct PeerTasks {
+    shared: Rc<PeerContext>,
     listener: PeerListener,
     ticker: Ticker,
     tasks: JoinSet<()>,
 }
 
-impl Connections {
-    fn new(shared: Rc<Shared>, listener: PeerListener) -> Connections {
+impl PeerTasks {
+    fn new(shared: Rc<PeerContext>, listener: PeerListener) -> PeerTasks {
         let ticker = Ticker::new(shared.clone());
-        Connections { shared, listener, ticker, tasks: JoinSet::new() }
+        PeerTasks { shared, listener, ticker, tasks: JoinSet::new() }
     }
 
     async fn run(mut self, stop: &Notify) {
@@ -150,7 +149,9 @@ impl Connections {
         let shared = self.shared.clone();
         let is_hurried = shared.node.shutdown.requested().is_some_and(|request| request.now);
         let end = Instant::now() + if is_hurried { Duration::ZERO } else { LEAVE };
-        let leave = |engine: &mut Engine, keyspace: &Keyspace, now| match engine.settings().survives
+        let leave = |engine: &mut ReplicationEngine, keyspace: &Keyspace, now| match engine
+            .settings()
+            .survives
         {
             // The node comes back as the same incarnation, so it is away, and has not left.
             true => engine.flush(keyspace, now),
@@ -185,7 +186,8 @@ impl Connections {
     /// Whether the peers that can be reached have confirmed all writes.
     fn is_confirmed(&self) -> bool {
         let Some(beside) = self.shared.block_scripts() else { return false };
-        let ask = |engine: &mut Engine, keyspace: &Keyspace, now| engine.status(keyspace, now);
+        let ask =
+            |engine: &mut ReplicationEngine, keyspace: &Keyspace, now| engine.status(keyspace, now);
         let status = self.shared.engine_with_keys(&beside, ask);
         status.peers.iter().all(|peer| !peer.out_up() || peer.unconfirmed_batches == 0)
     }

@@ -1,10 +1,10 @@
 //! The ticks of the replication engine.
 
 use super::announce;
-use super::identity::{Identity, IdentityFile, IdentityKeeper};
+use super::identity::{IdentityFile, IdentitySaver, StoredIdentity};
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
-use super::shared::{SECRET_CHANGED, Shared};
+use super::shared::{PeerContext, SECRET_CHANGED};
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::Dial;
@@ -21,26 +21,26 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 
 /// Calls the replication engine when something is due, and carries out what it decides.
 pub struct Ticker {
-    shared: Rc<Shared>,
+    shared: Rc<PeerContext>,
     last: Instant,
     /// Whether something cannot wait for the next regular tick.
     is_woken: Cell<bool>,
     config: CachedConfig,
     /// The configuration that the engine uses.
     pub applied: Arc<Config>,
-    identity: IdentityKeeper,
+    identity: IdentitySaver,
 }
 
 impl Ticker {
-    pub fn new(shared: Rc<Shared>) -> Ticker {
+    pub fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
-        let kept = shared.engine(|engine, _| Identity::of(engine.settings()));
+        let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
         Ticker {
             shared,
             last: Instant::now(),
             is_woken: Cell::new(true),
             config: CachedConfig::default(),
-            identity: IdentityKeeper::new(IdentityFile::of(&applied), kept),
+            identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
             applied,
         }
     }
@@ -79,7 +79,7 @@ impl Ticker {
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
             shared.cluster.directory.update_if_stale(engine, now);
-            (engine.dials(now), engine.take_closings(), Identity::of(engine.settings()))
+            (engine.dials(now), engine.take_closings(), StoredIdentity::of(engine.settings()))
         });
         closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
         shared.wake_all();
@@ -108,7 +108,7 @@ impl Ticker {
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node
     /// was forgotten.
-    fn keep(&mut self, identity: Identity) {
+    fn keep(&mut self, identity: StoredIdentity) {
         let is_other = identity.node != self.identity.kept().node;
         // A node that keeps its data on disk records the incarnation there too, so its identity
         // file is written only when the node id changes.

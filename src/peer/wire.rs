@@ -1,13 +1,13 @@
 //! A peer's socket as a sequence of frames, and the handshake on it.
 
-use super::outbox::Outbox;
+use super::outbox::WriteBuffer;
 use headcount_net::{Stream, failure_text};
 use headcount_replication::handshake::{
-    Acceptor, Challenged, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
-    HandshakeError, Proven, Purpose, Rejected,
+    Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
+    HandshakeError, HandshakeServer, Proven, Rejected,
 };
 use headcount_replication::{
-    Fault, Frame, FrameError, FrameReader, Greeting, Refusal, Resume, SealedFrame,
+    FrameError, FrameReader, Greeting, InputFault, PeerFrame, PeerRefusal, Resume, SealedFrame,
 };
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -42,9 +42,9 @@ pub enum LinkError {
     #[error("{0}")]
     Handshake(#[from] HandshakeError),
     #[error("{0}")]
-    RefusedPeer(#[from] Refusal),
+    RefusedPeer(#[from] PeerRefusal),
     #[error("{0}")]
-    Fault(#[from] Fault),
+    Fault(#[from] InputFault),
     #[error("unexpected data on a connection that this node has dialled")]
     OutOfTurn,
     /// This node closed the connection, for this reason.
@@ -56,23 +56,23 @@ impl LinkError {
     /// Whether the error is harmless: an operator may list this node itself, or another node by two
     /// addresses.
     pub fn is_harmless(&self) -> bool {
-        matches!(self.refusal(), Some(Refusal::Myself | Refusal::Superseded))
+        matches!(self.refusal(), Some(PeerRefusal::Myself | PeerRefusal::Superseded))
     }
 
     /// Whether two running nodes have the same id.
     pub fn is_duplicate_id(&self) -> bool {
-        matches!(self.refusal(), Some(Refusal::SameId))
+        matches!(self.refusal(), Some(PeerRefusal::SameId))
     }
 
     /// Whether something has to be changed before the next attempt can succeed.
     pub fn needs_change(&self) -> bool {
         !self.is_harmless()
             && !matches!(self, LinkError::Io(_) | LinkError::Slow | LinkError::ClosedByPeer)
-            && !matches!(self.refusal(), Some(Refusal::NotReady))
+            && !matches!(self.refusal(), Some(PeerRefusal::NotReady))
     }
 
     /// Why one of the two nodes refuses the connection.
-    fn refusal(&self) -> Option<&Refusal> {
+    fn refusal(&self) -> Option<&PeerRefusal> {
         match self {
             LinkError::RefusedPeer(refusal) => Some(refusal),
             LinkError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal),
@@ -82,7 +82,7 @@ impl LinkError {
 }
 
 /// Who has dialled a connection.
-pub enum Caller {
+pub enum DialledBy {
     /// A peer that wants to send its stream.
     Peer(Box<Proven>),
     /// A node that forwards the commands of its clients.
@@ -90,17 +90,17 @@ pub enum Caller {
 }
 
 /// A peer's socket, as a sequence of frames.
-pub struct Wire {
+pub struct FramedSocket {
     stream: Stream,
     reader: FrameReader,
-    outbox: Outbox,
+    outbox: WriteBuffer,
 }
 
-impl Wire {
+impl FramedSocket {
     /// Creates a wire for the handshake, in which frames have to be short.
-    pub fn new(stream: Stream) -> Wire {
+    pub fn new(stream: Stream) -> FramedSocket {
         let reader = FrameReader::new(HANDSHAKE_LIMIT_BYTES);
-        Wire { stream, reader, outbox: Outbox::default() }
+        FramedSocket { stream, reader, outbox: WriteBuffer::default() }
     }
 
     /// Sets the maximum size of the payloads that are read from now on.
@@ -110,7 +110,7 @@ impl Wire {
 
     /// Returns the socket, and the outbox that numbers the frames, for a caller that only writes
     /// from now on.
-    pub fn into_parts(self) -> (Stream, Outbox) {
+    pub fn into_parts(self) -> (Stream, WriteBuffer) {
         (self.stream, self.outbox)
     }
 
@@ -121,7 +121,7 @@ impl Wire {
     }
 
     /// Waits for the next frame.
-    pub async fn receive(&mut self) -> Result<Frame, LinkError> {
+    pub async fn receive(&mut self) -> Result<PeerFrame, LinkError> {
         loop {
             if let Some(frame) = self.read_frame()? {
                 return Ok(frame);
@@ -131,7 +131,7 @@ impl Wire {
     }
 
     /// The next frame, if it has arrived completely.
-    pub fn read_frame(&mut self) -> Result<Option<Frame>, FrameError> {
+    pub fn read_frame(&mut self) -> Result<Option<PeerFrame>, FrameError> {
         self.reader.next_frame()
     }
 
@@ -164,7 +164,7 @@ impl Wire {
         Ok(challenged.admitted(&self.receive().await?)?)
     }
 
-    async fn prove<P: Purpose>(
+    async fn prove<P: DialPurpose>(
         &mut self,
         dialler: HandshakeClient<P>,
     ) -> Result<Challenged, LinkError> {
@@ -176,7 +176,7 @@ impl Wire {
 
     /// Runs the acceptor's side of the handshake, up to the point where the caller has proven the
     /// secret.
-    pub async fn examine(&mut self, acceptor: Acceptor) -> Result<Caller, LinkError> {
+    pub async fn examine(&mut self, acceptor: HandshakeServer) -> Result<DialledBy, LinkError> {
         let greeted = acceptor.greeted(&self.receive().await?);
         let (greeted, challenge) = self.unless_rejected(greeted).await?;
         self.send(&challenge).await?;
@@ -184,10 +184,10 @@ impl Wire {
         if Greeted::is_forwarder(&proof) {
             let (forwarder, reply) = self.unless_rejected(greeted.forwarder(&proof)).await?;
             self.send(&reply).await?;
-            return Ok(Caller::Forwarder(forwarder));
+            return Ok(DialledBy::Forwarder(forwarder));
         }
         let proven = greeted.proven(&proof);
-        self.unless_rejected(proven).await.map(|proven| Caller::Peer(Box::new(proven)))
+        self.unless_rejected(proven).await.map(|proven| DialledBy::Peer(Box::new(proven)))
     }
 
     async fn unless_rejected<T>(&mut self, step: Result<T, Rejected>) -> Result<T, LinkError> {

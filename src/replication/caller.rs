@@ -21,7 +21,7 @@ pub struct Dial {
 
 /// Why an incoming connection has to be closed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum InputFault {
     #[error("invalid data: {0}")]
     Malformed(&'static str),
     #[error("a batch of another stream")]

@@ -27,24 +27,25 @@ mod status;
 mod versions;
 mod wire;
 
-pub use caller::{Dial, Fault, LinkId, Now};
-pub use engine::Engine;
-pub use garbage::{Collected, Loss, NotAdmitted};
+pub use caller::{Dial, InputFault, LinkId, Now};
+pub use engine::ReplicationEngine;
+pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{
-    HandingOver, Home, Owner, Owners, Phase, Run as SlotRun, Sender, SlotMap, SlotTable,
+    HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotRange, SlotTable,
 };
 pub use identity::Epochs;
-pub use journal::replay::{self, Replay};
+pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
-pub use journal::{CannotResume, Group, Record, ReplicaState, without_states};
+pub use journal::{CannotResume, JournalRecord, RecordGroup, ReplicaState, without_states};
 pub use peers::{ClockOffset, KnownTypes};
-pub use progress::Progress;
+pub use progress::DrainProgress;
 pub use service::Readiness;
-pub use settings::Settings;
+pub use settings::ReplicationSettings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
-    ClientAddress, Details, Entry, Forgotten, Frame, FrameError, FrameReader, Greeting,
-    HEADER_BYTES, KeyCounts, KnownStream, MovingKeys, Origin, Payload, PayloadError, Post, Refusal,
-    Remedy, Resume, Run, SealedFrame, Service, Standing, VersionVector, Vitals, Worst,
+    BootId, ClientAddress, FrameError, FrameReader, Greeting, HEADER_BYTES, KeyCounts,
+    KnownBatchLog, MemberState, MovingKeys, NodeStatistics, Payload, PayloadError, PayloadOrigin,
+    PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, SealedFrame, Service,
+    VersionVector, ViewEntry, Vitals, WorstProblem,
 };
 pub use wire::{batch, handshake, message};

@@ -2,7 +2,7 @@
 
 use super::caller::Now;
 use super::groups::{Sender, SlotTable};
-use super::wire::batch::Received;
+use super::wire::batch::ReceivedState;
 use headcount_base::hash::hash_name;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
@@ -20,19 +20,19 @@ const BUFFER_KEPT: usize = 16_384;
 #[derive(Debug, Default)]
 pub struct Merger {
     /// Reused buffer for the states of a frame; empty in between.
-    buffer: Vec<Received>,
+    buffer: Vec<ReceivedState>,
     /// Number of merges that found a key to have two types at once.
     type_conflicts: u64,
     /// Filled only by planted defects.
     #[cfg(debug_assertions)]
-    delayed: Vec<Received>,
+    delayed: Vec<ReceivedState>,
 }
 
 /// What has to be done after a merge.
 #[derive(Debug, Default)]
-pub struct Merged {
+pub struct MergedFrame {
     /// The keys of which a delta did not fit the local state.
-    pub misfits: Vec<(u16, Vec<u8>)>,
+    pub gap_keys: Vec<(u16, Vec<u8>)>,
     /// The keys that had expired and live again.
     pub revived: Vec<(u16, Name)>,
 }
@@ -41,11 +41,11 @@ impl Merger {
     /// Lends the buffer for received states. It is reused because the system would otherwise hand
     /// out the same memory again and again, for many large batches a second.
     #[must_use]
-    pub fn take_buffer(&mut self) -> Vec<Received> {
+    pub fn take_buffer(&mut self) -> Vec<ReceivedState> {
         std::mem::take(&mut self.buffer)
     }
 
-    pub fn return_buffer(&mut self, mut states: Vec<Received>) {
+    pub fn return_buffer(&mut self, mut states: Vec<ReceivedState>) {
         states.clear();
         states.shrink_to(BUFFER_KEPT);
         self.buffer = states;
@@ -62,23 +62,23 @@ impl Merger {
         &mut self,
         keyspace: &Keyspace,
         slots: &SlotTable,
-        states: &[Received],
+        states: &[ReceivedState],
         now: Now,
-    ) -> Merged {
-        let mut merged = Merged::default();
+    ) -> MergedFrame {
+        let mut merged = MergedFrame::default();
         // A large collection may come in several states.
         let has_several =
             states.iter().any(|it| (it.db, &it.name) != (states[0].db, &states[0].name));
-        let _together = has_several.then(|| keyspace.merge_together());
+        let _blocked = has_several.then(|| keyspace.merge_together());
         let of_databases = states.chunk_by(|one, next| one.db == next.db);
         for states in of_databases.flat_map(|of_one| of_one.chunks(FETCHED_AHEAD)) {
             fetch(keyspace, states);
-            for Received { db, name, state } in states {
+            for ReceivedState { db, name, state } in states {
                 let (key, readers) = (KeyRef::new(*db, name), readers_of(name, slots));
                 let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
                 if !outcome.whole {
-                    merged.misfits.push((*db, name.to_vec()));
+                    merged.gap_keys.push((*db, name.to_vec()));
                 }
                 if outcome.revived {
                     merged.revived.push((*db, Name::from_slice(name)));
@@ -91,7 +91,7 @@ impl Merger {
     /// Planted defect: a batch, or all but its first state, is acknowledged now and merged at the
     /// next tick.
     #[cfg(debug_assertions)]
-    pub fn delay_if_planted(&mut self, deltas: &mut Vec<Received>) {
+    pub fn delay_if_planted(&mut self, deltas: &mut Vec<ReceivedState>) {
         let merged_now = match () {
             () if planted::is(Bug::AckBeforeMerge) => 0,
             () if planted::is(Bug::BatchMergedInParts) => deltas.len().min(1),
@@ -101,7 +101,7 @@ impl Merger {
     }
 
     #[cfg(debug_assertions)]
-    pub fn take_delayed(&mut self) -> Vec<Received> {
+    pub fn take_delayed(&mut self) -> Vec<ReceivedState> {
         std::mem::take(&mut self.delayed)
     }
 }
@@ -114,7 +114,7 @@ fn readers_of(name: &[u8], slots: &SlotTable) -> Readers {
 }
 
 /// Has the processor load the entries, all of one database, into which states will be merged.
-fn fetch(keyspace: &Keyspace, states: &[Received]) {
+fn fetch(keyspace: &Keyspace, states: &[ReceivedState]) {
     if let [first, _, ..] = states {
         let hashes: SmallVec<[u64; FETCHED_AHEAD]> =
             states.iter().map(|received| hash_name(&received.name)).collect();

@@ -16,9 +16,9 @@ pub(super) struct Confirmed {
 }
 
 /// Progress of this node's drains, which are numbered from 1. What was written before
-/// [`Progress::ticket`] was read is drained by the drain with that number at the latest.
+/// [`DrainProgress::ticket`] was read is drained by the drain with that number at the latest.
 #[derive(Debug, Default)]
-pub struct Progress {
+pub struct DrainProgress {
     begun: AtomicU64,
     /// The last drain that would survive a crash of this node.
     durable: AtomicU64,
@@ -34,7 +34,7 @@ pub struct Progress {
     merged: AtomicU64,
 }
 
-impl Progress {
+impl DrainProgress {
     /// The drain that contains, at the latest, what was written before this call.
     pub fn ticket(&self) -> u64 {
         self.begun.load(Ordering::SeqCst) + 1

@@ -2,7 +2,7 @@
 
 /// The identity of a node, and the limits of what its engine does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
+pub struct ReplicationSettings {
     pub node: u32,
     pub epoch: u32,
     pub incarnation: u64,
@@ -35,7 +35,7 @@ pub struct Settings {
     /// Number of databases, which is the same on all peers.
     pub databases: u16,
     /// Whether the state survives a crash, as far as was reported to
-    /// [`Engine::persisted`](super::Engine::persisted). Otherwise a crash loses everything, and
+    /// [`ReplicationEngine::persisted`](super::ReplicationEngine::persisted). Otherwise a crash loses everything, and
     /// what the node has in memory counts as durable: after a restart the node is a new
     /// incarnation, which has confirmed nothing.
     pub survives: bool,
@@ -43,7 +43,7 @@ pub struct Settings {
     pub syncs_before_sending: bool,
 }
 
-impl Settings {
+impl ReplicationSettings {
     /// Whether the node has no address for peers, so that it can never meet one.
     pub fn is_alone(&self) -> bool {
         self.address.is_empty()
@@ -57,8 +57,8 @@ impl Settings {
 
     /// Usual settings of a node with peers.
     #[cfg(test)]
-    pub fn for_tests(node: u32) -> Settings {
-        Settings {
+    pub fn for_tests(node: u32) -> ReplicationSettings {
+        ReplicationSettings {
             node,
             epoch: 1,
             incarnation: 1,

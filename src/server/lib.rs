@@ -37,11 +37,11 @@ use acceptor::Acceptor;
 use consensus::{ConsensusError, ConsensusThread};
 use final_save::FinalSave;
 use headcount_config::{AppendFsync, Config, LogOutput, MaxmemoryPolicy};
-use headcount_disk::{DiskThread, Files};
+use headcount_disk::{DataFiles, DiskThread};
 use headcount_http::{HttpError, HttpThread};
 use headcount_net::TlsError;
 use headcount_node::{InternalConnector, Node};
-use headcount_peer::{PeerError, Peers};
+use headcount_peer::{PeerError, PeerThread};
 use listeners::Listeners;
 use listening::Listening;
 use parking_lot::Mutex;
@@ -86,7 +86,7 @@ pub enum ServeError {
 /// Fails if the server cannot listen, start threads or load its data, or has not saved it.
 pub fn serve(
     node: &Arc<Node>,
-    files: Option<Files>,
+    files: Option<DataFiles>,
     change_log: impl Fn(&LogOutput) + Send + Sync + 'static,
 ) -> Result<(), ServeError> {
     tracing::info!("Headcount {}, pid {}", env!("CARGO_PKG_VERSION"), std::process::id());
@@ -102,7 +102,7 @@ pub fn serve(
 /// Runs acceptor, timers and signals until the server has to stop. Returns the other threads.
 async fn control(
     node: &Arc<Node>,
-    files: Option<Files>,
+    files: Option<DataFiles>,
     change_log: impl Fn(&LogOutput) + Send + Sync + 'static,
 ) -> Result<Threads, ServeError> {
     let config = node.config();
@@ -115,7 +115,7 @@ async fn control(
     let pidfile = config.process.pidfile.clone().map(PidFile::write);
     let consensus = ConsensusThread::start(&config, node.consensus.as_ref(), &peer_address(node))?;
     let (connector, internal) = InternalConnector::new();
-    let peers = Peers::start(node, connector.clone())?;
+    let peers = PeerThread::start(node, connector.clone())?;
     let disk_thread = Arc::new(Mutex::new(DiskThread::start(node, files)?));
     let (script_thread, scripts) = ScriptThread::start(node)?;
     let workers = Workers::start(node, &scripts)?;

@@ -3,7 +3,7 @@
 use super::listening::Listening;
 use super::open_files;
 use headcount_config::{Config, LogOutput};
-use headcount_disk::{DiskThread, Files};
+use headcount_disk::{DataFiles, DiskThread};
 use headcount_node::{CannotListen, Node, Reconfigure};
 use headcount_peer::make_standalone_cluster;
 use parking_lot::Mutex;
@@ -57,7 +57,7 @@ impl<F: Fn(&LogOutput) + Send + Sync> Reconfigure for Server<F> {
     fn start_persistence(&self, config: &Config) -> Result<(), String> {
         let Some(node) = self.node.upgrade() else { return Ok(()) };
         let mut disk_thread = self.disk_thread.lock();
-        let files = Files::open(config).map_err(|error| error.to_string())?;
+        let files = DataFiles::open(config).map_err(|error| error.to_string())?;
         if let Some(files) = files.filter(|_| disk_thread.is_none()) {
             let alone = || Arc::new(make_standalone_cluster(config, node.keyspace.me()));
             let cluster = node.cluster.clone().unwrap_or_else(alone);

@@ -13,7 +13,7 @@ use super::{PidFile, ServeError};
 use crate::consensus::ConsensusThread;
 use headcount_http::HttpThread;
 use headcount_node::Node;
-use headcount_peer::Peers;
+use headcount_peer::PeerThread;
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -32,7 +32,7 @@ pub struct Threads {
     pub script_thread: ScriptThread,
     /// The thread that decides on linearizable keys.
     pub consensus: Option<ConsensusThread>,
-    pub peers: Option<Peers>,
+    pub peers: Option<PeerThread>,
     pub disk_thread: SharedDiskThread,
     /// The pid file, which is removed after everything is written.
     pub pidfile: Option<PidFile>,

@@ -17,8 +17,8 @@ pub use access::{
     StreamView, Value, View, Written, once_tokens, stream_elements,
 };
 pub use changes::{
-    Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, Loaded, Merged, MultiKeyBlocked,
-    NotMerged, Part, Readers, Undrained,
+    Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
+    MergeOutcome, MultiKeyBlocked, NotMerged, Readers, Undrained,
 };
 #[cfg(feature = "model")]
 pub use forms::AtomicCounter;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{Server, eventually, free_port, patience};
 use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
-use headcount_replication::{Frame, FrameReader, Greeting, SealedFrame};
+use headcount_replication::{FrameReader, Greeting, PeerFrame, SealedFrame};
 use rustix::process::Signal;
 
 /// Maximum duration of a handshake.
@@ -73,7 +73,7 @@ impl Stranger {
     }
 
     /// Returns the next frame, or `None` if the server has closed the connection.
-    fn receive(&mut self) -> Option<Frame> {
+    fn receive(&mut self) -> Option<PeerFrame> {
         let mut buffer = [0; 1000];
         loop {
             if let Some(frame) = self.reader.next_frame().expect("good frames") {
@@ -100,7 +100,7 @@ fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
         connection: 1,
         databases: 16,
         met: Vec::new(),
-        run: headcount_replication::Run::default(),
+        boot_id: headcount_replication::BootId::default(),
         kept: 0,
         epochs: Vec::new(),
         is_outdated: false,

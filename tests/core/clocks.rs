@@ -3,8 +3,8 @@
 
 use crate::engines::{self, Node, at};
 use headcount_crdt::Deadline;
-use headcount_replication::message::{KIND_CONTROL, Message};
-use headcount_replication::{Fault, FrameReader, LinkId, Now, SealedFrame};
+use headcount_replication::message::{ControlMessage, KIND_CONTROL};
+use headcount_replication::{FrameReader, InputFault, LinkId, Now, SealedFrame};
 use headcount_store::{KeyRef, Mode};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -48,7 +48,7 @@ impl Clocked {
         [&b"n"[..], b"text"].map(|name| self.node.value(name, ms + self.ahead_ms))
     }
 
-    fn receive(&mut self, link: LinkId, frame: &SealedFrame, ms: u64) -> Result<(), Fault> {
+    fn receive(&mut self, link: LinkId, frame: &SealedFrame, ms: u64) -> Result<(), InputFault> {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
@@ -65,8 +65,8 @@ impl Clocked {
 
 /// Whether a frame announces if its sender serves clients.
 fn is_notice(frame: &SealedFrame) -> bool {
-    let message = Message::read(frame.payload()).filter(|_| frame.kind() == KIND_CONTROL);
-    matches!(message, Some(Message::Gossip(packet)) if packet.starts_with(&[0xff; 5]))
+    let message = ControlMessage::read(frame.payload()).filter(|_| frame.kind() == KIND_CONTROL);
+    matches!(message, Some(ControlMessage::Gossip(packet)) if packet.starts_with(&[0xff; 5]))
 }
 
 /// Nodes that dial each other again after a connection was closed.
@@ -125,7 +125,7 @@ impl Mesh {
             match self.nodes[pair.1].receive(link, &frame, ms) {
                 Ok(()) => taken += 1,
                 Err(fault) => {
-                    assert_eq!(fault, Fault::StampAhead);
+                    assert_eq!(fault, InputFault::StampAhead);
                     self.refused += 1;
                     self.close(link, ms);
                     break;

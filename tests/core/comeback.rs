@@ -6,7 +6,8 @@ use crate::seeds::effort;
 use headcount_base::Replica;
 use headcount_crdt::Deadline;
 use headcount_replication::{
-    Engine, Forgotten, FrameReader, KnownStream, LinkId, Now, Refusal, Settings,
+    FrameReader, KnownBatchLog, LinkId, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
+    ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,8 +21,8 @@ fn at(ms: u64) -> Now {
     Now { wall_ms: 1_000_000 + ms, mono_ms: ms }
 }
 
-fn node(node: u32) -> (Engine, Keyspace) {
-    let settings = Settings {
+fn node(node: u32) -> (ReplicationEngine, Keyspace) {
+    let settings = ReplicationSettings {
         node,
         epoch: 1,
         incarnation: 1,
@@ -43,7 +44,7 @@ fn node(node: u32) -> (Engine, Keyspace) {
     };
     let me = Replica { node, epoch: 1 };
     let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, at(0).wall_ms);
-    (Engine::new(settings, u64::from(node), at(0)), keyspace)
+    (ReplicationEngine::new(settings, u64::from(node), at(0)), keyspace)
 }
 
 fn count(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) {
@@ -59,14 +60,20 @@ fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
     text.map_or(0, |text| String::from_utf8_lossy(&text).parse().expect("a number"))
 }
 
-fn dial(from: &mut Engine, to: &mut Engine, link: LinkId, ms: u64) {
+fn dial(from: &mut ReplicationEngine, to: &mut ReplicationEngine, link: LinkId, ms: u64) {
     let greeting = from.greeting();
     let resume = to.accept(link, greeting, at(ms)).expect("it may come");
     let (address, greeting) = (to.settings().address.clone(), to.greeting());
     from.opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
 }
 
-fn hand_over(from: &mut Engine, to: &mut Engine, keyspace: &Keyspace, link: LinkId, ms: u64) {
+fn hand_over(
+    from: &mut ReplicationEngine,
+    to: &mut ReplicationEngine,
+    keyspace: &Keyspace,
+    link: LinkId,
+    ms: u64,
+) {
     while let Some(frame) = from.next_frame(link) {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
@@ -76,13 +83,13 @@ fn hand_over(from: &mut Engine, to: &mut Engine, keyspace: &Keyspace, link: Link
     }
 }
 
-/// Has a peer refuse the node as forgotten, and say that the members have its stream up to batch
+/// Has a peer refuse the node as removed, and say that the members have its batch log up to batch
 /// `upto`.
-fn come_back(engine: &mut Engine, keyspace: &Keyspace, upto: u64, ms: u64) {
+fn come_back(engine: &mut ReplicationEngine, keyspace: &Keyspace, upto: u64, ms: u64) {
     let incarnation = engine.settings().incarnation;
-    let streams = vec![KnownStream { epoch: engine.settings().epoch, held: upto, upto }];
-    let told = Forgotten { incarnation, settled: true, streams, ..Forgotten::default() };
-    engine.refused(keyspace, "n2:1", Some(Refusal::Forgotten(Box::new(told))), at(ms));
+    let batch_logs = vec![KnownBatchLog { epoch: engine.settings().epoch, held: upto, upto }];
+    let told = RemovalNotice { incarnation, settled: true, batch_logs, ..RemovalNotice::default() };
+    engine.refused(keyspace, "n2:1", Some(PeerRefusal::Removed(Box::new(told))), at(ms));
     // The refusal names no member, so the next housekeeping merges the undelivered writes.
     engine.tick(keyspace, at(ms + 1_000));
 }
@@ -186,7 +193,7 @@ fn what_is_counted_when_reset_is_answered_stays() {
     assert_eq!([&b"early"[..], b"a"].map(|name| value(&keyspace, 0, name, 500)), [0, 1]);
 }
 
-/// After a reset only the bit is a new write, not the text below it, which the other nodes have.
+/// After a reset only the bit is a new write, not the string below it, which the other nodes have.
 #[test]
 fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() {
     let ((mut engine, keyspace), (_, theirs)) = (node(1), node(2));
@@ -226,8 +233,8 @@ fn what_is_born_during_a_drain_is_told_once() {
             }
             assert!(b.forget(1));
             let refused = b.accept(2, a.greeting(), at(110));
-            let Err(Refusal::Forgotten(told)) = refused else { panic!("it was forgotten") };
-            upto = told.streams[0].upto;
+            let Err(PeerRefusal::Removed(told)) = refused else { panic!("it was forgotten") };
+            upto = told.batch_logs[0].upto;
             wait_for_one(counted);
         });
         a.tick(&keyspace, at(120));

@@ -5,28 +5,30 @@ use crate::seeds::effort;
 use headcount_base::Replica;
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::Deadline;
-use headcount_replication::replay::{RecordStates, Replay, ReplayStep, merge};
-use headcount_replication::{Engine, NotAdmitted, Now, Record, ReplicaState, Settings};
+use headcount_replication::replay::{JournalReplay, RecordStates, ReplayStep, merge};
+use headcount_replication::{
+    JournalRecord, NotAdmitted, Now, ReplicaState, ReplicationEngine, ReplicationSettings,
+};
 use headcount_store::{
-    AccessError, ChangeHistory, Digest, End, KeyRef, Keyspace, MemberDeadline, Missing, Mode,
-    NotMerged, Part, Scope,
+    AccessError, ChangeHistory, Digest, End, KeyRef, Keyspace, LoadPartition, MemberDeadline,
+    Missing, Mode, NotMerged, Scope,
 };
 
 const START_MS: u64 = 1_000_000;
 
 struct Node {
-    engine: Engine,
+    engine: ReplicationEngine,
     keyspace: Keyspace,
-    log: Vec<Record>,
+    log: Vec<JournalRecord>,
 }
 
 fn at(ms: u64) -> Now {
     Now { wall_ms: START_MS + ms, mono_ms: ms }
 }
 
-fn settings(epoch: u32) -> Settings {
+fn settings(epoch: u32) -> ReplicationSettings {
     let alone = crate::engines::settings(1, epoch);
-    Settings {
+    ReplicationSettings {
         incarnation: 1,
         address: String::new(),
         tick_ms: 1_000,
@@ -38,7 +40,7 @@ fn settings(epoch: u32) -> Settings {
 }
 
 /// Starts a node that may have peers, with the data that the records hold.
-fn start(log: &[Record], epoch: u32, ms: u64) -> (Node, Option<ReplicaState>) {
+fn start(log: &[JournalRecord], epoch: u32, ms: u64) -> (Node, Option<ReplicaState>) {
     start_in(empty(epoch, ms, ChangeHistory::Replicated), log, epoch, ms)
 }
 
@@ -49,14 +51,14 @@ fn empty(epoch: u32, ms: u64, history: ChangeHistory) -> Keyspace {
 
 fn start_in(
     keyspace: Keyspace,
-    log: &[Record],
+    log: &[JournalRecord],
     epoch: u32,
     ms: u64,
 ) -> (Node, Option<ReplicaState>) {
-    let mut engine = Engine::new(settings(epoch), u64::from(epoch), at(ms));
+    let mut engine = ReplicationEngine::new(settings(epoch), u64::from(epoch), at(ms));
     engine.keep_journal();
-    let mut replay = Replay::default();
-    for Record { kind, payload } in log {
+    let mut replay = JournalReplay::default();
+    for JournalRecord { kind, payload } in log {
         replay.apply(&keyspace, *kind, payload, at(ms).wall_ms).expect("a record");
     }
     let memory = replay.into_replica_state();
@@ -72,24 +74,24 @@ fn start_in(
 fn check_read_in_parts(
     expected: &Keyspace,
     memory: Option<&ReplicaState>,
-    log: &[Record],
+    log: &[JournalRecord],
     epoch: u32,
     ms: u64,
 ) {
     let now_ms = at(ms).wall_ms;
     let keyspace = empty(epoch, ms, expected.history());
-    let (mut replay, mut run) = (Replay::default(), Vec::new());
-    let merge_run = |replay: &mut Replay, run: &mut Vec<RecordStates<'_>>| {
-        for part in [2, 0, 1].map(|nth| Part { nth, of: 3 }) {
+    let (mut replay, mut run) = (JournalReplay::default(), Vec::new());
+    let merge_run = |replay: &mut JournalReplay, run: &mut Vec<RecordStates<'_>>| {
+        for part in [2, 0, 1].map(|nth| LoadPartition { nth, of: 3 }) {
             for told in &*run {
                 if merge(&keyspace, told.states(), part, now_ms).expect("states") {
-                    replay.misfit(told.record);
+                    replay.note_causal_gap(told.record);
                 }
             }
         }
         run.clear();
     };
-    for Record { kind, payload } in log {
+    for JournalRecord { kind, payload } in log {
         match replay.take(&keyspace, *kind, payload).expect("a record") {
             ReplayStep::Done => {}
             ReplayStep::Merge(told) => run.push(told),
@@ -117,9 +119,9 @@ impl Node {
     /// Ticks the engine and appends every group of records that is ready to the log.
     fn tick(&mut self, ms: u64) {
         self.engine.tick(&self.keyspace, at(ms));
-        while let Some(group) = self.engine.take_group(&self.keyspace, at(ms)) {
+        while let Some(group) = self.engine.take_record_group(&self.keyspace, at(ms)) {
             self.log.extend(group.records);
-            self.engine.kept(group.number);
+            self.engine.note_durable(group.number);
         }
     }
 
@@ -159,7 +161,7 @@ impl Node {
                 set.remove(&member);
             }),
         };
-        // The key may hold a text.
+        // The key may hold a string.
         assert!(matches!(edited, Ok(_) | Err(AccessError::WrongType)));
     }
 
@@ -187,7 +189,7 @@ impl Node {
         edited.expect("the type of the key");
     }
 
-    /// Writes a bit, as `dice` falls. The text is logged whole until it is longer than 2 kB.
+    /// Writes a bit, as `dice` falls. The string is logged whole until it is longer than 2 kB.
     fn put_bit(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(3, b"bits");
         let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
@@ -198,7 +200,7 @@ impl Node {
         }
     }
 
-    /// Writes a part of a long text of database 1, or its deadline, as `dice` falls.
+    /// Writes a part of a long string of database 1, or its deadline, as `dice` falls.
     fn change_text(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(1, NAMES[dice as usize % 4]);
         let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
@@ -248,7 +250,7 @@ fn shown(node: &Node, ms: u64) -> (Vec<Option<String>>, u64, Digest) {
 }
 
 #[test]
-fn a_life_that_was_dropped_does_not_end_the_one_that_was_begun_anew() {
+fn a_life_that_was_dropped_does_not_end_the_one_that_was_created_again() {
     let (mut node, _) = start(&[], 1, 0);
     assert_eq!([node.incr(b"a", 1), node.incr(b"a", 1)], [1, 2]);
     node.expire(b"a", 1, 500);
@@ -274,11 +276,11 @@ fn a_drain_is_durable_when_its_group_is() {
     assert_eq!(ticket, progress.ticket());
     node.engine.flush(&node.keyspace, at(2));
     assert_eq!(progress.seen(&node.keyspace), ticket);
-    let group = node.engine.take_group(&node.keyspace, at(2)).expect("a group");
+    let group = node.engine.take_record_group(&node.keyspace, at(2)).expect("a group");
     node.incr(b"a", 3);
     node.engine.flush(&node.keyspace, at(4));
     assert!(progress.durable() < ticket, "it was handed out only");
-    node.engine.kept(group.number);
+    node.engine.note_durable(group.number);
     assert_eq!(progress.durable(), ticket);
     assert!(progress.seen(&node.keyspace) > ticket, "the second one waits");
 }
@@ -309,11 +311,12 @@ fn what_was_removed_does_not_come_back() {
     (0..2 * u64::from(effort())).for_each(|seed| what_was_written_down_is_there(true, seed));
 }
 
-/// A crash may cut the log after any record. The next run then continues it.
+/// A crash may cut the log after any record. The next boot then continues it.
 #[test]
 fn a_renamed_key_has_one_of_its_names_wherever_the_log_ends() {
-    let begin =
-        |log: &[Record], epoch| start_in(empty(epoch, 0, ChangeHistory::Logged), log, epoch, 0).0;
+    let begin = |log: &[JournalRecord], epoch| {
+        start_in(empty(epoch, 0, ChangeHistory::Logged), log, epoch, 0).0
+    };
     let mut node = begin(&[], 1);
     node.tick(0);
     node.set(b"a", b"text", 1);
@@ -336,8 +339,9 @@ fn a_renamed_key_has_one_of_its_names_wherever_the_log_ends() {
 /// The log still has the tombstone of the name, which is later than everything in the renamed key.
 #[test]
 fn a_key_can_be_renamed_to_a_name_whose_tombstone_was_collected() {
-    let begin =
-        |log: &[Record], epoch| start_in(empty(epoch, 0, ChangeHistory::Logged), log, epoch, 0).0;
+    let begin = |log: &[JournalRecord], epoch| {
+        start_in(empty(epoch, 0, ChangeHistory::Logged), log, epoch, 0).0
+    };
     let mut node = begin(&[], 1);
     node.incr(b"a", 1);
     node.incr(b"b", 2);
@@ -353,7 +357,7 @@ fn a_key_can_be_renamed_to_a_name_whose_tombstone_was_collected() {
 }
 
 fn what_was_written_down_is_there(is_alone: bool, mut seed: u64) {
-    let begin = |log: &[Record], epoch, ms| {
+    let begin = |log: &[JournalRecord], epoch, ms| {
         let history = if is_alone { ChangeHistory::Logged } else { ChangeHistory::Replicated };
         start_in(empty(epoch, ms, history), log, epoch, ms).0
     };
@@ -427,7 +431,7 @@ fn the_memory_for_the_next_batch_counts_as_a_buffer_of_the_log() {
     let progress = node.engine.progress();
     node.set(b"a", &vec![b'a'; LEN as usize], 1);
     node.engine.flush(&node.keyspace, at(1));
-    assert!(node.engine.take_group(&node.keyspace, at(1)).is_some());
+    assert!(node.engine.take_record_group(&node.keyspace, at(1)).is_some());
     assert!(progress.buffer_bytes() >= LEN, "the batch was encoded in as much memory");
     node.engine.flush(&node.keyspace, at(2));
     assert_eq!(progress.buffer_bytes(), 0, "no batch was needed");

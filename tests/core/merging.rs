@@ -4,7 +4,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, run, settings};
-use headcount_replication::{NotAdmitted, Payload, Settings};
+use headcount_replication::{NotAdmitted, Payload, ReplicationSettings};
 use headcount_store::{Deadline, KeyRef, Mode, NotMerged};
 
 const STALE: Result<(), NotMerged<NotAdmitted>> = Err(NotMerged::NotAdmitted(NotAdmitted::Stale));
@@ -15,7 +15,7 @@ const UNKNOWN: Result<(), NotMerged<NotAdmitted>> =
 fn dump(node: &mut Node, name: &[u8], ms: u64) -> Payload {
     let (engine, keyspace) = (&mut node.engine, &node.keyspace);
     let payload = engine.dump(keyspace, at(ms), || keyspace.state(0, name)).expect("a state");
-    assert_eq!(Payload::open(&payload.seal()), Ok(payload.clone()));
+    assert_eq!(Payload::decode(&payload.encode()), Ok(payload.clone()));
     payload
 }
 
@@ -141,7 +141,7 @@ fn a_newcomer_asks_for_what_was_collected_before_it_came() {
     mesh.run(2_500..10_000);
     assert_eq!(mesh.nodes[1].tombstones(10_000), 0, "it is collected");
     let seeds = vec!["node-1:7000".to_owned()];
-    let mut newcomer = Node::with(Settings { seeds, ..settings(3, 3) }, 10_000);
+    let mut newcomer = Node::with(ReplicationSettings { seeds, ..settings(3, 3) }, 10_000);
     newcomer.tick(10_000);
     assert_eq!(merge(&newcomer, b"k", &payload, 10_000), UNKNOWN, "it has met nobody yet");
     mesh.join(newcomer, 10_000);
@@ -154,11 +154,11 @@ fn a_newcomer_asks_for_what_was_collected_before_it_came() {
 /// An incarnation that reaches its deadline ends without any message. Merging its saved state must
 /// not end the incarnation that was started since.
 #[test]
-fn a_life_that_has_ended_does_not_end_what_was_begun_anew() {
+fn a_life_that_has_ended_does_not_end_what_was_created_again() {
     let grace_ms = 1_000;
     let mut mesh = Mesh::default();
     for node in [1, 2] {
-        mesh.join(Node::with(Settings { grace_ms, ..settings(node, node) }, 0), 0);
+        mesh.join(Node::with(ReplicationSettings { grace_ms, ..settings(node, node) }, 0), 0);
     }
     mesh.run(0..2_000);
     mesh.nodes[0].count(b"k", 2_000);
@@ -280,7 +280,7 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
     keys.set_text(key, b"7", Deadline::Clear);
     let merged = keys.merge(key, payload.state, &[], |_| Ok::<(), ()>(()));
-    assert_eq!(merged, Err(NotMerged::Forgetful));
+    assert_eq!(merged, Err(NotMerged::NoTombstones));
 }
 
 /// Disconnects B, which counts on and makes a backup of the key.
@@ -302,7 +302,7 @@ fn cut_off_with_a_backup() -> (Node, Node, Payload) {
 
 fn come_back(a: &mut Node, b: &mut Node, ms: u64) {
     assert!(a.engine.forget(2));
-    // It takes A some time to be certain what the members have of B's stream.
+    // It takes A some time to be certain what the members have of B's batch log.
     (ms..ms + 3_000).step_by(50).for_each(|ms| a.tick(ms));
     let ms = ms + 3_000;
     assert!(dial(b, a, 3, ms).is_err(), "it is refused, and comes back");

@@ -5,7 +5,7 @@ mod properties;
 
 use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
-use headcount_replication::{Origin, Payload, PayloadError};
+use headcount_replication::{Payload, PayloadError, PayloadOrigin};
 use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, Missing, Mode};
 use properties::{forged, is_usable_or_refused};
 use proptest::prelude::*;
@@ -39,10 +39,10 @@ fn bodies() -> Vec<Vec<u8>> {
         nodes[0].merge_delta(0, name.as_bytes(), &theirs, 1_699_999_999_500);
         let state = nodes[0].state(0, name.as_bytes()).expect("a state");
         let (holds, may) = ([(a, 5), (b, 9)].into(), [(b, 10)].into());
-        let origin = Origin { holds, may, met: vec![(1, 3), (2, 4)] };
+        let origin = PayloadOrigin { holds, may, met: vec![(1, 3), (2, 4)] };
         let payload = Payload { read_ms: 1_699_999_999_600, origin, state };
-        let bytes = payload.seal();
-        assert_eq!(Payload::open(&bytes), Ok(payload));
+        let bytes = payload.encode();
+        assert_eq!(Payload::decode(&bytes), Ok(payload));
         is_usable_or_refused(&bytes);
         bodies.push(bytes[5..bytes.len() - 4].to_vec());
     }
@@ -56,7 +56,7 @@ fn a_forgotten_sum_of_no_additions_is_refused() {
         67, 0, 0, 0, 8, 48, 0, 0, 0, 77, 0, 0, 0, 254, 255, 255, 255, 11, 0, 0, 8, 0, 0, 0, 0, 4,
         0, 0, 255, 255,
     ];
-    assert!(matches!(Payload::open(&forged(&body)), Err(PayloadError::Malformed(_))));
+    assert!(matches!(Payload::decode(&forged(&body)), Err(PayloadError::Malformed(_))));
 }
 
 proptest! {

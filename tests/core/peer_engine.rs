@@ -3,17 +3,18 @@
 
 use headcount_base::Replica;
 use headcount_crdt::Deadline;
-use headcount_replication::batch::{self, Of};
+use headcount_replication::batch::{self, AnswerKind};
 use headcount_replication::message::{
-    Ask, KIND_BATCH, KIND_CONTROL, KIND_STATES, Message, Question,
+    ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, SyncQuestion, SyncRequest,
 };
 use headcount_replication::{
-    Engine, Frame, FrameReader, Greeting, LinkId, Now, Refusal, Resume, SealedFrame, Settings,
+    FrameReader, Greeting, LinkId, Now, PeerFrame, PeerRefusal, ReplicationEngine,
+    ReplicationSettings, Resume, SealedFrame,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, MemberDeadline, Missing, Mode};
 
 struct Node {
-    engine: Engine,
+    engine: ReplicationEngine,
     keyspace: Keyspace,
 }
 
@@ -22,7 +23,7 @@ fn at(ms: u64) -> Now {
 }
 
 fn node(id: u32) -> Node {
-    let settings = Settings {
+    let settings = ReplicationSettings {
         node: id,
         epoch: 1,
         incarnation: 1,
@@ -44,7 +45,7 @@ fn node(id: u32) -> Node {
     };
     let me = Replica { node: id, epoch: 1 };
     Node {
-        engine: Engine::new(settings, u64::from(id), at(0)),
+        engine: ReplicationEngine::new(settings, u64::from(id), at(0)),
         keyspace: Keyspace::new(16, me, ChangeHistory::Replicated, 1_000_000),
     }
 }
@@ -102,20 +103,20 @@ fn dial(link: LinkId, dialler: &mut Node, acceptor: &mut Node, ms: u64) {
 
 /// Delivers all frames that `from` has to send.
 fn pump(link: LinkId, from: &mut Node, to: &mut Node, ms: u64) {
-    while let Some(sealed) = from.engine.next_frame(link) {
-        hand(link, &sealed, to, ms);
+    while let Some(frame) = from.engine.next_frame(link) {
+        hand(link, &frame, to, ms);
     }
 }
 
-fn hand(link: LinkId, sealed: &SealedFrame, to: &mut Node, ms: u64) {
-    let frame = open(sealed);
+fn hand(link: LinkId, frame: &SealedFrame, to: &mut Node, ms: u64) {
+    let frame = open(frame);
     let received = to.engine.receive(&to.keyspace, link, frame.kind, &frame.payload, at(ms));
     received.expect("it is taken");
 }
 
-fn open(sealed: &SealedFrame) -> Frame {
+fn open(frame: &SealedFrame) -> PeerFrame {
     let mut reader = FrameReader::new(1 << 30);
-    reader.push(&sealed.encode(0));
+    reader.push(&frame.encode(0));
     reader.next_frame().expect("a good frame").expect("a whole one")
 }
 
@@ -232,7 +233,7 @@ fn a_question_that_is_not_answered_holds_up_others_only_for_a_moment() {
 /// Requests keys by name. Returns how many of them the answer covers, and how many states it has.
 fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
     while b.engine.next_frame(2).is_some() {}
-    let ask = Message::Ask(Ask { round: 0, what: Question::Named { keys } });
+    let ask = ControlMessage::Ask(SyncRequest { round: 0, what: SyncQuestion::Named { keys } });
     let bytes = postcard::to_stdvec(&ask).expect("bytes");
     b.engine.receive(&b.keyspace, 1, KIND_CONTROL, &bytes, at(5)).expect("a question");
     // The answer follows the batches that were drained before it was given.
@@ -241,7 +242,7 @@ fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
     let frame = open(&frame);
     let mut states = Vec::new();
     let head = batch::read_answer(&frame.payload, &mut states).expect("states");
-    let Of::Named { answered } = head.of else { panic!("{head:?}") };
+    let AnswerKind::Named { answered } = head.of else { panic!("{head:?}") };
     (answered, states.len())
 }
 
@@ -252,8 +253,9 @@ fn states_go_out_behind_all_that_was_drained_before_they_were_read() {
     let (_a, mut b) = pair();
     while b.engine.next_frame(2).is_some() {}
     b.set(b"key", b"1");
-    let ask = Ask { round: 0, what: Question::Named { keys: vec![(0, b"key".to_vec())] } };
-    let bytes = postcard::to_stdvec(&Message::Ask(ask)).expect("bytes");
+    let ask =
+        SyncRequest { round: 0, what: SyncQuestion::Named { keys: vec![(0, b"key".to_vec())] } };
+    let bytes = postcard::to_stdvec(&ControlMessage::Ask(ask)).expect("bytes");
     b.engine.receive(&b.keyspace, 1, KIND_CONTROL, &bytes, at(5)).expect("a question");
     let kinds: Vec<u8> = std::iter::from_fn(|| b.engine.next_frame(2)).map(|f| f.kind()).collect();
     assert_eq!(kinds, [KIND_BATCH, KIND_STATES]);
@@ -303,8 +305,8 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
     let mut frames = std::iter::from_fn(|| a.engine.next_frame(1)).collect::<Vec<_>>();
     let first = frames.iter().position(|frame| frame.kind() == KIND_BATCH).expect("a batch");
     frames.remove(first);
-    for sealed in frames {
-        hand(1, &sealed, &mut b, 12);
+    for frame in frames {
+        hand(1, &frame, &mut b, 12);
     }
     let members = |b: &Node, name: &[u8]| {
         let key = KeyRef::new(0, name);
@@ -324,7 +326,7 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
 fn nodes_with_different_numbers_of_databases_stay_apart() {
     let (mut a, mut b) = (node(1), node(2));
     let greeting = Greeting { databases: 17, ..a.engine.greeting() };
-    let refusal = Refusal::Databases { dialler: 17, acceptor: 16 };
+    let refusal = PeerRefusal::Databases { dialler: 17, acceptor: 16 };
     assert_eq!(b.engine.accept(1, greeting, at(0)), Err(refusal));
 }
 

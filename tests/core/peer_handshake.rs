@@ -2,11 +2,11 @@
 //! nothing.
 
 use headcount_replication::handshake::{
-    Acceptor, Challenged, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, Nonce,
-    Proven, Rejected,
+    Challenged, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, HandshakeServer,
+    Nonce, Proven, Rejected,
 };
 use headcount_replication::{
-    Forgotten, Frame, FrameReader, Greeting, Refusal, Resume, SealedFrame,
+    FrameReader, Greeting, PeerFrame, PeerRefusal, RemovalNotice, Resume, SealedFrame,
 };
 use proptest::{collection::vec, prelude::*, sample::Index};
 
@@ -28,7 +28,7 @@ fn greeting(node: u32) -> Greeting {
         connection: 3,
         databases: 16,
         met: Vec::new(),
-        run: headcount_replication::Run::default(),
+        boot_id: headcount_replication::BootId::default(),
         kept: 0,
         epochs: Vec::new(),
         is_outdated: false,
@@ -36,7 +36,7 @@ fn greeting(node: u32) -> Greeting {
 }
 
 /// Returns the frame as it arrives.
-fn sent(frame: &SealedFrame) -> Frame {
+fn sent(frame: &SealedFrame) -> PeerFrame {
     let mut reader = FrameReader::new(HANDSHAKE_LIMIT_BYTES);
     reader.push(&frame.encode(0));
     reader.next_frame().expect("a good frame").expect("a whole one")
@@ -46,12 +46,12 @@ fn dialler(secret: &str) -> HandshakeClient {
     HandshakeClient::new(secret.as_bytes(), DIALLER, greeting(1))
 }
 
-fn acceptor(secret: &str) -> Acceptor {
-    Acceptor::new(secret.as_bytes(), ACCEPTOR)
+fn acceptor(secret: &str) -> HandshakeServer {
+    HandshakeServer::new(secret.as_bytes(), ACCEPTOR)
 }
 
 /// Runs the handshake up to the point at which the acceptor has the dialler's proof.
-fn proof(dialler_secret: &str, acceptor_secret: &str) -> (Challenged, Greeted, Frame) {
+fn proof(dialler_secret: &str, acceptor_secret: &str) -> (Challenged, Greeted, PeerFrame) {
     let dialler = dialler(dialler_secret);
     let hello = sent(&dialler.hello());
     let (greeted, challenge) = acceptor(acceptor_secret).greeted(&hello).expect("a good hello");
@@ -64,18 +64,18 @@ fn proven() -> (Challenged, Proven) {
     (challenged, greeted.proven(&proof).expect("a good proof"))
 }
 
-fn welcome(proven: &Proven) -> Frame {
+fn welcome(proven: &Proven) -> PeerFrame {
     sent(&proven.welcome(greeting(2), Resume { delivered: 77 }))
 }
 
 /// Returns a received frame with an altered payload.
-fn altered(frame: &Frame, alter: impl FnOnce(&mut Vec<u8>)) -> Frame {
+fn altered(frame: &PeerFrame, alter: impl FnOnce(&mut Vec<u8>)) -> PeerFrame {
     let mut payload = frame.payload.to_vec();
     alter(&mut payload);
-    Frame { kind: frame.kind, payload: payload.into() }
+    PeerFrame { kind: frame.kind, payload: payload.into() }
 }
 
-fn error_of<T>(result: Result<T, Rejected>) -> (HandshakeError, Option<Frame>) {
+fn error_of<T>(result: Result<T, Rejected>) -> (HandshakeError, Option<PeerFrame>) {
     let Rejected { error, reply } = result.err().expect("must be rejected");
     (error, reply.map(|reply| sent(&reply)))
 }
@@ -94,12 +94,12 @@ fn peers_with_one_secret_learn_who_the_other_is() {
 #[test]
 fn a_refusal_arrives_with_its_reason() {
     let refusals = [
-        Refusal::Myself,
-        Refusal::SameId,
-        Refusal::Forgotten(Box::new(Forgotten {
+        PeerRefusal::Myself,
+        PeerRefusal::SameId,
+        PeerRefusal::Removed(Box::new(RemovalNotice {
             settled: true,
             latest: 9,
-            ..Forgotten::default()
+            ..RemovalNotice::default()
         })),
     ];
     for refusal in refusals {
@@ -130,8 +130,8 @@ fn an_acceptor_without_the_secret_is_not_believed() {
     assert_eq!(error, HandshakeError::Secret);
     // Its refusal is not believed either, unless the reason is one that needs no proof.
     let (challenged, _, _) = self::proof("secret", "none");
-    let forgotten = Refusal::Forgotten(Box::default());
-    let error = challenged.answered(&sent(&proven.refusal(&forgotten))).expect_err("refused");
+    let removed = PeerRefusal::Removed(Box::default());
+    let error = challenged.answered(&sent(&proven.refusal(&removed))).expect_err("refused");
     assert_eq!(error, HandshakeError::Secret);
 }
 
@@ -159,7 +159,7 @@ fn a_refusal_does_not_depend_on_the_secret_that_was_not_proven() {
 fn a_recorded_proof_is_of_no_use_on_another_connection() {
     let (_, _, recorded) = proof("secret", "secret");
     let hello = sent(&dialler("secret").hello());
-    let later = Acceptor::new(b"secret", [3; 32]);
+    let later = HandshakeServer::new(b"secret", [3; 32]);
     let (greeted, _) = later.greeted(&hello).expect("a good hello");
     assert_eq!(error_of(greeted.proven(&recorded)).0, HandshakeError::Secret);
 }
@@ -180,20 +180,20 @@ fn a_proof_cannot_be_reflected() {
     // messages. The nonces are the same in both directions.
     let (_, _, proof) = proof("secret", "secret");
     for kind in [WELCOME, proof.kind] {
-        let reflected = Frame { kind, payload: proof.payload.clone() };
+        let reflected = PeerFrame { kind, payload: proof.payload.clone() };
         let (again, _, _) = self::proof("secret", "secret");
         assert!(again.answered(&reflected).is_err(), "{kind:#x}");
     }
     let (_, proven) = proven();
     let welcome = welcome(&proven);
-    let reflected = Frame { kind: proof.kind, payload: welcome.payload.clone() };
+    let reflected = PeerFrame { kind: proof.kind, payload: welcome.payload.clone() };
     let (_, greeted, _) = self::proof("secret", "secret");
     assert_eq!(error_of(greeted.proven(&reflected)).0, HandshakeError::Secret);
 }
 
 #[test]
 fn a_peer_of_another_version_is_told_so() {
-    let newer = |kind| Frame { kind, payload: vec![3, b'?'].into() };
+    let newer = |kind| PeerFrame { kind, payload: vec![3, b'?'].into() };
     let (error, reply) = error_of(acceptor("secret").greeted(&newer(HELLO)));
     assert_eq!(error, HandshakeError::Version { version: 3 });
     assert_eq!(reply.map(|reply| (reply.kind, reply.payload[0])), Some((CHALLENGE, 2)));
@@ -248,7 +248,7 @@ proptest! {
 
     #[test]
     fn any_message_is_read_or_refused(kind in 0xF0u8..0xF6, payload in vec(any::<u8>(), 0..80)) {
-        let frame = Frame { kind, payload: payload.into() };
+        let frame = PeerFrame { kind, payload: payload.into() };
         prop_assert!(acceptor("secret").greeted(&frame).is_err() || kind == HELLO);
         prop_assert!(dialler("secret").challenged(&frame).is_err() || kind == CHALLENGE);
         let (challenged, greeted, _) = proof("secret", "secret");

@@ -2,8 +2,8 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, hand_over_one, run, settings};
-use headcount_replication::message::{Ask, Message, Question};
-use headcount_replication::{Refusal, Settings};
+use headcount_replication::message::{ControlMessage, SyncQuestion, SyncRequest};
+use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{KeyRef, Mode};
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ fn is_ready(node: &Node) -> bool {
 /// Returns node 2, which starts without data and is configured with these addresses.
 fn newcomer(seeds: &[&str], ms: u64) -> Node {
     let seeds = seeds.iter().map(|seed| (*seed).to_owned()).collect();
-    Node::with(Settings { seeds, node_timeout_ms: TIMEOUT_MS, ..settings(2, 2) }, ms)
+    Node::with(ReplicationSettings { seeds, node_timeout_ms: TIMEOUT_MS, ..settings(2, 2) }, ms)
 }
 
 fn name(number: usize) -> Vec<u8> {
@@ -54,7 +54,7 @@ fn who_was_told_only_of_itself_answers_when_it_knows() {
     let mut b = newcomer(&["node-2:7000"], 0);
     b.tick(5);
     assert!(!is_ready(&b));
-    b.engine.refused(&b.keyspace, "node-2:7000", Some(Refusal::Myself), at(10));
+    b.engine.refused(&b.keyspace, "node-2:7000", Some(PeerRefusal::Myself), at(10));
     b.tick(10);
     assert!(is_ready(&b));
 }
@@ -122,7 +122,8 @@ fn a_newcomer_compares_itself_with_a_node_that_answers() {
     let mut mesh = Mesh::default();
     for node in [1, 2] {
         let seeds = vec!["node-3:7000".to_owned()];
-        let settings = Settings { seeds, node_timeout_ms: TIMEOUT_MS, ..settings(node, node) };
+        let settings =
+            ReplicationSettings { seeds, node_timeout_ms: TIMEOUT_MS, ..settings(node, node) };
         mesh.join(Node::with(settings, MET_MS), MET_MS);
     }
     let mut elder = Node::new(3, 3, 1);
@@ -153,8 +154,12 @@ fn a_large_state_is_fetched_in_small_portions() {
         b.tick(ms);
         hand_over(&mut a, &mut b, 1, ms);
         while let Some(frame) = b.engine.next_frame(2) {
-            let message = Message::read(frame.payload());
-            if let Some(Message::Ask(Ask { what: Question::States { positions }, .. })) = message {
+            let message = ControlMessage::read(frame.payload());
+            if let Some(ControlMessage::Ask(SyncRequest {
+                what: SyncQuestion::States { positions },
+                ..
+            })) = message
+            {
                 portions.push(positions.len());
             }
             deliver(&frame, &mut a, 2, ms);
@@ -217,7 +222,7 @@ fn a_peer_that_is_asked_in_vain_is_not_waited_for() {
         hand_over(&mut a, &mut b, 1, *ms);
         // Every request of B is lost, and its other messages arrive.
         while let Some(frame) = b.engine.next_frame(2) {
-            if !matches!(Message::read(frame.payload()), Some(Message::Ask(_))) {
+            if !matches!(ControlMessage::read(frame.payload()), Some(ControlMessage::Ask(_))) {
                 deliver(&frame, &mut a, 2, *ms);
             }
         }
@@ -230,8 +235,8 @@ fn a_peer_that_is_asked_in_vain_is_not_waited_for() {
 #[test]
 fn nodes_that_start_together_do_not_wait_for_each_other() {
     let seeds = || vec!["node-1:7000".to_owned(), "node-2:7000".to_owned()];
-    let mut a = Node::with(Settings { seeds: seeds(), ..settings(1, 1) }, 0);
-    let mut b = Node::with(Settings { seeds: seeds(), ..settings(2, 2) }, 0);
+    let mut a = Node::with(ReplicationSettings { seeds: seeds(), ..settings(1, 1) }, 0);
+    let mut b = Node::with(ReplicationSettings { seeds: seeds(), ..settings(2, 2) }, 0);
     meet(&mut a, &mut b, 0);
     run(&mut a, &mut b, [1, 2], 50..1_000);
     assert!(is_ready(&a) && is_ready(&b));
@@ -239,7 +244,7 @@ fn nodes_that_start_together_do_not_wait_for_each_other() {
 
 /// A rejoining node has no data until it has fetched that of the others.
 #[test]
-fn who_was_forgotten_and_comes_back_answers_when_it_has_everything() {
+fn who_was_removed_and_comes_back_answers_when_it_has_everything() {
     let (mut a, mut b) = (elder(1), newcomer(&[], MET_MS));
     meet(&mut a, &mut b, MET_MS);
     run(&mut a, &mut b, [1, 2], MET_MS..2_000);
@@ -248,7 +253,7 @@ fn who_was_forgotten_and_comes_back_answers_when_it_has_everything() {
     assert!(a.engine.forget(2));
     b.count(b"new", 2_001);
     assert!(is_ready(&b));
-    assert!(matches!(dial(&mut b, &mut a, 3, 2_100), Err(Refusal::Forgotten { .. })));
+    assert!(matches!(dial(&mut b, &mut a, 3, 2_100), Err(PeerRefusal::Removed { .. })));
     assert!(!is_ready(&b));
     for ms in (2_100..3_100).step_by(100) {
         b.tick(ms);

@@ -12,8 +12,8 @@ use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_log::{
     Identity, RecordKind, Recovered, Settings as LogSettings, Storage, Writer, find, replay,
 };
-use headcount_replication::batch::{Deltas, Of, StatesHead};
-use headcount_replication::{Engine, Now, Replay, Settings};
+use headcount_replication::batch::{AnswerKind, Deltas, StatesHead};
+use headcount_replication::{JournalReplay, Now, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode};
 use properties::{
     NOW_MS, Record, are_taken_or_refused, empty, is_a_state, states_are_taken_or_refused,
@@ -27,9 +27,9 @@ use std::sync::LazyLock;
 const BATCH: u8 = 1;
 const STATES: u8 = 2;
 const MEMORY: u8 = 3;
-const SEALED: u8 = 4;
+const STABLE: u8 = 4;
 const DROPPED: u8 = 5;
-const ANEW: u8 = 6;
+const FRESH_STATE: u8 = 6;
 const REMOVED: u8 = 7;
 const REMOVED_AND_BATCH: u8 = 11;
 const OWN: u8 = 32;
@@ -39,9 +39,9 @@ fn at(ms: u64) -> Now {
     Now { wall_ms: NOW_MS - 100_000 + ms, mono_ms: ms }
 }
 
-fn settings() -> Settings {
+fn settings() -> ReplicationSettings {
     let alone = crate::engines::settings(1, 1);
-    Settings {
+    ReplicationSettings {
         incarnation: 1,
         address: String::new(),
         tick_ms: 1_000,
@@ -82,7 +82,7 @@ fn write(keyspace: &Keyspace, ms: u64) {
 
 /// Returns the records that a node writes while it runs.
 fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
-    let mut engine = Engine::new(settings(), 1, at(0));
+    let mut engine = ReplicationEngine::new(settings(), 1, at(0));
     engine.keep_journal();
     let mut records = Vec::new();
     for ms in (0..12_000).step_by(1_000) {
@@ -93,9 +93,9 @@ fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
             keyspace.evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms);
         }
         engine.tick(keyspace, at(ms));
-        while let Some(group) = engine.take_group(keyspace, at(ms)) {
+        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
             records.extend(group.records.into_iter().map(|record| (record.kind, record.payload)));
-            engine.kept(group.number);
+            engine.note_durable(group.number);
         }
     }
     records
@@ -122,11 +122,12 @@ fn written() -> Vec<Record> {
         deltas
     };
     let may = [(Replica { node: 9, epoch: 3 }, 7)].into();
-    let head = StatesHead { round: 1, of: Of::Tombstones { next: Some(4) }, may, states: 3 };
+    let head =
+        StatesHead { round: 1, of: AnswerKind::Tombstones { next: Some(4) }, may, states: 3 };
     records.push((STATES, deltas().finish(&head)));
     let memory = records.iter().find(|(kind, _)| *kind == MEMORY).expect("a memory").1.clone();
     let states = postcard::to_stdvec(&(3u32, deltas().finish(&()))).expect("plain");
-    records.push((ANEW, [memory, states].concat()));
+    records.push((FRESH_STATE, [memory, states].concat()));
     // Earlier builds recorded removed keys like this, the first ones without a batch.
     let evicted = postcard::to_stdvec(&[(0u16, &b"count"[..])].to_vec()).expect("plain");
     let is_batch = |(kind, _): &&Record| *kind == BATCH | OWN;
@@ -184,7 +185,7 @@ static FILES: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(files);
 fn start(files: &[(String, Vec<u8>)]) -> bool {
     let storage = FaultyStorage::new(2);
     files.iter().for_each(|(name, bytes)| storage.put(name, bytes.clone()));
-    let (keyspace, mut state) = (empty(), Replay::default());
+    let (keyspace, mut state) = (empty(), JournalReplay::default());
     let read = find(&storage).and_then(|found| {
         replay(&storage, &found, |record| {
             let written = &WRITTEN[record.number as usize - 1];
@@ -207,7 +208,7 @@ fn what_was_written_is_of_all_kinds_and_is_taken() {
     let kinds: BTreeSet<u8> = WRITTEN.iter().map(|(kind, _)| kind & !(OWN | COMPRESSED)).collect();
     assert_eq!(kinds, (1..=REMOVED).chain([REMOVED_AND_BATCH]).collect());
     assert!(WRITTEN.iter().any(|(kind, _)| kind & COMPRESSED != 0));
-    let (keyspace, mut replay) = (empty(), Replay::default());
+    let (keyspace, mut replay) = (empty(), JournalReplay::default());
     for (kind, payload) in &*WRITTEN {
         replay.apply(&keyspace, *kind, payload, NOW_MS).expect("as it was written");
     }
@@ -220,8 +221,8 @@ fn lives_in_a_database_that_is_not_there_are_refused() {
     for (db, is_taken) in [(properties::DATABASES - 1, true), (properties::DATABASES, false)] {
         let incarnations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
         let payload = postcard::to_stdvec(&incarnations).expect("plain");
-        for kind in [SEALED, DROPPED] {
-            let taken = Replay::default().apply(&empty(), kind, &payload, NOW_MS);
+        for kind in [STABLE, DROPPED] {
+            let taken = JournalReplay::default().apply(&empty(), kind, &payload, NOW_MS);
             assert_eq!(taken.is_ok(), is_taken, "kind {kind}, database {db}");
         }
     }

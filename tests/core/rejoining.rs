@@ -1,10 +1,10 @@
-//! Members that are forgotten, and return while another one is away, or never.
+//! Members that are removed, and return while another one is away, or never.
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, settings};
-use headcount_replication::{Refusal, Settings};
+use headcount_replication::{PeerRefusal, ReplicationSettings};
 
-/// The node that is cut off until it is forgotten.
+/// The node that is cut off until it is removed.
 const LOST: usize = 3;
 /// The member that is away when the lost one returns.
 const AWAY: usize = 2;
@@ -23,8 +23,8 @@ fn cut_off() -> Mesh {
     mesh
 }
 
-/// Has the members forget the lost node, and returns their answer when it dials one of them.
-fn return_forgotten(mesh: &mut Mesh, ms: u64) -> Result<(), Refusal> {
+/// Has the members remove the lost node, and returns their answer when it dials one of them.
+fn return_removed(mesh: &mut Mesh, ms: u64) -> Result<(), PeerRefusal> {
     let lost = mesh.nodes[LOST].engine.settings().node;
     assert!(mesh.nodes[0].engine.forget(lost));
     mesh.run(ms..ms + 1_000);
@@ -41,11 +41,11 @@ fn values(mesh: &Mesh, nodes: &[usize], ms: u64) -> Vec<String> {
 }
 
 #[test]
-fn a_forgotten_node_rejoins_while_a_member_is_away() {
+fn a_removed_node_rejoins_while_a_member_is_away() {
     let mut mesh = cut_off();
     mesh.cut_off(AWAY, 3_000);
-    let refused = return_forgotten(&mut mesh, 3_000);
-    assert!(matches!(refused, Err(Refusal::Awaiting(_))), "{refused:?}");
+    let refused = return_removed(&mut mesh, 3_000);
+    assert!(matches!(refused, Err(PeerRefusal::Awaiting(_))), "{refused:?}");
     assert_eq!(awaited(&mesh, 4_000), [0_u32; 0]);
     (0..2).for_each(|member| mesh.connect(LOST, member, 4_100));
     mesh.run(4_100..6_000);
@@ -58,15 +58,15 @@ fn a_forgotten_node_rejoins_while_a_member_is_away() {
 /// The member that is away has met the lost node after the others had heard the last of it, so the
 /// count arrives twice.
 #[test]
-fn a_forgotten_node_does_not_wait_for_a_member_that_has_more() {
+fn a_removed_node_does_not_wait_for_a_member_that_has_more() {
     let mut mesh = cut_off();
     mesh.cut_off(AWAY, 3_000);
     mesh.connect(LOST, AWAY, 3_000);
     mesh.run(3_000..4_000);
     assert_eq!(values(&mesh, &[AWAY], 4_000), ["5"]);
     mesh.cut_off(AWAY, 4_000);
-    let refused = return_forgotten(&mut mesh, 4_000);
-    assert!(matches!(refused, Err(Refusal::Awaiting(_))), "{refused:?}");
+    let refused = return_removed(&mut mesh, 4_000);
+    assert!(matches!(refused, Err(PeerRefusal::Awaiting(_))), "{refused:?}");
     assert_eq!(awaited(&mesh, 5_000), [0_u32; 0]);
     (0..2).for_each(|member| mesh.connect(LOST, member, 5_100));
     mesh.run(5_100..7_000);
@@ -76,7 +76,7 @@ fn a_forgotten_node_does_not_wait_for_a_member_that_has_more() {
     assert_eq!(values(&mesh, &[0, 1, AWAY, LOST], 10_000), ["5", "5", "5", "5"]);
 }
 
-/// Has the members forget the lost node at `ms` and collect their garbage. Then it rejoins, 10
+/// Has the members remove the lost node at `ms` and collect their garbage. Then it rejoins, 10
 /// seconds later.
 fn rejoin(mesh: &mut Mesh, ms: u64) {
     let lost = mesh.nodes[LOST].engine.settings().node;
@@ -117,7 +117,7 @@ fn a_deadline_that_has_passed_ends_the_key_but_not_a_later_one() {
 
 /// The lost node has met a new one, which is gone before the members could meet it.
 #[test]
-fn a_forgotten_node_does_not_wait_for_ever_for_a_node_that_only_it_knows() {
+fn a_removed_node_does_not_wait_for_ever_for_a_node_that_only_it_knows() {
     let mut mesh = cut_off();
     mesh.nodes.push(Node::new(5, 5, WINDOW_BYTES));
     mesh.connect(LOST, 4, 3_000);
@@ -125,7 +125,7 @@ fn a_forgotten_node_does_not_wait_for_ever_for_a_node_that_only_it_knows() {
     mesh.cut_off(4, 4_000);
     let incarnation = |mesh: &Mesh| mesh.nodes[LOST].engine.settings().incarnation;
     let before = incarnation(&mesh);
-    assert!(return_forgotten(&mut mesh, 4_000).is_err());
+    assert!(return_removed(&mut mesh, 4_000).is_err());
     assert_eq!(incarnation(&mesh), before, "the members may yet meet it");
     mesh.run(5_000..15_000);
     assert!(mesh.dial(LOST, 0, 15_000).is_err());
@@ -136,7 +136,7 @@ fn a_forgotten_node_does_not_wait_for_ever_for_a_node_that_only_it_knows() {
 
 /// At the newcomer it would get a view in which its own cluster is new, and has to be refused.
 #[test]
-fn a_forgotten_node_does_not_rejoin_at_a_newcomer_that_has_forgotten_it() {
+fn a_removed_node_does_not_rejoin_at_a_newcomer_that_has_removed_it() {
     let mut mesh = cut_off();
     mesh.nodes.push(Node::new(5, 5, WINDOW_BYTES));
     // The newcomer meets the node, but does not get its view.
@@ -145,7 +145,7 @@ fn a_forgotten_node_does_not_rejoin_at_a_newcomer_that_has_forgotten_it() {
     assert!(mesh.nodes[4].engine.forget(4));
     let before = mesh.nodes[LOST].engine.settings().incarnation;
     for ms in [4_000, 20_000] {
-        assert!(matches!(mesh.dial(LOST, 4, ms), Err(Refusal::Forgotten(_))));
+        assert!(matches!(mesh.dial(LOST, 4, ms), Err(PeerRefusal::Removed(_))));
     }
     assert_eq!(mesh.nodes[LOST].engine.settings().incarnation, before);
 }
@@ -155,12 +155,12 @@ fn writes_that_wait_are_logged_once() {
     let mut mesh = cut_off();
     (0..1_000).for_each(|at| mesh.nodes[LOST].count(format!("key:{at}").as_bytes(), 3_000));
     mesh.nodes[LOST].engine.keep_journal();
-    assert!(return_forgotten(&mut mesh, 3_000).is_err());
+    assert!(return_removed(&mut mesh, 3_000).is_err());
     let node = &mut mesh.nodes[LOST];
     let mut logged = |ms| {
         node.count(b"k", ms);
         node.tick(ms);
-        let group = node.engine.take_group(&node.keyspace, at(ms)).expect("records");
+        let group = node.engine.take_record_group(&node.keyspace, at(ms)).expect("records");
         group.records.iter().map(|record| record.payload.len()).sum::<usize>()
     };
     let (first, second) = (logged(4_100), logged(4_200));
@@ -168,18 +168,19 @@ fn writes_that_wait_are_logged_once() {
 }
 
 /// The second of two nodes loses its disk and is started again at its address. Half of the members
-/// may not always forget the others, so the first could wait for the lost one for ever.
+/// may not always remove the others, so the first could wait for the lost one for ever.
 #[test]
-fn a_node_whose_address_another_one_has_taken_is_forgotten() {
+fn a_node_whose_address_another_one_has_taken_is_removed() {
     for [stays, lost, new] in [[1, 2, 3], [2, 1, 3]] {
         let mut mesh = Mesh::default();
         let forget_after_ms = 1 << 40;
-        let start = |node| Node::with(Settings { forget_after_ms, ..settings(node, node) }, 0);
+        let start =
+            |node| Node::with(ReplicationSettings { forget_after_ms, ..settings(node, node) }, 0);
         [stays, lost].into_iter().for_each(|node| mesh.join(start(node), 0));
         mesh.run(50..3_000);
         mesh.nodes[0].count(b"k", 3_000);
         let address = mesh.nodes[1].engine.settings().address.clone();
-        let again = Settings { forget_after_ms, address, ..settings(new, new) };
+        let again = ReplicationSettings { forget_after_ms, address, ..settings(new, new) };
         mesh.restart(1, Node::with(again, 3_000), 3_000);
         mesh.connect(0, 1, 3_000);
         let peers = |mesh: &Mesh, ms| {
@@ -198,7 +199,7 @@ fn a_node_whose_address_another_one_has_taken_is_forgotten() {
 /// The member must not take itself for a newcomer that has brought in deleted data. The node that
 /// it would rejoin at may be without data itself.
 #[test]
-fn a_member_keeps_its_data_when_another_is_forgotten_right_after_they_agreed() {
+fn a_member_keeps_its_data_when_another_is_removed_right_after_they_agreed() {
     let mut mesh = Mesh::default();
     (1..=3).for_each(|node| mesh.join(Node::new(node, node, WINDOW_BYTES), 0));
     mesh.run(50..700);

@@ -80,7 +80,7 @@ fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<KeyTombstones>)>
 /// Collects a GC epoch: its tombstones and its expired incarnations.
 fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[KeyTombstones], now_ms: u64) {
     let ended = node.collect(keys, gc_epoch, now_ms);
-    node.drop_sealed(&ended, now_ms);
+    node.drop_stable(&ended, now_ms);
 }
 
 fn digests(keyspace: &Keyspace) -> (u64, Vec<(u16, u64)>) {
@@ -108,7 +108,7 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
     for (keyspace, (_, keys)) in [&a, &b].into_iter().zip(&closed) {
         assert_eq!(keyspace.tombstones_waiting(), 3);
         assert_eq!(entries(keyspace).len(), 4);
-        keyspace.seal(keys, GcEpoch(0), LATER_MS);
+        keyspace.mark_stable(keys, GcEpoch(0), LATER_MS);
         assert_eq!(entries(keyspace).len(), 3, "what is sealed is not told any more");
     }
     let (gc_epoch, keys) = &closed[0];
@@ -223,7 +223,7 @@ fn an_end_that_was_not_noted_is_not_collected() {
     assert!(scope.set_deadline(key(b"set"), Some(START_MS + 10)));
     drop(scope);
     collect(&a, gc_epoch, &keys, LATER_MS);
-    a.seal(&keys, GcEpoch(0), LATER_MS);
+    a.mark_stable(&keys, GcEpoch(0), LATER_MS);
     let told = a.state(0, b"set").expect("its end is not confirmed");
     assert!(told.incarnations()[0].is_past(LATER_MS));
     a.drain_states(LATER_MS, &mut |_| {});
@@ -243,8 +243,8 @@ fn what_is_begun_anew_is_not_taken_for_what_has_ended() {
         assert_eq!(add(&b, b"k", 1, START_MS), Ok(101));
         spread(&[&a, &b], START_MS);
         let closed = close(&[&a, &b], LATER_MS);
-        a.seal(&closed[0].1, closed[0].0, LATER_MS);
-        b.seal(&closed[1].1, closed[1].0, LATER_MS);
+        a.mark_stable(&closed[0].1, closed[0].0, LATER_MS);
+        b.mark_stable(&closed[1].1, closed[1].0, LATER_MS);
         collect(&a, closed[0].0, &closed[0].1, LATER_MS);
         assert_eq!((a.state(0, b"k"), b.state(0, b"k")), (None, None));
         assert_eq!(add(&a, b"k", 7, LATER_MS), Ok(7));
@@ -273,8 +273,8 @@ fn what_two_nodes_begin_after_an_end_counts_on_both() {
     set(&a, b"k", b"100", Deadline::At(START_MS + 10));
     spread(&[&a, &b], START_MS);
     let closed = close(&[&a, &b], LATER_MS);
-    a.seal(&closed[0].1, closed[0].0, LATER_MS);
-    b.seal(&closed[1].1, closed[1].0, LATER_MS);
+    a.mark_stable(&closed[0].1, closed[0].0, LATER_MS);
+    b.mark_stable(&closed[1].1, closed[1].0, LATER_MS);
     collect(&a, closed[0].0, &closed[0].1, LATER_MS);
     assert_eq!(add(&a, b"k", 7, LATER_MS), Ok(7));
     assert_eq!(add(&b, b"k", 5, LATER_MS), Ok(5));
@@ -294,7 +294,7 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     edit(&a, b"members", &[b"x", b"y"], &[], MemberDeadline::Keep);
     a.change_replica_id(renewed, LATER_MS, |held| {
         let keep = |name| {
-            (0, Name::from_slice(name), held.unsealed_state(key(name)).expect("it is there"))
+            (0, Name::from_slice(name), held.replicated_state(key(name)).expect("it is there"))
         };
         [&b"k"[..], b"members"].map(keep).to_vec()
     });
@@ -369,7 +369,7 @@ fn what_expires_while_an_epoch_is_closed_belongs_to_the_next_one() {
     set(&a, b"ends", b"text", Deadline::At(START_MS + 10));
     a.close_gc_epoch(START_MS);
     assert_eq!(a.expire(START_MS + 10, 1_000), 1);
-    let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| !it.ended().is_empty());
+    let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| !it.expired().is_empty());
     assert_eq!([START_MS + 9, START_MS + 12, START_MS + 13].map(ended), [false, true, false]);
     assert_eq!(a.expire(START_MS + 20, 1_000), 0);
 }
@@ -420,7 +420,8 @@ fn the_end_of_a_counter_that_a_peer_has_deleted_is_noted() {
     assert_eq!(text(&a, b"k", START_MS), None);
     let noted = |closed: Vec<(GcEpoch, Vec<KeyTombstones>)>| {
         let keys = closed.into_iter().map(|(_, keys)| keys);
-        keys.map(|keys| keys.iter().map(|key| key.ended().len()).collect()).collect::<Vec<Vec<_>>>()
+        keys.map(|keys| keys.iter().map(|key| key.expired().len()).collect())
+            .collect::<Vec<Vec<_>>>()
     };
     assert_eq!(noted(close(&[&a, &b], START_MS)), [[0], [0]]);
     assert_eq!(noted(close(&[&a, &b], LATER_MS)), [[1], [1]]);

@@ -5,7 +5,7 @@ use headcount_base::{Replica, Stamp};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Deadline, Delta, MemberDeadline};
-use headcount_store::{ChangeHistory, End, KeyRef, Keyspace, ListEdit, Loaded, Missing, Mode};
+use headcount_store::{ChangeHistory, End, KeyRef, Keyspace, ListEdit, LoadedState, Missing, Mode};
 use std::collections::BTreeSet;
 use std::thread;
 use std::time::Duration;
@@ -109,7 +109,7 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
         let mut decoder = Decoder::new(&log).expect("a batch");
         for _ in 0..deltas {
             let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.load(&[Loaded { key, delta }], NOW_MS));
+            assert!(!replayed.load(&[LoadedState { key, delta }], NOW_MS));
         }
         let texts = |of: &Keyspace| {
             let keys = of.open(key, Mode::Shared, NOW_MS);
@@ -155,7 +155,7 @@ fn a_text_replaces_a_large_set_whatever_its_size() {
         let mut decoder = Decoder::new(&log).expect("a batch");
         for _ in 0..deltas {
             let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.load(&[Loaded { key, delta }], NOW_MS));
+            assert!(!replayed.load(&[LoadedState { key, delta }], NOW_MS));
         }
         log.len()
     };

@@ -6,7 +6,7 @@ use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Item, Key, Tombstones};
 use headcount_store::{
-    ChangeHistory, End, KeyRef, Keyspace, ListEdit, Loaded, Missing, Mode, Side,
+    ChangeHistory, End, KeyRef, Keyspace, ListEdit, LoadedState, Missing, Mode, Side,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -193,7 +193,7 @@ fn a_long_list_comes_back_from_the_log_as_it_was() {
         });
         for batch in &batches {
             let delta = Decoder::new(batch).expect("a batch").delta().expect("a delta");
-            assert!(!replayed.load(&[Loaded { key: key(), delta }], NOW_MS));
+            assert!(!replayed.load(&[LoadedState { key: key(), delta }], NOW_MS));
         }
         assert_eq!(shown(&replayed), shown(&node));
     };

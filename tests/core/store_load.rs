@@ -6,7 +6,7 @@ use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{DeadlineRegister, Incarnation, Key, KeyDelta, Plain, PlainSlot};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Loaded, Mode, Part, Scope};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, LoadedState, Mode, Scope};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -127,11 +127,11 @@ fn load(keyspace: &Keyspace, states: &[&State], parts: u32, now_ms: u64) -> bool
     let mut decoder = Decoder::new(&bytes).expect("a batch");
     let mut read = |(db, name, _): &&State| {
         let key = KeyRef::new(*db, Box::leak(name.to_vec().into_boxed_slice()));
-        Loaded { key, delta: decoder.delta().expect("a state") }
+        LoadedState { key, delta: decoder.delta().expect("a state") }
     };
-    let loaded: Vec<Loaded<'_>> = states.iter().map(&mut read).collect();
+    let loaded: Vec<LoadedState<'_>> = states.iter().map(&mut read).collect();
     let part = |nth| {
-        let part = Part { nth, of: parts };
+        let part = LoadPartition { nth, of: parts };
         loaded.iter().filter(move |one| keyspace.is_in(part, one.key)).cloned().collect::<Vec<_>>()
     };
     (0..parts).map(|nth| keyspace.load(&part(nth), now_ms)).fold(false, |any, one| any | one)
@@ -150,7 +150,7 @@ fn check_same(one: &Keyspace, other: &Keyspace, now_ms: u64) -> Result<(), TestC
         for key in NAMES.map(|name| KeyRef::new(db, name)) {
             let [state, expected] = all.each_ref().map(|keys| keys.state(key));
             prop_assert_eq!(state, expected);
-            let [state, expected] = all.each_ref().map(|keys| keys.unsealed_state(key));
+            let [state, expected] = all.each_ref().map(|keys| keys.replicated_state(key));
             prop_assert_eq!(state, expected);
             let [bytes, expected] = all.each_ref().map(|keys| keys.memory_bytes(key));
             prop_assert_eq!(bytes, expected, "the form in which it is held");
@@ -232,7 +232,7 @@ impl Reading {
                 for keyspace in [&loaded, &merged] {
                     keyspace.expire(now_ms, 10_000);
                     let (gc_epoch, keys) = keyspace.close_gc_epoch(now_ms);
-                    keyspace.seal(&keys, gc_epoch, now_ms);
+                    keyspace.mark_stable(&keys, gc_epoch, now_ms);
                 }
             }
         }
@@ -284,7 +284,7 @@ impl Reading {
         let [drained, expected] = both.map(|keyspace| {
             keyspace.expire(now_ms, 10_000);
             let (_, keys) = keyspace.close_gc_epoch(now_ms);
-            keyspace.drop_sealed(&keys, now_ms);
+            keyspace.drop_stable(&keys, now_ms);
             let mut drained = Vec::new();
             keyspace.drain_states(now_ms, &mut |sent| {
                 drained.push((sent.db, sent.name.to_vec(), sent.baseline, sent.state.clone()));
@@ -418,7 +418,7 @@ fn removed_keys_leave_nothing_in_the_digests() {
     let state = writer.state(0, b"a").expect("a state");
     let node = keyspace(1);
     let has_digests = || !node.slot_digests(0).is_empty();
-    let load = |delta| node.load(&[Loaded { key, delta }], START_MS);
+    let load = |delta| node.load(&[LoadedState { key, delta }], START_MS);
     for remove in [&|| _ = load(KeyDelta::Removed), &|| node.forget(0, b"a")] as [&dyn Fn(); 2] {
         load(KeyDelta::Key(Box::new(state.clone())));
         assert!(has_digests());

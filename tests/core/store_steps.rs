@@ -5,7 +5,7 @@ use crate::drains::Drains;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Key, KeyDelta, MemberDeadline};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Loaded, Missing, Mode, SetEdit};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadedState, Missing, Mode, SetEdit};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ops::Range;
@@ -90,7 +90,10 @@ fn check_steps(writes: usize) {
         for _ in 0..*deltas {
             let delta = decoder.delta().expect("a delta");
             let key = KeyRef::new(0, SET);
-            assert!(!replayed.load(&[Loaded { key, delta }], NOW_MS), "an earlier one is missing");
+            assert!(
+                !replayed.load(&[LoadedState { key, delta }], NOW_MS),
+                "an earlier one is missing"
+            );
         }
     }
     assert_eq!(members(&replayed), members(&keyspace));
@@ -109,7 +112,7 @@ fn a_snapshot_has_a_large_set_in_several_states() {
             // Others can change the set between two steps.
             add(&keyspace, MEMBERS + states..MEMBERS + states + 1);
             let delta = KeyDelta::Key(Box::new(state.clone()));
-            loaded.load(&[Loaded { key: KeyRef::new(0, name), delta }], NOW_MS);
+            loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
             Ok(())
         };
         let Ok(()) = keyspace.save(0, part, load);
@@ -121,7 +124,7 @@ fn a_snapshot_has_a_large_set_in_several_states() {
         log.delta(delta);
         let log = log.finish();
         let delta = Decoder::new(&log).and_then(|mut log| log.delta()).expect("a delta");
-        let is_behind = loaded.load(&[Loaded { key: KeyRef::new(0, name), delta }], NOW_MS);
+        let is_behind = loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
         assert!(!is_behind, "the snapshot does not say up to where it goes");
     });
     assert_eq!(members(&loaded), members(&keyspace));

@@ -5,7 +5,7 @@ use headcount_base::{Replica, Stamp};
 use headcount_crdt::Key;
 use headcount_crdt::hll;
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, Loaded, Mode};
+use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, LoadedState, Mode};
 use proptest::prelude::*;
 
 const START_MS: u64 = 1_000_000;
@@ -62,7 +62,7 @@ fn load_all(keyspace: &Keyspace, key: KeyRef<'_>, batch: &[u8]) {
     let mut batch = Decoder::new(batch).expect("a batch");
     while !batch.is_empty() {
         let delta = batch.delta().expect("a state");
-        keyspace.load(&[Loaded { key, delta }], START_MS + 10);
+        keyspace.load(&[LoadedState { key, delta }], START_MS + 10);
     }
 }
 

@@ -226,7 +226,7 @@ proptest! {
             }
         }
         let state = mesh.nodes[0].state(0, key().name).unwrap_or_default();
-        let decoded = Payload::open(&Payload { state, ..Payload::default() }.seal());
+        let decoded = Payload::decode(&Payload { state, ..Payload::default() }.encode());
         decoded.expect("a payload").state.members::<StreamPart>(mesh.now_ms).for_each(check);
     }
 }

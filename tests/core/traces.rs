@@ -6,7 +6,7 @@ mod describe;
 use crate::engines::{Node, at, deliver, dial, settings};
 use describe::Describer;
 use headcount_base::key_slot;
-use headcount_replication::{LinkId, Refusal, Sender, Settings};
+use headcount_replication::{LinkId, PeerRefusal, ReplicationSettings, Sender};
 use std::error::Error;
 
 const TICK_MS: u64 = 50;
@@ -54,15 +54,15 @@ impl Cluster {
         let incarnation = one.engine.settings().incarnation;
         let answer = match dial(one, other, link(from, to), self.now_ms) {
             Ok(()) => "accepted".to_owned(),
-            Err(Refusal::Forgotten(refusal)) => {
-                let held: Vec<u64> = refusal.streams.iter().map(|stream| stream.held).collect();
-                format!("refused: removed, and the members hold its stream up to batch {held:?}")
+            Err(PeerRefusal::Removed(refusal)) => {
+                let held: Vec<u64> = refusal.batch_logs.iter().map(|stream| stream.held).collect();
+                format!("refused: removed, and the members hold its batch log up to batch {held:?}")
             }
             Err(refusal) => format!("refused: {refusal}"),
         };
         let is_new = one.engine.settings().incarnation != incarnation;
-        let news = if is_new { format!("n{from} is a new incarnation\n") } else { String::new() };
-        format!("n{from} dials n{to}: {answer}\n{news}")
+        let note = if is_new { format!("n{from} is a new incarnation\n") } else { String::new() };
+        format!("n{from} dials n{to}: {answer}\n{note}")
     }
 
     fn run(&mut self, ms: u64) -> String {
@@ -119,7 +119,10 @@ impl goldenscript::Runner for Cluster {
             Command::Cluster(groups) => {
                 let start = |(group, node): (&String, u32)| {
                     let (group, sync_interval_ms) = (group.clone(), 3_600_000);
-                    Node::with(Settings { group, sync_interval_ms, ..settings(node, 1) }, 0)
+                    Node::with(
+                        ReplicationSettings { group, sync_interval_ms, ..settings(node, 1) },
+                        0,
+                    )
                 };
                 self.nodes = groups.iter().zip(1..).map(start).collect();
                 self.ways().into_iter().for_each(|(from, to)| drop(self.dial(from, to)));

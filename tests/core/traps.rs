@@ -9,7 +9,7 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{Deadline, Delivery, Key, Kind, MemberDeadline, Missing, Tombstones};
 use headcount_replication::message::{KIND_BATCH, KIND_STATES};
-use headcount_replication::{Refusal, Settings};
+use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Scope};
 
 /// Has every node merge the states of all others.
@@ -225,7 +225,7 @@ fn trap_4_nor_does_a_digest_reply() {
 fn trap_4_nor_does_a_member_whose_tail_was_lost() {
     let settings = |node, epoch| {
         let incarnation = u64::from(node);
-        Settings { survives: true, incarnation, ..settings(node, epoch) }
+        ReplicationSettings { survives: true, incarnation, ..settings(node, epoch) }
     };
     let (mut a, mut b) = (Peer::with(settings(1, 1), 0), Peer::with(settings(2, 2), 0));
     dial(&mut a, &mut b, 1, 0).expect("a may come");
@@ -262,8 +262,8 @@ fn trap_4_nor_does_a_member_whose_tail_was_lost() {
 #[test]
 fn trap_5_a_member_away_too_long_brings_back_no_dead_and_loses_no_count() {
     let forget_after_ms = 5_000;
-    let [mut a, mut b] =
-        [1, 2].map(|node| Peer::with(Settings { forget_after_ms, ..settings(node, node) }, 0));
+    let [mut a, mut b] = [1, 2]
+        .map(|node| Peer::with(ReplicationSettings { forget_after_ms, ..settings(node, node) }, 0));
     dial(&mut a, &mut b, 1, 0).expect("a may come");
     dial(&mut b, &mut a, 2, 0).expect("b may come");
     let count =
@@ -285,7 +285,7 @@ fn trap_5_a_member_away_too_long_brings_back_no_dead_and_loses_no_count() {
     }
     assert_eq!(a.tombstones(10_000), 0);
     assert_eq!(b.value(b"gone", 10_000), "2");
-    assert!(matches!(dial(&mut b, &mut a, 3, 10_000), Err(Refusal::Forgotten { .. })));
+    assert!(matches!(dial(&mut b, &mut a, 3, 10_000), Err(PeerRefusal::Removed { .. })));
     dial(&mut b, &mut a, 4, 10_100).expect("b may come anew");
     dial(&mut a, &mut b, 5, 10_100).expect("a may come");
     run(&mut a, &mut b, [5, 4], 10_100..12_000);

@@ -2,7 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, hand_over, run, settings};
-use headcount_replication::{Fault, FrameReader, Refusal, Settings};
+use headcount_replication::{FrameReader, InputFault, PeerRefusal, ReplicationSettings};
 
 /// Returns how many tombstones two nodes still have, five minutes after one of them crashed, was
 /// restarted and a key was deleted. With a `gap`, the other node had a batch of the crashed one but
@@ -40,9 +40,9 @@ fn what_is_deleted_after_a_crash_that_left_a_gap_is_collected() {
 }
 
 /// During CLIENT PAUSE a node notes no expired keys, so it must not tell its peers that it has
-/// sealed them.
+/// marked them as causally stable.
 #[test]
-fn an_expired_key_is_kept_until_a_paused_peer_has_sealed_it() {
+fn an_expired_key_is_kept_until_a_paused_peer_has_marked_it_stable() {
     let (mut a, mut b) = (Node::new(1, 1, WINDOW_BYTES), Node::new(2, 2, WINDOW_BYTES));
     dial(&mut a, &mut b, 1, 0).expect("a may come");
     dial(&mut b, &mut a, 2, 0).expect("b may come");
@@ -57,7 +57,7 @@ fn an_expired_key_is_kept_until_a_paused_peer_has_sealed_it() {
     assert_eq!(a.tombstones(500_000) + b.tombstones(500_000), 0);
 }
 
-/// B pulls a key with a change that A has not drained yet, and then forgets A. When A rejoins, it
+/// B pulls a key with a change that A has not drained yet, and then removes A. When A rejoins, it
 /// must not write that change again.
 #[test]
 fn what_was_pulled_before_it_was_drained_is_not_written_again() {
@@ -92,7 +92,7 @@ fn what_was_pulled_before_it_was_drained_is_not_written_again() {
         a.closed(&[1, 2], 1_401);
         b.closed(&[1, 2], 1_401);
         assert!(b.engine.forget(1));
-        assert!(matches!(dial(&mut a, &mut b, 3, 1_500), Err(Refusal::Forgotten(_))));
+        assert!(matches!(dial(&mut a, &mut b, 3, 1_500), Err(PeerRefusal::Removed(_))));
         if let Some(state) = a.keyspace.state(0, b"y") {
             b.keyspace.merge_delta(0, b"y", &state, at(1_600).wall_ms);
         }
@@ -147,7 +147,7 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
         let received = b.engine.receive(&b.keyspace, 1, frame.kind, &frame.payload, at(1_004));
-        assert_eq!(received, Err(Fault::Superseded));
+        assert_eq!(received, Err(InputFault::Superseded));
     }
     assert!(b.engine.take_closings().iter().any(|(link, _)| *link == 1));
     dial(&mut next, &mut b, 8, 1_005).expect("it is a member");
@@ -155,8 +155,8 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
 
 /// Confirms everything that the node has to write as durable.
 fn keep(node: &mut Node, ms: u64) {
-    while let Some(group) = node.engine.take_group(&node.keyspace, at(ms)) {
-        node.engine.kept(group.number);
+    while let Some(group) = node.engine.take_record_group(&node.keyspace, at(ms)) {
+        node.engine.note_durable(group.number);
     }
 }
 
@@ -164,7 +164,7 @@ fn keep(node: &mut Node, ms: u64) {
 /// would count again in an epoch of which the peer has more.
 #[test]
 fn a_peer_is_told_nothing_before_it_is_durable_that_it_is_a_member() {
-    let mut a = Node::with(Settings { survives: true, ..settings(1, 1) }, 0);
+    let mut a = Node::with(ReplicationSettings { survives: true, ..settings(1, 1) }, 0);
     let mut b = Node::new(2, 2, WINDOW_BYTES);
     a.engine.keep_journal();
     a.count(b"k", 1);
@@ -180,8 +180,8 @@ fn a_peer_is_told_nothing_before_it_is_durable_that_it_is_a_member() {
     assert_eq!(b.value(b"k", 12), "1");
 }
 
-/// The third member is away at the last start, so the first cannot continue an earlier stream, and
-/// begins a new one. What the second has acknowledged of the earlier one must not count.
+/// The third member is away at the last start, so the first cannot continue an earlier batch log,
+/// and begins a new one. What the second has acknowledged of the earlier one must not count.
 #[test]
 fn wait_counts_nobody_who_has_an_earlier_stream_only() {
     let mut mesh = Mesh::default();
@@ -192,7 +192,7 @@ fn wait_counts_nobody_who_has_an_earlier_stream_only() {
     }
     let start = |mesh: &mut Mesh, epoch, ms| {
         let disk = mesh.nodes[0].persist(&[b"before"]);
-        let settings = Settings { epoch, ..settings(1, 1) };
+        let settings = ReplicationSettings { epoch, ..settings(1, 1) };
         mesh.restart(0, Node::restore(settings, &disk, ms), ms);
     };
     start(&mut mesh, 10, 3_000);

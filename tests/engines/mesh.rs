@@ -1,7 +1,7 @@
 //! A full mesh of engines, with one link that can be slow.
 
 use super::{Node, at, deliver, dial};
-use headcount_replication::{LinkId, Refusal, SealedFrame};
+use headcount_replication::{LinkId, PeerRefusal, SealedFrame};
 use std::collections::VecDeque;
 
 const NODES_MAX: usize = 1_000;
@@ -47,7 +47,7 @@ impl Mesh {
     }
 
     /// Has `from` dial `to`, which may refuse it.
-    pub fn dial(&mut self, from: usize, to: usize, ms: u64) -> Result<(), Refusal> {
+    pub fn dial(&mut self, from: usize, to: usize, ms: u64) -> Result<(), PeerRefusal> {
         let (dialler, acceptor) = pair(&mut self.nodes, from, to);
         dial(dialler, acceptor, link(from, to), ms)
     }
@@ -60,7 +60,7 @@ impl Mesh {
         }
     }
 
-    /// Holds back the next frame of this kind that `from` sends to `to`, and all frames behind it.
+    /// Holds back the next frame of this kind that `from` sends to `to`, and all frames after it.
     /// Meanwhile the receiver sees a few bytes arrive now and then.
     pub fn slow_down(&mut self, from: usize, to: usize, kind: u8) {
         let on_its_way = VecDeque::new();

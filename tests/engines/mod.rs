@@ -8,40 +8,41 @@ pub mod mesh;
 use headcount_base::Replica;
 use headcount_crdt::Key;
 use headcount_replication::{
-    Engine, FrameReader, LinkId, Now, Refusal, ReplicaState, SealedFrame, Settings,
+    FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine, ReplicationSettings,
+    SealedFrame,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
 pub const WINDOW_BYTES: usize = 64 << 20;
 
 pub struct Node {
-    pub engine: Engine,
+    pub engine: ReplicationEngine,
     pub keyspace: Keyspace,
 }
 
 impl Node {
     /// Creates a node. `memory` is used as both its epoch and its node incarnation.
     pub fn new(node: u32, memory: u32, window_bytes: usize) -> Node {
-        Node::with(Settings { window_bytes, ..settings(node, memory) }, 0)
+        Node::with(ReplicationSettings { window_bytes, ..settings(node, memory) }, 0)
     }
 
     /// Creates a node that starts at the given time.
-    pub fn with(settings: Settings, ms: u64) -> Node {
+    pub fn with(settings: ReplicationSettings, ms: u64) -> Node {
         let me = Replica { node: settings.node, epoch: settings.epoch };
         let seed = u64::from(settings.node);
         Node {
-            engine: Engine::new(settings, seed, at(ms)),
+            engine: ReplicationEngine::new(settings, seed, at(ms)),
             keyspace: Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms),
         }
     }
 
     /// Starts a node with the state and the keys on its disk.
-    pub fn restore(settings: Settings, disk: &Disk, ms: u64) -> Node {
+    pub fn restore(settings: ReplicationSettings, disk: &Disk, ms: u64) -> Node {
         let mut node = Node::with(settings.clone(), ms);
         for (name, state) in &disk.states {
             node.keyspace.merge_delta(0, name, state, at(ms).wall_ms);
         }
-        node.engine = Engine::restore(settings, disk.memory.clone(), 1, at(ms));
+        node.engine = ReplicationEngine::restore(settings, disk.memory.clone(), 1, at(ms));
         node
     }
 
@@ -98,8 +99,8 @@ pub struct Disk {
 }
 
 /// Settings of a node that knows no seed addresses. `memory` is its epoch and its node incarnation.
-pub fn settings(node: u32, memory: u32) -> Settings {
-    Settings {
+pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
+    ReplicationSettings {
         node,
         epoch: memory,
         incarnation: memory.into(),
@@ -125,7 +126,7 @@ pub fn at(ms: u64) -> Now {
     Now { wall_ms: 1_000_000 + ms, mono_ms: ms }
 }
 
-pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), Refusal> {
+pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {
     let address = to.engine.settings().address.clone();
     let (mine, theirs) = (from.engine.greeting(), to.engine.greeting());
     match to.engine.accept(link, mine, at(ms)) {

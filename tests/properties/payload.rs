@@ -18,12 +18,12 @@ pub fn forged(body: &[u8]) -> Vec<u8> {
 /// Checks that a payload is either refused or can be encoded, restored and merged, and that merging
 /// it twice has the same result as merging it once.
 pub fn is_usable_or_refused(bytes: &[u8]) {
-    let payload = match Payload::open(bytes) {
+    let payload = match Payload::decode(bytes) {
         Ok(payload) => payload,
         Err(PayloadError::Malformed(_) | PayloadError::NotOurs) => return,
         Err(PayloadError::Newer { version }) => return assert!(version > 1),
     };
-    assert_eq!(Payload::open(&payload.seal()).as_ref(), Ok(&payload));
+    assert_eq!(Payload::decode(&payload.encode()).as_ref(), Ok(&payload));
     let me = Replica { node: 1, epoch: 1 };
     let key = KeyRef::new(0, b"k");
     for history in [ChangeHistory::Replicated, ChangeHistory::None] {

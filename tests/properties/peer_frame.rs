@@ -1,8 +1,8 @@
 //! Properties that hold for any bytes that a peer may send. Tests and the fuzz target share them.
 
 use headcount_replication::batch::{read_answer, read_batch};
-use headcount_replication::message::Message;
-use headcount_replication::{Frame, FrameError, FrameReader};
+use headcount_replication::message::ControlMessage;
+use headcount_replication::{FrameError, FrameReader, PeerFrame};
 
 /// Maximum size of a frame. It is small, so that short inputs reach it.
 pub const LIMIT_BYTES: usize = 10_000;
@@ -10,7 +10,7 @@ pub const LIMIT_BYTES: usize = 10_000;
 /// The frames that were read from a peer's bytes, and the error that ended them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Read {
-    pub frames: Vec<Frame>,
+    pub frames: Vec<PeerFrame>,
     pub error: Option<FrameError>,
 }
 
@@ -68,12 +68,12 @@ pub fn pieces_make_no_difference(input: &[u8], piece_lens: &[u8]) {
 ///
 /// Panics if a payload that was read is inconsistent.
 pub fn payloads_are_read_or_refused(payload: &[u8]) {
-    if let Some(message) = Message::read(payload) {
-        let sealed = message.seal().encode(0);
+    if let Some(message) = ControlMessage::read(payload) {
+        let sealed = message.to_frame().encode(0);
         let mut reader = FrameReader::new(LIMIT_BYTES.max(sealed.len()));
         reader.push(&sealed);
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-        assert_eq!(Message::read(&frame.payload), Some(message));
+        assert_eq!(ControlMessage::read(&frame.payload), Some(message));
     }
     let (mut deltas, mut states) = (Vec::new(), Vec::new());
     if let Ok(head) = read_batch(payload, &mut deltas) {

@@ -3,10 +3,12 @@
 
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::Key;
-use headcount_replication::Replay;
-use headcount_replication::batch::States;
+use headcount_replication::JournalReplay;
+use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
-use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode, Part};
+use headcount_store::{
+    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadPartition, Mode,
+};
 use std::convert::Infallible;
 
 pub const NOW_MS: u64 = 1_700_000_000_000;
@@ -24,14 +26,14 @@ pub fn empty() -> Keyspace {
 /// Checks that each record is either applied or refused, and that the resulting keyspace is
 /// consistent.
 pub fn are_taken_or_refused(records: &[Record]) {
-    let (keyspace, mut replay) = (empty(), Replay::default());
+    let (keyspace, mut replay) = (empty(), JournalReplay::default());
     for (kind, payload) in records {
         // A start would end here. The test continues, because the next record may still be valid.
         let _ = replay.apply(&keyspace, *kind, payload, NOW_MS);
     }
     is_a_state(&keyspace);
     if let Some(memory) = replay.into_replica_state() {
-        let _ = (memory.node(), memory.goes_on_as());
+        let _ = (memory.node(), memory.continues_as());
     }
 }
 
@@ -39,7 +41,7 @@ pub fn are_taken_or_refused(records: &[Record]) {
 /// keyspace is consistent.
 pub fn states_are_taken_or_refused(states: &[u8], count: u32) {
     let keyspace = empty();
-    let _ = merge(&keyspace, States { bytes: states, count }, Part::WHOLE, NOW_MS);
+    let _ = merge(&keyspace, EncodedStates { bytes: states, count }, LoadPartition::WHOLE, NOW_MS);
     is_a_state(&keyspace);
 }
 

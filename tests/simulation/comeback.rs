@@ -1,8 +1,8 @@
-//! A node that was away until the others forgot it rejoins with everything that only it had
+//! A node that was away until the others removed it rejoins with everything that only it had
 //! contributed, and with nothing that was deleted meanwhile: rule R8 in
 //! `docs/design/replication.md`.
 
-use crate::simulator::keys::place_of;
+use crate::simulator::keys::key_id_of;
 use crate::simulator::oracle::View;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
@@ -11,12 +11,12 @@ use crate::simulator::world::World;
 use headcount_crdt::Deadline;
 
 #[test]
-fn who_was_forgotten_comes_back() {
+fn who_was_removed_comes_back() {
     explore("comeback", &AWAY);
 }
 
 #[test]
-fn who_was_forgotten_after_a_restart_comes_back() {
+fn who_was_removed_after_a_restart_comes_back() {
     explore("restart", &AWAY_AND_RESTARTED);
 }
 
@@ -30,14 +30,14 @@ fn who_comes_back_may_lose_its_data() {
     explore("may_lose_its_data", &AWAY_AND_EMPTIED);
 }
 
-/// A partitioned node counts and is forgotten. It rejoins and brings what the others may
-/// lack. The count must be right whenever the node is killed after that.
+/// A partitioned node counts and is removed. It rejoins and brings what the others may lack. The
+/// count must be right whenever the node is killed after that.
 #[test]
 fn what_is_brought_back_counts_once_whenever_the_node_ends() {
     let node = 2;
     let before = [
         (500, Action::Fault(Fault::Split { side: 2 })),
-        (3_300, Action::Command(node, Command::Count { place: place_of(0, 0), down: true })),
+        (3_300, Action::Command(node, Command::Count { key_id: key_id_of(0, 0), down: true })),
         (4_100, Action::Fault(Fault::Persist { node })),
         (4_400, Action::Fault(Fault::Kill { node })),
         (4_500, Action::Fault(Fault::Heal)),
@@ -66,13 +66,13 @@ fn what_is_brought_back_counts_once_whenever_the_node_ends() {
     }
 }
 
-/// A node that starts behind the partition meets the forgotten node before the members do. So it
-/// has what the forgotten node brings back, and has to rejoin as well, with all that it has
-/// written alone.
+/// A node that starts beyond the partition meets the removed node before the members do. So it has
+/// what the removed node brings back, and has to rejoin as well, with all that it has written
+/// alone.
 #[test]
-fn what_a_newcomer_has_of_a_forgotten_node_counts_once() {
-    let count = Command::CountFloat { place: 3, down: false };
-    let bit = Command::Typed { place: 33, dice: 7_982_541_710_514_039_933, ttl_max_ms: 1_500 };
+fn what_a_newcomer_has_of_a_removed_node_counts_once() {
+    let count = Command::CountFloat { key_id: 3, down: false };
+    let bit = Command::Typed { key_id: 33, dice: 7_982_541_710_514_039_933, ttl_max_ms: 1_500 };
     for (at_ms, node, command) in [(3_633, 0, count), (3_200, 2, bit)] {
         let steps = [
             (1_058, Action::Fault(Fault::Split { side: 1 })),
@@ -83,11 +83,11 @@ fn what_a_newcomer_has_of_a_forgotten_node_counts_once() {
     }
 }
 
-/// A member restarts from a snapshot in which the forgotten node is still a member, and lets it in.
+/// A member restarts from a snapshot in which the removed node is still a member, and lets it in.
 #[test]
-fn what_a_restarted_member_has_of_a_forgotten_node_counts_once() {
+fn what_a_restarted_member_has_of_a_removed_node_counts_once() {
     let steps = [
-        (1_476, Action::Command(0, Command::CountFloat { place: 3, down: false })),
+        (1_476, Action::Command(0, Command::CountFloat { key_id: 3, down: false })),
         (1_498, Action::Fault(Fault::Split { side: 1 })),
         (7_171, Action::Fault(Fault::Kill { node: 1 })),
         (8_558, Action::Fault(Fault::Split { side: 10 })),
@@ -97,15 +97,15 @@ fn what_a_restarted_member_has_of_a_forgotten_node_counts_once() {
     replay(&AWAY_AND_RESTARTED, 237_251_579, &steps);
 }
 
-/// A set with a later creation stamp hides a counter. It has expired everywhere when a forgotten
-/// node brings back an earlier set under the same name.
+/// A set with a later creation stamp hides a counter. It has expired everywhere when a removed node
+/// brings back an earlier set under the same name.
 #[test]
 fn what_has_expired_hides_no_other_type() {
-    let insert = |members, ends| Command::Insert { place: 10, members, ends };
+    let insert = |members, ends| Command::Insert { key_id: 10, members, ends };
     let steps = [
         (203, Action::Command(1, insert(2, MemberTtl::Keep))),
         (232, Action::Fault(Fault::Split { side: 18 })),
-        (410, Action::Command(0, Command::Count { place: 10, down: true })),
+        (410, Action::Command(0, Command::Count { key_id: 10, down: true })),
         (1_042, Action::Command(3, insert(44, MemberTtl::IfNew(97)))),
         (8_970, Action::Fault(Fault::Heal)),
     ];
@@ -116,8 +116,8 @@ fn what_has_expired_hides_no_other_type() {
 /// met any other. A deadline ends only what had been seen, so these additions live.
 #[test]
 fn what_a_newcomer_has_added_survives_the_deadlines_of_others() {
-    let insert = |members, ends| Command::Insert { place: 7, members, ends };
-    let typed = Command::Typed { place: 35, dice: 16_199_066_923_305_946_024, ttl_max_ms: 1_500 };
+    let insert = |members, ends| Command::Insert { key_id: 7, members, ends };
+    let typed = Command::Typed { key_id: 35, dice: 16_199_066_923_305_946_024, ttl_max_ms: 1_500 };
     let steps = [
         (1_351, Action::Fault(Fault::Split { side: 24 })),
         (3_028, Action::Command(2, insert(10, MemberTtl::IfNew(779)))),
@@ -133,45 +133,45 @@ fn what_a_newcomer_has_added_survives_the_deadlines_of_others() {
 /// deleted it. This is one of the limits that the design names.
 #[test]
 fn what_was_deleted_may_come_back_with_its_writer() {
-    let typed = Command::Typed { place: 27, dice: 12_007_997_639_736_197_100, ttl_max_ms: 1_500 };
+    let typed = Command::Typed { key_id: 27, dice: 12_007_997_639_736_197_100, ttl_max_ms: 1_500 };
     let steps = [
         (1_022, Action::Command(0, typed)),
-        (1_068, Action::Command(1, Command::Count { place: 17, down: true })),
-        (2_058, Action::Command(0, Command::Count { place: 6, down: false })),
-        (2_675, Action::Command(1, Command::CountFloat { place: 4, down: true })),
+        (1_068, Action::Command(1, Command::Count { key_id: 17, down: true })),
+        (2_058, Action::Command(0, Command::Count { key_id: 6, down: false })),
+        (2_675, Action::Command(1, Command::CountFloat { key_id: 4, down: true })),
         (2_729, Action::Command(1, Command::Rename { from: 17, to: 6 })),
         (
             2_737,
-            Action::Command(0, Command::Insert { place: 8, members: 32, ends: MemberTtl::Keep }),
+            Action::Command(0, Command::Insert { key_id: 8, members: 32, ends: MemberTtl::Keep }),
         ),
-        (2_968, Action::Command(0, Command::Count { place: 4, down: false })),
+        (2_968, Action::Command(0, Command::Count { key_id: 4, down: false })),
         (3_122, Action::Fault(Fault::Split { side: 9 })),
-        (3_480, Action::Command(1, Command::Delete { place: 4 })),
+        (3_480, Action::Command(1, Command::Delete { key_id: 4 })),
         (10_168, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY, 910_000_201, &steps);
 }
 
-/// A node gives its data to a newcomer behind the partition, loses it, and gets it back as a new
-/// incarnation. That one has met no forgotten node itself.
+/// A node gives its data to a newcomer beyond the partition, loses it, and gets it back as a new
+/// incarnation. That one has met no removed node itself.
 #[test]
 fn what_was_deleted_does_not_come_back_through_a_newcomer() {
     let steps = [
-        (1_070, Action::Command(2, Command::Count { place: 1, down: false })),
+        (1_070, Action::Command(2, Command::Count { key_id: 1, down: false })),
         (2_464, Action::Fault(Fault::Split { side: 17 })),
         (3_016, Action::Fault(Fault::Start { node: 4 })),
         (3_820, Action::Fault(Fault::Wipe { node: 0 })),
         (4_700, Action::Fault(Fault::Start { node: 0 })),
-        (4_968, Action::Command(1, Command::Delete { place: 1 })),
+        (4_968, Action::Command(1, Command::Delete { key_id: 1 })),
         (9_350, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY_AND_EMPTIED, 2_540, &steps);
 }
 
-/// Two nodes are forgotten at once. The first is refused by the second, which alone has its write
-/// and does not know yet that it is forgotten, too.
+/// Two nodes are removed at once. The first is refused by the second, which alone has its write and
+/// does not know yet that it is removed, too.
 #[test]
-fn a_write_that_only_another_forgotten_node_has_received_is_kept() {
+fn a_write_that_only_another_removed_node_has_received_is_kept() {
     let steps = [
         (1_456, Action::Fault(Fault::Persist { node: 3 })),
         (3_498, Action::Fault(Fault::Split { side: 17 })),
@@ -179,22 +179,22 @@ fn a_write_that_only_another_forgotten_node_has_received_is_kept() {
         (7_824, Action::Fault(Fault::Heal)),
         (7_861, Action::Fault(Fault::Split { side: 1 })),
         (8_960, Action::Fault(Fault::Split { side: 11 })),
-        (9_121, Action::Command(1, Command::Count { place: 24, down: false })),
+        (9_121, Action::Command(1, Command::Count { key_id: 24, down: false })),
         (9_219, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY_AND_RESTARTED, 10_735, &steps);
 }
 
-/// Two nodes are forgotten at once. The second is refused by the first, which has just dropped its
+/// Two nodes are removed at once. The second is refused by the first, which has just dropped its
 /// data and so knows nothing of what the members had received.
 #[test]
 fn a_node_that_is_rejoining_does_not_say_what_the_members_lack() {
     let setting =
         Setting { nodes: 5, delay_ms: (1, 20), window_bytes: 100_000, ..AWAY.plan(0).setting };
     let steps = [
-        (2_000, Action::Command(4, Command::Count { place: 0, down: false })),
+        (2_000, Action::Command(4, Command::Count { key_id: 0, down: false })),
         (6_000, Action::Fault(Fault::Split { side: 24 })),
-        (6_500, Action::Command(0, Command::Delete { place: 0 })),
+        (6_500, Action::Command(0, Command::Delete { key_id: 0 })),
         (7_000, Action::Fault(Fault::Forget { on: 0, node: 3 })),
         (7_000, Action::Fault(Fault::Forget { on: 0, node: 4 })),
         (12_000, Action::Fault(Fault::Heal)),
@@ -208,12 +208,12 @@ fn a_node_that_is_rejoining_does_not_say_what_the_members_lack() {
     }
 }
 
-/// The members have deleted a key with a later deadline, and collected it. One gets the forgotten
+/// The members have deleted a key with a later deadline, and collected it. One gets the removed
 /// deadline back from its log, before or after the node returns.
 #[test]
 fn a_deadline_outlasts_the_tombstones_of_every_member() {
-    let count = Command::Count { place: 0, down: false };
-    let expire = Command::Expire { place: 0, in_ms: Some(1_000_000) };
+    let count = Command::Count { key_id: 0, down: false };
+    let expire = Command::Expire { key_id: 0, in_ms: Some(1_000_000) };
     let setting = AWAY_AND_RESTARTED.plan(0).setting;
     let setting = Setting {
         nodes: 3,
@@ -229,7 +229,7 @@ fn a_deadline_outlasts_the_tombstones_of_every_member() {
             (3_010, 2, expire),
             (4_000, 0, count),
             (4_010, 0, expire),
-            (6_000, 1, Command::Delete { place: 0 }),
+            (6_000, 1, Command::Delete { key_id: 0 }),
         ];
         let commands = commands.map(|(at_ms, node, it)| (at_ms, Action::Command(node, it)));
         let faults = [
@@ -257,7 +257,7 @@ fn a_deadline_outlasts_the_tombstones_of_every_member() {
 #[test]
 fn a_deadline_survives_two_rejoins() {
     let steps = [
-        (3_283, Action::Command(2, Command::CountFloat { place: 3, down: false })),
+        (3_283, Action::Command(2, Command::CountFloat { key_id: 3, down: false })),
         (4_001, Action::Fault(Fault::Split { side: 8 })),
         (5_401, Action::Fault(Fault::Kill { node: 2 })),
         (6_897, Action::Fault(Fault::Start { node: 2 })),
@@ -265,33 +265,33 @@ fn a_deadline_survives_two_rejoins() {
             7_065,
             Action::Command(
                 3,
-                Command::Set { place: 3, text: "0", ends: Deadline::At(1_000_000_000) },
+                Command::Set { key_id: 3, text: "0", ends: Deadline::At(1_000_000_000) },
             ),
         ),
-        (8_127, Action::Command(1, Command::Count { place: 24, down: false })),
-        (8_280, Action::Command(1, Command::Set { place: 5, text: "word", ends: Deadline::Keep })),
+        (8_127, Action::Command(1, Command::Count { key_id: 24, down: false })),
+        (8_280, Action::Command(1, Command::Set { key_id: 5, text: "word", ends: Deadline::Keep })),
         (8_778, Action::Command(1, Command::Flush { db: 0 })),
         (
             8_854,
             Action::Command(
                 0,
-                Command::Insert { place: 8, members: 45, ends: MemberTtl::In(Some(1_348)) },
+                Command::Insert { key_id: 8, members: 45, ends: MemberTtl::In(Some(1_348)) },
             ),
         ),
         (9_122, Action::Fault(Fault::Heal)),
-        (9_396, Action::Command(0, Command::Count { place: 5, down: false })),
+        (9_396, Action::Command(0, Command::Count { key_id: 5, down: false })),
         (
             9_631,
             Action::Command(
                 1,
-                Command::Typed { place: 34, dice: 2_733_166_027_913_725_926, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 34, dice: 2_733_166_027_913_725_926, ttl_max_ms: 1_500 },
             ),
         ),
         (9_925, Action::Fault(Fault::Split { side: 24 })),
-        (13_605, Action::Command(1, Command::CountFloat { place: 3, down: false })),
+        (13_605, Action::Command(1, Command::CountFloat { key_id: 3, down: false })),
         (
             13_921,
-            Action::Command(0, Command::Insert { place: 19, members: 48, ends: MemberTtl::Keep }),
+            Action::Command(0, Command::Insert { key_id: 19, members: 48, ends: MemberTtl::Keep }),
         ),
     ];
     replay(&AWAY_AND_EMPTIED, 10_000_459, &steps);
@@ -306,15 +306,15 @@ fn a_key_that_was_created_again_takes_no_deadline_from_a_removed_node() {
             1_498,
             Action::Command(
                 0,
-                Command::Set { place: 2, text: "1000", ends: Deadline::At(1_000_000_000) },
+                Command::Set { key_id: 2, text: "1000", ends: Deadline::At(1_000_000_000) },
             ),
         ),
         (3_254, Action::Fault(Fault::Split { side: 10 })),
         (3_896, Action::Fault(Fault::Start { node: 3 })),
         (4_702, Action::Command(0, Command::Swap)),
         (5_320, Action::Fault(Fault::Save { node: 0 })),
-        (5_370, Action::Command(3, Command::Set { place: 2, text: "0", ends: Deadline::Keep })),
-        (7_585, Action::Command(1, Command::Count { place: 2, down: false })),
+        (5_370, Action::Command(3, Command::Set { key_id: 2, text: "0", ends: Deadline::Keep })),
+        (7_585, Action::Command(1, Command::Count { key_id: 2, down: false })),
         (7_786, Action::Fault(Fault::Persist { node: 2 })),
         (8_396, Action::Fault(Fault::Persist { node: 1 })),
     ];
@@ -326,15 +326,15 @@ fn a_key_that_was_created_again_takes_no_deadline_from_a_removed_node() {
 #[test]
 fn a_confirmation_is_recorded_before_the_next_batch_leaves_the_window() {
     let steps = [
-        (873, Action::Command(2, Command::Count { place: 6, down: true })),
-        (971, Action::Command(2, Command::Count { place: 5, down: false })),
+        (873, Action::Command(2, Command::Count { key_id: 6, down: true })),
+        (971, Action::Command(2, Command::Count { key_id: 5, down: false })),
         (1_414, Action::Fault(Fault::Split { side: 4 })),
-        (2_013, Action::Command(1, Command::Delete { place: 5 })),
+        (2_013, Action::Command(1, Command::Delete { key_id: 5 })),
         (
             2_165,
             Action::Command(
                 2,
-                Command::Typed { place: 28, dice: 10_438_481_887_733_300_844, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 28, dice: 10_438_481_887_733_300_844, ttl_max_ms: 1_500 },
             ),
         ),
         (7_348, Action::Fault(Fault::Heal)),
@@ -345,16 +345,19 @@ fn a_confirmation_is_recorded_before_the_next_batch_leaves_the_window() {
 /// A key expires and is dropped. A node that has not joined yet sets it without a deadline, which
 /// does not bring the old count back.
 #[test]
-fn a_write_of_a_stranger_revives_no_dropped_key() {
+fn a_write_of_an_unmet_node_revives_no_dropped_key() {
     let steps = [
-        (3_276, Action::Command(0, Command::Count { place: 1, down: false })),
-        (3_452, Action::Command(3, Command::Expire { place: 1, in_ms: Some(369) })),
+        (3_276, Action::Command(0, Command::Count { key_id: 1, down: false })),
+        (3_452, Action::Command(3, Command::Expire { key_id: 1, in_ms: Some(369) })),
         (6_529, Action::Fault(Fault::Wipe { node: 0 })),
         (6_750, Action::Fault(Fault::Start { node: 4 })),
-        (8_379, Action::Command(4, Command::Set { place: 1, text: "-100", ends: Deadline::Clear })),
+        (
+            8_379,
+            Action::Command(4, Command::Set { key_id: 1, text: "-100", ends: Deadline::Clear }),
+        ),
         (
             12_481,
-            Action::Command(3, Command::Set { place: 1, text: "1000", ends: Deadline::Clear }),
+            Action::Command(3, Command::Set { key_id: 1, text: "1000", ends: Deadline::Clear }),
         ),
     ];
     replay(&AWAY_AND_EMPTIED, 10_901_759, &steps);
@@ -367,43 +370,47 @@ fn an_undelivered_deadline_ends_a_key_that_a_member_has_created_too() {
     let steps = [
         (527, Action::Fault(Fault::Save { node: 3 })),
         (924, Action::Fault(Fault::Save { node: 3 })),
-        (1_125, Action::Command(2, Command::Store { place: 7, members: 32 })),
+        (1_125, Action::Command(2, Command::Store { key_id: 7, members: 32 })),
         (
             2_278,
-            Action::Command(1, Command::Insert { place: 7, members: 61, ends: MemberTtl::Keep }),
+            Action::Command(1, Command::Insert { key_id: 7, members: 61, ends: MemberTtl::Keep }),
         ),
         (2_407, Action::Fault(Fault::Persist { node: 2 })),
         (2_560, Action::Fault(Fault::Persist { node: 1 })),
         (2_640, Action::Fault(Fault::Reset { a: 2, b: 0 })),
         (
             4_036,
-            Action::Command(1, Command::Insert { place: 7, members: 32, ends: MemberTtl::Keep }),
+            Action::Command(1, Command::Insert { key_id: 7, members: 32, ends: MemberTtl::Keep }),
         ),
         (
             4_055,
-            Action::Command(0, Command::Insert { place: 7, members: 8, ends: MemberTtl::Keep }),
+            Action::Command(0, Command::Insert { key_id: 7, members: 8, ends: MemberTtl::Keep }),
         ),
         (4_055, Action::Fault(Fault::Persist { node: 1 })),
-        (4_130, Action::Command(2, Command::Set { place: 24, text: "1000", ends: Deadline::Keep })),
+        (
+            4_130,
+            Action::Command(2, Command::Set { key_id: 24, text: "1000", ends: Deadline::Keep }),
+        ),
         (4_842, Action::Fault(Fault::Persist { node: 0 })),
         (4_936, Action::Fault(Fault::Persist { node: 2 })),
-        (6_806, Action::Command(1, Command::Count { place: 2, down: false })),
-        (9_841, Action::Command(3, Command::Expire { place: 2, in_ms: Some(357) })),
-        (10_232, Action::Command(2, Command::Count { place: 2, down: false })),
-        (10_421, Action::Command(3, Command::Set { place: 2, text: "0", ends: Deadline::Keep })),
+        (6_806, Action::Command(1, Command::Count { key_id: 2, down: false })),
+        (9_841, Action::Command(3, Command::Expire { key_id: 2, in_ms: Some(357) })),
+        (10_232, Action::Command(2, Command::Count { key_id: 2, down: false })),
+        (10_421, Action::Command(3, Command::Set { key_id: 2, text: "0", ends: Deadline::Keep })),
         (10_429, Action::Fault(Fault::Forget { on: 1, node: 3 })),
     ];
     replay(&AWAY_AND_EMPTIED, 12_100_436, &steps);
 }
 
-/// Node 2 takes the count of a stranger for one that has expired, so its SET does not remove it.
+/// Node 2 takes the count of a node that it has not met for one that has expired, so its SET does
+/// not remove it.
 #[test]
 fn a_set_need_not_remove_what_its_node_took_for_expired() {
     let steps = [
-        (2_049, Action::Command(2, Command::Count { place: 15, down: false })),
+        (2_049, Action::Command(2, Command::Count { key_id: 15, down: false })),
         (
             2_067,
-            Action::Command(2, Command::Set { place: 1, text: "1000", ends: Deadline::At(129) }),
+            Action::Command(2, Command::Set { key_id: 1, text: "1000", ends: Deadline::At(129) }),
         ),
         (2_083, Action::Fault(Fault::Wipe { node: 2 })),
         (2_674, Action::Fault(Fault::Kill { node: 1 })),
@@ -414,9 +421,12 @@ fn a_set_need_not_remove_what_its_node_took_for_expired() {
         (4_355, Action::Fault(Fault::Start { node: 1 })),
         (5_160, Action::Fault(Fault::Wipe { node: 2 })),
         (5_800, Action::Fault(Fault::Start { node: 2 })),
-        (6_807, Action::Command(4, Command::Count { place: 1, down: true })),
+        (6_807, Action::Command(4, Command::Count { key_id: 1, down: true })),
         (8_297, Action::Fault(Fault::Heal)),
-        (9_170, Action::Command(2, Command::Set { place: 1, text: "-100", ends: Deadline::Clear })),
+        (
+            9_170,
+            Action::Command(2, Command::Set { key_id: 1, text: "-100", ends: Deadline::Clear }),
+        ),
     ];
     replay(&AWAY_AND_EMPTIED, 12_100_287, &steps);
 }
@@ -425,12 +435,12 @@ fn a_set_need_not_remove_what_its_node_took_for_expired() {
 #[test]
 fn a_deadline_for_a_key_that_was_begun_again_revives_nothing() {
     let steps = [
-        (1_036, Action::Command(2, Command::Count { place: 6, down: false })),
+        (1_036, Action::Command(2, Command::Count { key_id: 6, down: false })),
         (3_563, Action::Fault(Fault::Split { side: 1 })),
-        (4_335, Action::Command(0, Command::Count { place: 6, down: false })),
-        (5_559, Action::Command(2, Command::Expire { place: 6, in_ms: Some(503) })),
-        (6_495, Action::Command(1, Command::Count { place: 6, down: true })),
-        (8_360, Action::Command(1, Command::Count { place: 17, down: false })),
+        (4_335, Action::Command(0, Command::Count { key_id: 6, down: false })),
+        (5_559, Action::Command(2, Command::Expire { key_id: 6, in_ms: Some(503) })),
+        (6_495, Action::Command(1, Command::Count { key_id: 6, down: true })),
+        (8_360, Action::Command(1, Command::Count { key_id: 17, down: false })),
         (10_512, Action::Fault(Fault::Heal)),
         (10_946, Action::Command(2, Command::Swap)),
     ];

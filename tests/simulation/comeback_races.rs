@@ -14,7 +14,7 @@ fn what_a_removed_node_has_written_together_is_forwarded_together() {
         (457, Action::Fault(Fault::Cut { from: 1, to: 0 })),
         (707, Action::Fault(Fault::Forget { on: 2, node: 1 })),
         (787, Action::Command(1, Command::SetPair { number: 549 })),
-        (2_332, Action::Command(2, Command::TouchPair { place: 23 })),
+        (2_332, Action::Command(2, Command::TouchPair { key_id: 23 })),
     ];
     replay(&AWAY, 12_402_748, &steps);
 }
@@ -24,9 +24,9 @@ fn what_a_removed_node_has_written_together_is_forwarded_together() {
 fn a_count_comes_back_that_no_remaining_member_had_received() {
     let steps = [
         (728, Action::Fault(Fault::Split { side: 6 })),
-        (1_579, Action::Command(1, Command::Count { place: 0, down: true })),
+        (1_579, Action::Command(1, Command::Count { key_id: 0, down: true })),
         (1_926, Action::Fault(Fault::Heal)),
-        (1_975, Action::Command(2, Command::Set { place: 0, text: "0", ends: Deadline::Keep })),
+        (1_975, Action::Command(2, Command::Set { key_id: 0, text: "0", ends: Deadline::Keep })),
         (2_004, Action::Fault(Fault::Split { side: 2 })),
         (2_313, Action::Fault(Fault::Kill { node: 2 })),
         (3_426, Action::Fault(Fault::Start { node: 2 })),
@@ -39,19 +39,19 @@ fn a_count_comes_back_that_no_remaining_member_had_received() {
 /// value, and the others must not take the deadline for that of a deleted key.
 #[test]
 fn a_value_that_one_member_revives_keeps_its_deadline() {
-    let text = Command::Set { place: 3, text: "1000", ends: Deadline::Keep };
-    let members = Command::Insert { place: 7, members: 3, ends: MemberTtl::Keep };
-    for (place, write) in [(3, text), (7, members)] {
+    let text = Command::Set { key_id: 3, text: "1000", ends: Deadline::Keep };
+    let members = Command::Insert { key_id: 7, members: 3, ends: MemberTtl::Keep };
+    for (key_id, write) in [(3, text), (7, members)] {
         let steps = [
             (815, Action::Fault(Fault::Kill { node: 2 })),
-            (929, Action::Command(0, Command::CountZero { place: 21 })),
+            (929, Action::Command(0, Command::CountZero { key_id: 21 })),
             (2_047, Action::Command(0, write)),
             (2_402, Action::Fault(Fault::Start { node: 2 })),
             (2_652, Action::Fault(Fault::Split { side: 4 })),
             (2_941, Action::Fault(Fault::Split { side: 2 })),
-            (3_928, Action::Command(2, Command::Expire { place, in_ms: Some(353) })),
-            (4_919, Action::Command(1, Command::Expire { place, in_ms: Some(1_000_000_000) })),
-            (6_368, Action::Command(1, Command::Count { place: 2, down: false })),
+            (3_928, Action::Command(2, Command::Expire { key_id, in_ms: Some(353) })),
+            (4_919, Action::Command(1, Command::Expire { key_id, in_ms: Some(1_000_000_000) })),
+            (6_368, Action::Command(1, Command::Count { key_id: 2, down: false })),
             (6_547, Action::Fault(Fault::Persist { node: 1 })),
             (9_308, Action::Fault(Fault::Heal)),
             (10_594, Action::Fault(Fault::Heal)),
@@ -68,24 +68,28 @@ fn a_key_that_was_created_again_does_not_get_a_delivered_deadline() {
             1_014,
             Action::Command(
                 0,
-                Command::Insert { place: 8, members: 46, ends: MemberTtl::In(Some(1_000_000_000)) },
+                Command::Insert {
+                    key_id: 8,
+                    members: 46,
+                    ends: MemberTtl::In(Some(1_000_000_000)),
+                },
             ),
         ),
-        (1_588, Action::Command(0, Command::Expire { place: 8, in_ms: Some(1_000_000_000) })),
+        (1_588, Action::Command(0, Command::Expire { key_id: 8, in_ms: Some(1_000_000_000) })),
         (2_282, Action::Fault(Fault::Split { side: 1 })),
-        (4_153, Action::Command(2, Command::Delete { place: 8 })),
+        (4_153, Action::Command(2, Command::Delete { key_id: 8 })),
         (
             6_476,
             Action::Command(
                 0,
-                Command::Insert { place: 8, members: 2, ends: MemberTtl::In(Some(97)) },
+                Command::Insert { key_id: 8, members: 2, ends: MemberTtl::In(Some(97)) },
             ),
         ),
         (
             11_642,
             Action::Command(
                 2,
-                Command::Insert { place: 8, members: 19, ends: MemberTtl::In(None) },
+                Command::Insert { key_id: 8, members: 19, ends: MemberTtl::In(None) },
             ),
         ),
     ];
@@ -97,10 +101,10 @@ fn a_key_that_was_created_again_does_not_get_a_delivered_deadline() {
 fn a_set_counts_although_later_ones_were_collected() {
     let steps = [
         (279, Action::Fault(Fault::Split { side: 4 })),
-        (750, Action::Command(2, Command::Set { place: 9, text: "7", ends: Deadline::Clear })),
-        (850, Action::Command(1, Command::Append { place: 9 })),
-        (874, Action::Command(3, Command::Set { place: 9, text: "7", ends: Deadline::Clear })),
-        (1_753, Action::Command(1, Command::Delete { place: 9 })),
+        (750, Action::Command(2, Command::Set { key_id: 9, text: "7", ends: Deadline::Clear })),
+        (850, Action::Command(1, Command::Append { key_id: 9 })),
+        (874, Action::Command(3, Command::Set { key_id: 9, text: "7", ends: Deadline::Clear })),
+        (1_753, Action::Command(1, Command::Delete { key_id: 9 })),
         (8_226, Action::Fault(Fault::Heal)),
     ];
     replay(&AWAY, 12_502_228, &steps);
@@ -110,19 +114,22 @@ fn a_set_counts_although_later_ones_were_collected() {
 #[test]
 fn a_deadline_that_is_set_at_the_rejoin_wins_over_a_concurrent_set() {
     let steps = [
-        (466, Action::Command(1, Command::Set { place: 6, text: "-3", ends: Deadline::Clear })),
+        (466, Action::Command(1, Command::Set { key_id: 6, text: "-3", ends: Deadline::Clear })),
         (524, Action::Fault(Fault::Forget { on: 0, node: 1 })),
-        (558, Action::Command(1, Command::Expire { place: 6, in_ms: Some(1_000_000_000) })),
+        (558, Action::Command(1, Command::Expire { key_id: 6, in_ms: Some(1_000_000_000) })),
         (722, Action::Command(0, Command::CountPair)),
-        (728, Action::Command(2, Command::Count { place: 5, down: false })),
+        (728, Action::Command(2, Command::Count { key_id: 5, down: false })),
         (
             805,
             Action::Command(
                 2,
-                Command::Typed { place: 26, dice: 14_914_166_157_894_060_465, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 14_914_166_157_894_060_465, ttl_max_ms: 1_500 },
             ),
         ),
-        (1_302, Action::Command(0, Command::Set { place: 6, text: "word", ends: Deadline::Clear })),
+        (
+            1_302,
+            Action::Command(0, Command::Set { key_id: 6, text: "word", ends: Deadline::Clear }),
+        ),
     ];
     replay(&AWAY_FOR_LONG, 12_602_539, &steps);
 }

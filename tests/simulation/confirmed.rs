@@ -14,17 +14,20 @@ fn confirmed_writes_survive_a_crash() {
 /// values, even if all that they have received of the change are the tombstones of the set.
 #[test]
 fn a_value_and_the_removal_of_the_one_that_it_replaces_arrive_together() {
-    let insert = |place, members, ends| Command::Insert { place, members, ends };
-    let typed = Command::Typed { place: 27, dice: 12_780_161_574_024_907_713, ttl_max_ms: 1_500 };
+    let insert = |key_id, members, ends| Command::Insert { key_id, members, ends };
+    let typed = Command::Typed { key_id: 27, dice: 12_780_161_574_024_907_713, ttl_max_ms: 1_500 };
     let steps = [
         (1_162, Action::Command(2, insert(19, 48, MemberTtl::Keep))),
-        (1_379, Action::Command(2, Command::Append { place: 10 })),
+        (1_379, Action::Command(2, Command::Append { key_id: 10 })),
         (1_388, Action::Command(2, Command::CountPair)),
         (1_808, Action::Command(1, insert(8, 32, MemberTtl::Keep))),
         (2_190, Action::Command(3, typed)),
-        (2_488, Action::Command(2, Command::Count { place: 25, down: false })),
+        (2_488, Action::Command(2, Command::Count { key_id: 25, down: false })),
         (2_687, Action::Command(3, insert(9, 1, MemberTtl::In(None)))),
-        (3_028, Action::Command(3, Command::Set { place: 9, text: "text", ends: Deadline::Clear })),
+        (
+            3_028,
+            Action::Command(3, Command::Set { key_id: 9, text: "text", ends: Deadline::Clear }),
+        ),
         (3_030, Action::Fault(Fault::Split { side: 7 })),
         (3_515, Action::Fault(Fault::Heal)),
         (3_649, Action::Fault(Fault::Loss { permille: 238 })),
@@ -33,17 +36,17 @@ fn a_value_and_the_removal_of_the_one_that_it_replaces_arrive_together() {
     replay(&CRASHES, 954_668_627, &steps);
 }
 
-/// A node writes a key anew without a deadline, and is lost. The others must not keep the earlier
+/// A node writes a key again without a deadline, and is lost. The others must not keep the earlier
 /// value for ever, because they have received only the new deadline.
 #[test]
 fn a_value_and_its_deadline_arrive_together() {
-    let count = |place| Command::Count { place, down: false };
+    let count = |key_id| Command::Count { key_id, down: false };
     let steps = [
-        (1_061, 1, Command::Insert { place: 18, members: 32, ends: MemberTtl::In(Some(1_454)) }),
+        (1_061, 1, Command::Insert { key_id: 18, members: 32, ends: MemberTtl::In(Some(1_454)) }),
         (1_205, 1, count(9)),
         (1_233, 0, count(13)),
         (2_281, 0, count(14)),
-        (2_326, 1, Command::Set { place: 2, text: "7", ends: Deadline::At(872) }),
+        (2_326, 1, Command::Set { key_id: 2, text: "7", ends: Deadline::At(872) }),
         (3_090, 2, count(9)),
         (3_131, 2, Command::Swap),
         (3_134, 1, count(20)),
@@ -61,34 +64,37 @@ fn a_deletion_does_not_bring_back_an_expired_member() {
         (1_016, Action::Fault(Fault::Split { side: 1 })),
         (
             1_767,
-            Action::Command(2, Command::Insert { place: 7, members: 1, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 7, members: 1, ends: MemberTtl::Keep }),
         ),
         (
             1_837,
             Action::Command(
                 1,
-                Command::Insert { place: 7, members: 1, ends: MemberTtl::In(Some(1_113)) },
+                Command::Insert { key_id: 7, members: 1, ends: MemberTtl::In(Some(1_113)) },
             ),
         ),
         (2_341, Action::Fault(Fault::Wipe { node: 2 })),
-        (2_377, Action::Command(0, Command::Set { place: 5, text: "-3", ends: Deadline::At(511) })),
+        (
+            2_377,
+            Action::Command(0, Command::Set { key_id: 5, text: "-3", ends: Deadline::At(511) }),
+        ),
         (2_670, Action::Fault(Fault::Heal)),
         (2_754, Action::Fault(Fault::Start { node: 2 })),
         (
             3_415,
             Action::Command(
                 0,
-                Command::Typed { place: 26, dice: 9_286_249_752_336_075_162, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 9_286_249_752_336_075_162, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_630,
             Action::Command(
                 0,
-                Command::Insert { place: 7, members: 54, ends: MemberTtl::In(None) },
+                Command::Insert { key_id: 7, members: 54, ends: MemberTtl::In(None) },
             ),
         ),
-        (4_089, Action::Command(0, Command::Delete { place: 7 })),
+        (4_089, Action::Command(0, Command::Delete { key_id: 7 })),
     ];
     replay(&CRASHES, 4_010_827, &steps);
 }
@@ -98,19 +104,19 @@ fn a_deletion_does_not_bring_back_an_expired_member() {
 #[test]
 fn a_later_batch_brings_the_removal_of_a_dropped_one() {
     let steps = [
-        (1_286, Action::Command(2, Command::Count { place: 24, down: false })),
+        (1_286, Action::Command(2, Command::Count { key_id: 24, down: false })),
         (
             1_840,
-            Action::Command(2, Command::Insert { place: 21, members: 52, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 21, members: 52, ends: MemberTtl::Keep }),
         ),
-        (2_105, Action::Command(2, Command::Count { place: 1, down: false })),
+        (2_105, Action::Command(2, Command::Count { key_id: 1, down: false })),
         (
             2_164,
-            Action::Command(1, Command::Insert { place: 10, members: 61, ends: MemberTtl::Keep }),
+            Action::Command(1, Command::Insert { key_id: 10, members: 61, ends: MemberTtl::Keep }),
         ),
         (2_260, Action::Command(0, Command::SetPair { number: 101 })),
         (2_816, Action::Command(1, Command::Swap)),
-        (2_983, Action::Command(1, Command::ExpireMember { place: 21, member: 0, in_ms: None })),
+        (2_983, Action::Command(1, Command::ExpireMember { key_id: 21, member: 0, in_ms: None })),
         (3_292, Action::Fault(Fault::Wipe { node: 1 })),
     ];
     replay(&CRASHES, 10_201_664, &steps);

@@ -2,7 +2,7 @@
 //! partition has ended. A session without heartbeats expires on all nodes at its deadline, to the
 //! millisecond, partition or not.
 
-use crate::simulator::keys::place_of;
+use crate::simulator::keys::key_id_of;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, NodeIndex, Plan, Setting, Step};
 use crate::simulator::profile::Profile;
 use crate::simulator::runner::fix_hash_seed;
@@ -30,18 +30,18 @@ fn plan(seed: u64) -> Plan {
     (setting.window_bytes, setting.buffer_bytes, setting.durable) = (100_000, 100_000, false);
     let command = |at_ms, node, command| Step { at_ms, action: Action::Command(node, command) };
     let fault = |at_ms, fault| Step { at_ms, action: Action::Fault(fault) };
-    let (session, online) = (place_of(0, SESSION), place_of(0, ONLINE));
+    let (session, online) = (key_id_of(0, SESSION), key_id_of(0, ONLINE));
     let insert = |members, in_ms| Command::Insert {
-        place: online,
+        key_id: online,
         members,
         ends: MemberTtl::In(Some(in_ms)),
     };
     let steps = vec![
-        command(BORN_MS, 0, Command::Append { place: session }),
-        command(BORN_MS, 0, Command::Expire { place: session, in_ms: Some(TTL_MS) }),
+        command(BORN_MS, 0, Command::Append { key_id: session }),
+        command(BORN_MS, 0, Command::Expire { key_id: session, in_ms: Some(TTL_MS) }),
         command(BORN_MS, 0, insert(BOTH, TTL_MS)),
         fault(1_200, Fault::Split { side: 0b001 }),
-        command(BEATS_MS, 1, Command::Expire { place: session, in_ms: Some(BEAT_TTL_MS) }),
+        command(BEATS_MS, 1, Command::Expire { key_id: session, in_ms: Some(BEAT_TTL_MS) }),
         command(BEATS_MS, 1, insert(BEATING, BEAT_TTL_MS)),
         fault(HEALED_MS, Fault::Heal),
     ];
@@ -52,8 +52,8 @@ fn plan(seed: u64) -> Plan {
 /// are online.
 fn expect(world: &mut World<'_>, at_ms: u64, node: NodeIndex, session: bool, online: u8) {
     world.run_until(at_ms).expect("no promise is broken");
-    let seen = |place| format!("{:?}", world.view(node, place).expect("it can be read"));
-    let (text, members) = (seen(place_of(0, SESSION)), seen(place_of(0, ONLINE)));
+    let seen = |key_id| format!("{:?}", world.view(node, key_id).expect("it can be read"));
+    let (text, members) = (seen(key_id_of(0, SESSION)), seen(key_id_of(0, ONLINE)));
     let context = format!("seed {}, node {node} at {at_ms} ms: {text}, {members}", world.plan.seed);
     assert_eq!(text != "nothing", session, "{context}");
     let is_in = |member: u8| members.contains(&format!("{member}: "));

@@ -1,13 +1,13 @@
 //! What a move and the messages between nodes cost in a cluster of many groups.
 //!
-//! `HEADCOUNT_GROUPS=30 cargo simulate many_groups -- --nocapture` prints the figures for so many
-//! groups of three nodes.
+//! `HEADCOUNT_GROUPS=30 cargo simulate many_groups -- --nocapture` prints the statistics for so
+//! many groups of three nodes.
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, settings};
 use crate::simulator::runner::fix_hash_seed;
 use headcount_base::{FIRST_GROUP, key_slot};
-use headcount_replication::Settings;
+use headcount_replication::ReplicationSettings;
 
 /// Interval of ticks, and the time that a message takes.
 const STEP_MS: u64 = 5;
@@ -27,7 +27,9 @@ impl Cluster {
         for node in 1..=3 * groups {
             let nth = (node - 1) / 3;
             let group = if nth == 0 { FIRST_GROUP.to_owned() } else { format!("g{nth}") };
-            cluster.mesh.join(Node::with(Settings { group, ..settings(node, node) }, 0), 0);
+            cluster
+                .mesh
+                .join(Node::with(ReplicationSettings { group, ..settings(node, node) }, 0), 0);
         }
         cluster.mesh.nodes.iter().for_each(|node| node.count(KEY, 0));
         cluster.run_for(2 * REST_MS);

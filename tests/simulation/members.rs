@@ -10,7 +10,7 @@ fn nodes_come_and_go() {
     explore("members", &MEMBERS);
 }
 
-/// Two nodes meet only after the node that both knew was forgotten. One of them has the data of a
+/// Two nodes meet only after the node that both knew was removed. One of them has the data of a
 /// node that has left, which the other never met.
 #[test]
 fn nodes_that_have_only_met_former_members_find_together() {
@@ -30,16 +30,16 @@ fn a_deadline_ends_the_write_of_a_node_that_joins_late() {
             727,
             Action::Command(
                 3,
-                Command::Insert { place: 8, members: 16, ends: MemberTtl::In(Some(1_364)) },
+                Command::Insert { key_id: 8, members: 16, ends: MemberTtl::In(Some(1_364)) },
             ),
         ),
         (1_080, Action::Fault(Fault::Abandon { node: 0 })),
         (1_152, Action::Fault(Fault::Start { node: 4 })),
-        (1_501, Action::Command(2, Command::Expire { place: 8, in_ms: Some(589) })),
+        (1_501, Action::Command(2, Command::Expire { key_id: 8, in_ms: Some(589) })),
         (1_714, Action::Fault(Fault::Abandon { node: 2 })),
         (
             2_225,
-            Action::Command(4, Command::Insert { place: 8, members: 32, ends: MemberTtl::Keep }),
+            Action::Command(4, Command::Insert { key_id: 8, members: 32, ends: MemberTtl::Keep }),
         ),
     ];
     replay(&MEMBERS, 10_100_212, &steps);

@@ -28,22 +28,22 @@ fn keys_move_while_nodes_lose_data() {
 }
 
 #[test]
-fn keys_move_while_nodes_are_forgotten() {
-    explore("while_nodes_are_forgotten", &MOVES_AND_AWAY);
+fn keys_move_while_nodes_are_removed() {
+    explore("while_nodes_are_removed", &MOVES_AND_AWAY);
 }
 
 #[test]
-fn keys_move_while_whole_groups_are_forgotten() {
+fn keys_move_while_whole_groups_are_removed() {
     explore("whole_groups", &MOVES_OF_THREE_AND_AWAY);
 }
 
-fn count(node: usize, place: usize) -> Action {
-    Action::Command(node, Command::Count { place, down: false })
+fn count(node: usize, key_id: usize) -> Action {
+    Action::Command(node, Command::Count { key_id, down: false })
 }
 
 /// Nodes of the other group have received the batch, but not the key in it.
 #[test]
-fn a_forgotten_node_writes_again_what_its_own_group_lacks() {
+fn a_removed_node_writes_again_what_its_own_group_lacks() {
     let steps = [
         (1_880, Action::Fault(Fault::Cut { from: 0, to: 2 })),
         (2_985, count(0, 4)),
@@ -54,7 +54,7 @@ fn a_forgotten_node_writes_again_what_its_own_group_lacks() {
 
 /// All members had confirmed the batch before the other node of the group became one.
 #[test]
-fn a_forgotten_node_writes_again_what_only_other_groups_had_confirmed() {
+fn a_removed_node_writes_again_what_only_other_groups_had_confirmed() {
     let steps = [
         (723, Action::Fault(Fault::Cut { from: 2, to: 0 })),
         (906, count(0, 13)),
@@ -66,7 +66,7 @@ fn a_forgotten_node_writes_again_what_only_other_groups_had_confirmed() {
 
 /// A node has just joined the group, and has not fetched the keys that had moved there.
 #[test]
-fn a_forgotten_node_keeps_what_a_newcomer_lacks() {
+fn a_removed_node_keeps_what_a_newcomer_lacks() {
     let steps = [
         (2_444, count(0, 12)),
         (2_574, Action::Fault(Fault::Assign { on: 1, units: 13_166, to: 1 })),
@@ -80,7 +80,7 @@ fn a_forgotten_node_keeps_what_a_newcomer_lacks() {
 /// A node cancels a move that the others have taken further, and sends a batch without the key.
 #[test]
 fn a_move_that_is_cancelled_too_late_loses_nothing() {
-    let typed = Command::Typed { place: 35, dice: 6_746_260_802_351_280_010, ttl_max_ms: 1_500 };
+    let typed = Command::Typed { key_id: 35, dice: 6_746_260_802_351_280_010, ttl_max_ms: 1_500 };
     let steps = [
         (1_189, Action::Fault(Fault::Assign { on: 2, units: 8_363, to: 2 })),
         (1_480, Action::Fault(Fault::Split { side: 1 })),
@@ -92,7 +92,7 @@ fn a_move_that_is_cancelled_too_late_loses_nothing() {
 
 /// A node learns that its data is out of date while its greetings are on their way.
 #[test]
-fn a_node_asks_to_be_forgotten_also_those_that_have_just_admitted_it() {
+fn a_node_asks_to_be_removed_also_those_that_have_just_admitted_it() {
     let steps = [
         (192, Action::Fault(Fault::Pause { node: 3, for_ms: 2_357 })),
         (1_492, Action::Fault(Fault::Forget { on: 0, node: 1 })),
@@ -103,11 +103,11 @@ fn a_node_asks_to_be_forgotten_also_those_that_have_just_admitted_it() {
 
 /// The other group gets the deadline without the key's value.
 #[test]
-fn a_deadline_that_a_forgotten_node_brings_stays() {
+fn a_deadline_that_a_removed_node_brings_stays() {
     let steps = [
         (3_309, count(3, 0)),
         (3_653, Action::Fault(Fault::Split { side: 4 })),
-        (4_238, Action::Command(2, Command::Expire { place: 0, in_ms: Some(1_000_000_000) })),
+        (4_238, Action::Command(2, Command::Expire { key_id: 0, in_ms: Some(1_000_000_000) })),
         (9_948, Action::Fault(Fault::Heal)),
     ];
     replay(&MOVES_AND_AWAY, 12, &steps);
@@ -125,7 +125,7 @@ fn collecting_while_keys_move_is_found() {
     assert_found(Bug::CollectsDuringMoves, &MOVES, 32);
 }
 
-/// Two sides that never met have both met a node that was forgotten, and refuse each other for it.
+/// Two sides that never met have both met a node that was removed, and refuse each other for it.
 #[test]
 fn of_two_sides_that_refuse_each_other_one_rejoins() {
     let steps = [
@@ -141,8 +141,8 @@ fn of_two_sides_that_refuse_each_other_one_rejoins() {
 #[test]
 fn a_key_whose_drop_was_not_durable_stays_deleted() {
     let steps = [
-        (413, Action::Command(1, Command::Count { place: 16, down: true })),
-        (1_699, Action::Command(3, Command::Delete { place: 16 })),
+        (413, Action::Command(1, Command::Count { key_id: 16, down: true })),
+        (1_699, Action::Command(3, Command::Delete { key_id: 16 })),
         (2_878, Action::Fault(Fault::Save { node: 0 })),
         (2_953, Action::Fault(Fault::Persist { node: 1 })),
         (3_028, Action::Fault(Fault::Persist { node: 3 })),
@@ -171,34 +171,34 @@ fn a_clock_that_is_set_back_revives_no_members() {
             1_829,
             Action::Command(
                 0,
-                Command::Insert { place: 9, members: 45, ends: MemberTtl::In(Some(342)) },
+                Command::Insert { key_id: 9, members: 45, ends: MemberTtl::In(Some(342)) },
             ),
         ),
         (2_231, Action::Fault(Fault::Jump { node: 0, by_ms: -157 })),
-        (2_324, Action::Command(3, Command::ExpireMember { place: 9, member: 3, in_ms: None })),
+        (2_324, Action::Command(3, Command::ExpireMember { key_id: 9, member: 3, in_ms: None })),
     ];
     replay(&MOVES_AND_LOSSES, 10_201_718, &steps);
 }
 
-/// A removed node rejoins with its data. The members have closed the gap in its stream meanwhile,
-/// and still have to get its deletion.
+/// A removed node rejoins with its data. The members have closed the gap in its batch log
+/// meanwhile, and still have to get its deletion.
 #[test]
 fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
     let steps = [
-        (2_571, Action::Command(2, Command::Count { place: 5, down: false })),
+        (2_571, Action::Command(2, Command::Count { key_id: 5, down: false })),
         (2_600, Action::Fault(Fault::Reset { a: 0, b: 3 })),
         (2_619, Action::Fault(Fault::Split { side: 8 })),
         (
             2_623,
-            Action::Command(2, Command::Insert { place: 9, members: 4, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 9, members: 4, ends: MemberTtl::Keep }),
         ),
         (
             3_218,
-            Action::Command(2, Command::Insert { place: 19, members: 16, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 19, members: 16, ends: MemberTtl::Keep }),
         ),
         (3_616, Action::Fault(Fault::Split { side: 20 })),
         (3_870, Action::Fault(Fault::Start { node: 4 })),
-        (4_764, Action::Command(2, Command::Delete { place: 19 })),
+        (4_764, Action::Command(2, Command::Delete { key_id: 19 })),
         (5_695, Action::Fault(Fault::Pause { node: 0, for_ms: 3_028 })),
         (6_950, Action::Fault(Fault::Split { side: 1 })),
         (9_237, Action::Fault(Fault::Heal)),
@@ -210,127 +210,136 @@ fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
 #[test]
 fn a_group_that_gives_slots_away_gets_no_token_without_its_effects() {
     let steps = [
-        (262, Action::Command(2, Command::Insert { place: 8, members: 41, ends: MemberTtl::Keep })),
-        (495, Action::Command(3, Command::Count { place: 21, down: false })),
+        (
+            262,
+            Action::Command(2, Command::Insert { key_id: 8, members: 41, ends: MemberTtl::Keep }),
+        ),
+        (495, Action::Command(3, Command::Count { key_id: 21, down: false })),
         (
             528,
             Action::Command(
                 3,
-                Command::Insert { place: 8, members: 2, ends: MemberTtl::IfNew(867) },
+                Command::Insert { key_id: 8, members: 2, ends: MemberTtl::IfNew(867) },
             ),
         ),
         (
             658,
-            Action::Command(0, Command::Insert { place: 10, members: 19, ends: MemberTtl::Keep }),
+            Action::Command(0, Command::Insert { key_id: 10, members: 19, ends: MemberTtl::Keep }),
         ),
-        (766, Action::Command(1, Command::CountFloat { place: 4, down: false })),
-        (778, Action::Command(0, Command::CountFloat { place: 24, down: true })),
+        (766, Action::Command(1, Command::CountFloat { key_id: 4, down: false })),
+        (778, Action::Command(0, Command::CountFloat { key_id: 24, down: true })),
         (
             821,
             Action::Command(
                 2,
-                Command::Typed { place: 30, dice: 3_848_749_011_306_848_946, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 30, dice: 3_848_749_011_306_848_946, ttl_max_ms: 1_500 },
             ),
         ),
-        (833, Action::Command(3, Command::Expire { place: 4, in_ms: Some(306) })),
-        (943, Action::Command(0, Command::Pop { place: 8, pick: 2 })),
-        (1_048, Action::Command(0, Command::Count { place: 4, down: false })),
-        (1_258, Action::Command(3, Command::Expire { place: 24, in_ms: None })),
-        (1_372, Action::Command(1, Command::Count { place: 4, down: false })),
-        (1_509, Action::Command(2, Command::Set { place: 25, text: "1000", ends: Deadline::Keep })),
-        (1_521, Action::Command(3, Command::CountFloat { place: 3, down: false })),
-        (1_588, Action::Command(2, Command::CountFloat { place: 3, down: false })),
+        (833, Action::Command(3, Command::Expire { key_id: 4, in_ms: Some(306) })),
+        (943, Action::Command(0, Command::Pop { key_id: 8, pick: 2 })),
+        (1_048, Action::Command(0, Command::Count { key_id: 4, down: false })),
+        (1_258, Action::Command(3, Command::Expire { key_id: 24, in_ms: None })),
+        (1_372, Action::Command(1, Command::Count { key_id: 4, down: false })),
+        (
+            1_509,
+            Action::Command(2, Command::Set { key_id: 25, text: "1000", ends: Deadline::Keep }),
+        ),
+        (1_521, Action::Command(3, Command::CountFloat { key_id: 3, down: false })),
+        (1_588, Action::Command(2, Command::CountFloat { key_id: 3, down: false })),
         (1_617, Action::Fault(Fault::Reset { a: 1, b: 0 })),
-        (1_692, Action::Command(1, Command::CountFloat { place: 15, down: true })),
-        (1_746, Action::Command(0, Command::CountFloat { place: 3, down: false })),
-        (1_801, Action::Command(2, Command::Count { place: 25, down: false })),
-        (1_863, Action::Command(0, Command::Set { place: 3, text: "1000", ends: Deadline::Clear })),
-        (1_935, Action::Command(3, Command::Count { place: 25, down: false })),
+        (1_692, Action::Command(1, Command::CountFloat { key_id: 15, down: true })),
+        (1_746, Action::Command(0, Command::CountFloat { key_id: 3, down: false })),
+        (1_801, Action::Command(2, Command::Count { key_id: 25, down: false })),
+        (
+            1_863,
+            Action::Command(0, Command::Set { key_id: 3, text: "1000", ends: Deadline::Clear }),
+        ),
+        (1_935, Action::Command(3, Command::Count { key_id: 25, down: false })),
         (
             1_956,
             Action::Command(
                 1,
-                Command::Insert { place: 10, members: 8, ends: MemberTtl::In(Some(165)) },
+                Command::Insert { key_id: 10, members: 8, ends: MemberTtl::In(Some(165)) },
             ),
         ),
         (
             1_988,
-            Action::Command(2, Command::Insert { place: 8, members: 53, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 8, members: 53, ends: MemberTtl::Keep }),
         ),
         (
             2_122,
             Action::Command(
                 3,
-                Command::Typed { place: 26, dice: 11_618_340_582_843_948_531, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 11_618_340_582_843_948_531, ttl_max_ms: 1_500 },
             ),
         ),
-        (2_130, Action::Command(3, Command::ExpireMember { place: 10, member: 0, in_ms: None })),
-        (2_318, Action::Command(0, Command::Count { place: 4, down: false })),
-        (2_448, Action::Command(2, Command::Count { place: 4, down: false })),
+        (2_130, Action::Command(3, Command::ExpireMember { key_id: 10, member: 0, in_ms: None })),
+        (2_318, Action::Command(0, Command::Count { key_id: 4, down: false })),
+        (2_448, Action::Command(2, Command::Count { key_id: 4, down: false })),
         (
             2_504,
             Action::Command(
                 0,
-                Command::Typed { place: 31, dice: 9_861_086_125_687_327_264, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 31, dice: 9_861_086_125_687_327_264, ttl_max_ms: 1_500 },
             ),
         ),
         (
             2_556,
-            Action::Command(1, Command::Insert { place: 19, members: 32, ends: MemberTtl::Keep }),
+            Action::Command(1, Command::Insert { key_id: 19, members: 32, ends: MemberTtl::Keep }),
         ),
-        (2_646, Action::Command(0, Command::Expire { place: 10, in_ms: Some(410) })),
-        (2_671, Action::Command(2, Command::Delete { place: 3 })),
-        (2_688, Action::Command(0, Command::Count { place: 14, down: false })),
+        (2_646, Action::Command(0, Command::Expire { key_id: 10, in_ms: Some(410) })),
+        (2_671, Action::Command(2, Command::Delete { key_id: 3 })),
+        (2_688, Action::Command(0, Command::Count { key_id: 14, down: false })),
         (
             2_831,
             Action::Command(
                 3,
-                Command::Typed { place: 26, dice: 12_547_396_091_229_774_423, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 12_547_396_091_229_774_423, ttl_max_ms: 1_500 },
             ),
         ),
         (2_881, Action::Fault(Fault::Loss { permille: 188 })),
-        (2_946, Action::Command(0, Command::Remove { place: 24, member: 0 })),
-        (2_968, Action::Command(3, Command::Expire { place: 15, in_ms: Some(65) })),
+        (2_946, Action::Command(0, Command::Remove { key_id: 24, member: 0 })),
+        (2_968, Action::Command(3, Command::Expire { key_id: 15, in_ms: Some(65) })),
         (
             2_985,
-            Action::Command(2, Command::Insert { place: 19, members: 26, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 19, members: 26, ends: MemberTtl::Keep }),
         ),
         (
             3_015,
             Action::Command(
                 2,
-                Command::Typed { place: 26, dice: 6_237_477_622_120_252_238, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 6_237_477_622_120_252_238, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_171,
-            Action::Command(2, Command::Insert { place: 19, members: 16, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 19, members: 16, ends: MemberTtl::Keep }),
         ),
         (3_172, Action::Fault(Fault::Split { side: 2 })),
         (
             3_216,
             Action::Command(
                 2,
-                Command::Typed { place: 31, dice: 16_492_630_626_869_743_673, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 31, dice: 16_492_630_626_869_743_673, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_261,
-            Action::Command(3, Command::Insert { place: 8, members: 8, ends: MemberTtl::Keep }),
+            Action::Command(3, Command::Insert { key_id: 8, members: 8, ends: MemberTtl::Keep }),
         ),
-        (3_360, Action::Command(3, Command::Delete { place: 4 })),
+        (3_360, Action::Command(3, Command::Delete { key_id: 4 })),
         (
             3_762,
             Action::Command(
                 0,
-                Command::Typed { place: 26, dice: 10_802_248_018_677_658_197, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 10_802_248_018_677_658_197, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_815,
             Action::Command(
                 3,
-                Command::Typed { place: 26, dice: 16_986_023_200_895_521_418, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 16_986_023_200_895_521_418, ttl_max_ms: 1_500 },
             ),
         ),
         (3_850, Action::Fault(Fault::Assign { on: 3, units: 16_300, to: 1 })),
@@ -339,7 +348,7 @@ fn a_group_that_gives_slots_away_gets_no_token_without_its_effects() {
             4_305,
             Action::Command(
                 2,
-                Command::Typed { place: 26, dice: 1_921_418_086_935_019_020, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 26, dice: 1_921_418_086_935_019_020, ttl_max_ms: 1_500 },
             ),
         ),
     ];
@@ -351,12 +360,15 @@ fn a_group_that_gives_slots_away_gets_no_token_without_its_effects() {
 fn a_removal_may_be_lost_with_a_node_that_was_met_late() {
     let steps = [
         (151, Action::Fault(Fault::Start { node: 4 })),
-        (875, Action::Command(4, Command::Insert { place: 9, members: 11, ends: MemberTtl::Keep })),
-        (922, Action::Command(0, Command::Set { place: 3, text: "7", ends: Deadline::At(90) })),
-        (1_057, Action::Command(1, Command::CountFloat { place: 3, down: false })),
-        (1_143, Action::Command(0, Command::Remove { place: 9, member: 3 })),
-        (1_186, Action::Command(0, Command::CountFloat { place: 3, down: false })),
-        (1_262, Action::Command(1, Command::Remove { place: 9, member: 0 })),
+        (
+            875,
+            Action::Command(4, Command::Insert { key_id: 9, members: 11, ends: MemberTtl::Keep }),
+        ),
+        (922, Action::Command(0, Command::Set { key_id: 3, text: "7", ends: Deadline::At(90) })),
+        (1_057, Action::Command(1, Command::CountFloat { key_id: 3, down: false })),
+        (1_143, Action::Command(0, Command::Remove { key_id: 9, member: 3 })),
+        (1_186, Action::Command(0, Command::CountFloat { key_id: 3, down: false })),
+        (1_262, Action::Command(1, Command::Remove { key_id: 9, member: 0 })),
         (1_308, Action::Fault(Fault::Kill { node: 0 })),
     ];
     replay(&MOVES_AND_LOSSES, 12_302_301, &steps);
@@ -370,12 +382,12 @@ fn an_expire_does_not_revive_what_was_collected_before_nodes_met() {
         (968, Action::Fault(Fault::Start { node: 4 })),
         (
             2_511,
-            Action::Command(0, Command::Set { place: 5, text: "word", ends: Deadline::At(308) }),
+            Action::Command(0, Command::Set { key_id: 5, text: "word", ends: Deadline::At(308) }),
         ),
-        (5_387, Action::Command(1, Command::Count { place: 5, down: false })),
-        (5_555, Action::Command(4, Command::Count { place: 5, down: false })),
+        (5_387, Action::Command(1, Command::Count { key_id: 5, down: false })),
+        (5_555, Action::Command(4, Command::Count { key_id: 5, down: false })),
         (6_499, Action::Fault(Fault::Heal)),
-        (6_868, Action::Command(1, Command::Expire { place: 5, in_ms: Some(1_000_000_000) })),
+        (6_868, Action::Command(1, Command::Expire { key_id: 5, in_ms: Some(1_000_000_000) })),
     ];
     replay(&MOVES_AND_AWAY, 12_503_121, &steps);
 }

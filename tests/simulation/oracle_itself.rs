@@ -4,7 +4,7 @@
 use crate::random::Random;
 use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
-use crate::simulator::keys::{DATABASES, PLACES, key_of, show};
+use crate::simulator::keys::{DATABASES, KEY_IDS, key_of, show};
 use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin, expect};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
@@ -18,9 +18,9 @@ const TTL_MAX_MS: u64 = 400;
 const LATER_MS: u64 = 10_000;
 
 fn merge(from: &Keyspace, to: &Keyspace, from_ms: u64, to_ms: u64) {
-    for place in 0..PLACES {
-        let told = state(from, place, from_ms);
-        let key = key_of(place);
+    for key_id in 0..KEY_IDS {
+        let told = state(from, key_id, from_ms);
+        let key = key_of(key_id);
         to.merge_delta(key.db, key.name, &told, to_ms);
     }
 }
@@ -69,12 +69,12 @@ fn run(seed: u64) -> Result<(), String> {
         }
     }
     for at_ms in [now_ms + 200, now_ms + LATER_MS] {
-        for place in history.places() {
-            let expected = expect(&history, place, at_ms, Choice::PLAIN).view(&history, at_ms);
+        for key_id in history.key_ids() {
+            let expected = expect(&history, key_id, at_ms, Choice::PLAIN).view(&history, at_ms);
             for keyspace in &nodes {
-                let seen = look(keyspace, place, at_ms)?;
+                let seen = look(keyspace, key_id, at_ms)?;
                 if seen != expected {
-                    return Err(format!("{} shows {seen:?}, not {expected:?}", show(place)));
+                    return Err(format!("{} shows {seen:?}, not {expected:?}", show(key_id)));
                 }
             }
         }

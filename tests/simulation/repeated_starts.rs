@@ -6,10 +6,13 @@ use crate::engines::{Node, at, dial, hand_over, settings};
 use headcount_base::Replica;
 use headcount_base::Stamp;
 use headcount_crdt::MemberDeadline;
-use headcount_replication::batch::{Deltas, States};
+use headcount_replication::batch::{Deltas, EncodedStates};
 use headcount_replication::replay::merge;
-use headcount_replication::{Engine, LinkId, Record, Replay, Saving, Settings, StateBlock};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Part};
+use headcount_replication::{
+    JournalRecord, JournalReplay, LinkId, ReplicationEngine, ReplicationSettings, Saving,
+    StateBlock,
+};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, Missing, Mode};
 
 const RESTARTS: u64 = 1_000;
 /// Number of restarts after which nothing may grow any more.
@@ -24,9 +27,9 @@ const MEMBERS: u64 = 8;
 /// A node with a log, which is replaced by a snapshot at every start.
 struct Machine {
     node: Node,
-    snapshot: Vec<Record>,
+    snapshot: Vec<JournalRecord>,
     states: Option<StateBlock>,
-    log: Vec<Record>,
+    log: Vec<JournalRecord>,
 }
 
 impl Machine {
@@ -39,21 +42,22 @@ impl Machine {
         let epoch = 10 * start as u32 + node;
         let seeds = vec!["node-9:7000".to_owned()];
         let incarnation = u64::from(node);
-        let settings = Settings { survives: true, seeds, incarnation, ..settings(node, epoch) };
+        let settings =
+            ReplicationSettings { survives: true, seeds, incarnation, ..settings(node, epoch) };
         let me = Replica { node, epoch };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms);
-        let mut engine = Engine::new(settings, u64::from(epoch), at(ms));
+        let mut engine = ReplicationEngine::new(settings, u64::from(epoch), at(ms));
         engine.keep_journal();
-        let (mut replay, now_ms) = (Replay::default(), at(ms).wall_ms);
-        let apply = |replay: &mut Replay, records: &[Record]| {
-            for Record { kind, payload } in records {
+        let (mut replay, now_ms) = (JournalReplay::default(), at(ms).wall_ms);
+        let apply = |replay: &mut JournalReplay, records: &[JournalRecord]| {
+            for JournalRecord { kind, payload } in records {
                 replay.apply(&keyspace, *kind, payload, now_ms).expect("what was written");
             }
         };
         apply(&mut replay, &disk.snapshot);
         if let Some(StateBlock { count, bytes }) = &disk.states {
-            let states = States { bytes, count: *count };
-            merge(&keyspace, states, Part::WHOLE, now_ms).expect("what was saved");
+            let states = EncodedStates { bytes, count: *count };
+            merge(&keyspace, states, LoadPartition::WHOLE, now_ms).expect("what was saved");
         }
         apply(&mut replay, &disk.log);
         if let Some(memory) = replay.into_replica_state() {
@@ -76,9 +80,9 @@ impl Machine {
     fn keep(&mut self, ms: u64) {
         let Node { engine, keyspace } = &mut self.node;
         engine.flush(keyspace, at(ms));
-        while let Some(group) = engine.take_group(keyspace, at(ms)) {
+        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
             self.log.extend(group.records);
-            engine.kept(group.number);
+            engine.note_durable(group.number);
         }
     }
 
@@ -86,7 +90,7 @@ impl Machine {
         let Node { engine, keyspace } = &mut self.node;
         let mut saving = Saving::new(keyspace.last_stamp());
         for part in 0..keyspace.parts() {
-            let save = |name: &_, state: &_, sealed: &[_]| match saving.push(0, name, state, sealed)
+            let save = |name: &_, state: &_, stable: &[_]| match saving.push(0, name, state, stable)
             {
                 true => Ok(()),
                 false => Err("too large"),
@@ -130,9 +134,9 @@ impl Machine {
 }
 
 struct Disk {
-    snapshot: Vec<Record>,
+    snapshot: Vec<JournalRecord>,
     states: Option<StateBlock>,
-    log: Vec<Record>,
+    log: Vec<JournalRecord>,
 }
 
 struct Three {

@@ -1,7 +1,7 @@
 //! A node that restarts again and again reuses its epochs, and no count is lost or counted twice:
 //! rule R1 in `docs/design/replication.md`.
 
-use crate::simulator::keys::places_in;
+use crate::simulator::keys::key_ids_in;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
 use crate::simulator::profiles::{AWAY_AND_EMPTIED, RESTARTS};
 use crate::simulator::runner::{explore, replay, run};
@@ -28,17 +28,18 @@ fn what_is_deleted_before_a_snapshot_does_not_come_back_by_what_is_written_besid
         snapshot_step_ms: 2_500,
         ..setting
     };
-    let counts: Vec<usize> = places_in(0).take(3).collect();
+    let counts: Vec<usize> = key_ids_in(0).take(3).collect();
     let on_all = |at_ms, node, command: fn(usize) -> Command| {
-        let steps = counts.iter().map(move |place| (at_ms, Action::Command(node, command(*place))));
+        let steps =
+            counts.iter().map(move |key_id| (at_ms, Action::Command(node, command(*key_id))));
         steps.collect::<Vec<_>>()
     };
     let fault = |at_ms, fault| vec![(at_ms, Action::Fault(fault))];
     let mut steps = [
-        on_all(300, 0, |place| Command::Count { place, down: false }),
+        on_all(300, 0, |key_id| Command::Count { key_id, down: false }),
         fault(2_000, Fault::Split { side: 1 }),
-        on_all(2_050, 0, |place| Command::Delete { place }),
-        on_all(2_050, 1, |place| Command::Count { place, down: false }),
+        on_all(2_050, 0, |key_id| Command::Delete { key_id }),
+        on_all(2_050, 1, |key_id| Command::Count { key_id, down: false }),
         fault(2_660, Fault::Save { node: 0 }),
         fault(2_700, Fault::Heal),
         fault(20_000, Fault::Kill { node: 0 }),
@@ -57,22 +58,22 @@ fn what_is_deleted_before_a_snapshot_does_not_come_back_by_what_is_written_besid
 #[test]
 fn an_old_copy_that_nobody_notices_is_not_used() {
     let steps = [
-        (4_853, Action::Command(1, Command::Count { place: 5, down: true })),
+        (4_853, Action::Command(1, Command::Count { key_id: 5, down: true })),
         (
             5_863,
-            Action::Command(0, Command::Insert { place: 10, members: 2, ends: MemberTtl::Keep }),
+            Action::Command(0, Command::Insert { key_id: 10, members: 2, ends: MemberTtl::Keep }),
         ),
         (
             5_996,
-            Action::Command(2, Command::Set { place: 5, text: "text", ends: Deadline::At(600) }),
+            Action::Command(2, Command::Set { key_id: 5, text: "text", ends: Deadline::At(600) }),
         ),
         (6_610, Action::Fault(Fault::Persist { node: 1 })),
         (8_660, Action::Fault(Fault::CopyDisk { node: 0 })),
-        (8_799, Action::Command(0, Command::Count { place: 25, down: false })),
-        (9_163, Action::Command(2, Command::Count { place: 6, down: false })),
+        (8_799, Action::Command(0, Command::Count { key_id: 25, down: false })),
+        (9_163, Action::Command(2, Command::Count { key_id: 6, down: false })),
         (
             16_649,
-            Action::Command(1, Command::Set { place: 5, text: "text", ends: Deadline::At(956) }),
+            Action::Command(1, Command::Set { key_id: 5, text: "text", ends: Deadline::At(956) }),
         ),
         (16_802, Action::Fault(Fault::RestoreDisk { node: 0 })),
         (16_889, Action::Fault(Fault::Kill { node: 1 })),
@@ -81,12 +82,12 @@ fn an_old_copy_that_nobody_notices_is_not_used() {
     replay(&RESTARTS, 700_000_264, &steps);
 }
 
-/// A member that restarts with a view from before a node was forgotten must not drop its data.
+/// A member that restarts with a view from before a node was removed must not drop its data.
 #[test]
 fn members_that_restart_with_an_old_view_stay_members() {
     let steps = [
         (154, Action::Fault(Fault::CopyDisk { node: 1 })),
-        (601, Action::Command(3, Command::Count { place: 17, down: false })),
+        (601, Action::Command(3, Command::Count { key_id: 17, down: false })),
         (636, Action::Fault(Fault::RestoreDisk { node: 1 })),
         (823, Action::Fault(Fault::Start { node: 1 })),
         (942, Action::Fault(Fault::Kill { node: 3 })),
@@ -105,8 +106,8 @@ fn members_that_restart_with_an_old_view_stay_members() {
 fn an_old_copy_rejoins_twice() {
     let steps = [
         (1_816, Action::Fault(Fault::CopyDisk { node: 0 })),
-        (2_086, Action::Command(2, Command::CountFloat { place: 24, down: false })),
-        (3_909, Action::Command(0, Command::Count { place: 6, down: false })),
+        (2_086, Action::Command(2, Command::CountFloat { key_id: 24, down: false })),
+        (3_909, Action::Command(0, Command::Count { key_id: 6, down: false })),
         (4_146, Action::Fault(Fault::Save { node: 0 })),
         (5_727, Action::Fault(Fault::RestoreDisk { node: 0 })),
         (5_796, Action::Fault(Fault::Start { node: 0 })),
@@ -140,7 +141,7 @@ fn an_old_copy_counts_for_no_majority() {
 fn a_copy_without_members_takes_a_fresh_epoch() {
     let steps = [
         (985, Action::Fault(Fault::Kill { node: 3 })),
-        (1_175, Action::Command(0, Command::Count { place: 25, down: false })),
+        (1_175, Action::Command(0, Command::Count { key_id: 25, down: false })),
         (1_412, Action::Fault(Fault::Persist { node: 1 })),
         (1_434, Action::Fault(Fault::CopyDisk { node: 2 })),
         (1_511, Action::Fault(Fault::Kill { node: 0 })),
@@ -148,8 +149,8 @@ fn a_copy_without_members_takes_a_fresh_epoch() {
         (2_429, Action::Fault(Fault::Start { node: 0 })),
         (2_624, Action::Fault(Fault::Heal)),
         (2_851, Action::Fault(Fault::Persist { node: 2 })),
-        (3_105, Action::Command(2, Command::Count { place: 17, down: true })),
-        (3_736, Action::Command(2, Command::CountFloat { place: 24, down: false })),
+        (3_105, Action::Command(2, Command::Count { key_id: 17, down: true })),
+        (3_736, Action::Command(2, Command::CountFloat { key_id: 24, down: false })),
         (4_617, Action::Fault(Fault::RestoreDisk { node: 2 })),
         (5_079, Action::Fault(Fault::Start { node: 3 })),
         (5_782, Action::Fault(Fault::Start { node: 2 })),
@@ -160,7 +161,7 @@ fn a_copy_without_members_takes_a_fresh_epoch() {
         (9_494, Action::Fault(Fault::Start { node: 2 })),
         (
             9_657,
-            Action::Command(2, Command::Insert { place: 19, members: 32, ends: MemberTtl::Keep }),
+            Action::Command(2, Command::Insert { key_id: 19, members: 32, ends: MemberTtl::Keep }),
         ),
     ];
     replay(&RESTARTS, 10_601_633, &steps);
@@ -170,10 +171,13 @@ fn a_copy_without_members_takes_a_fresh_epoch() {
 #[test]
 fn an_old_copy_that_starts_twice_is_noticed() {
     let steps = [
-        (4_374, Action::Command(2, Command::Set { place: 6, text: "word", ends: Deadline::Clear })),
+        (
+            4_374,
+            Action::Command(2, Command::Set { key_id: 6, text: "word", ends: Deadline::Clear }),
+        ),
         (7_130, Action::Fault(Fault::CopyDisk { node: 2 })),
         (7_403, Action::Fault(Fault::Save { node: 2 })),
-        (9_512, Action::Command(1, Command::Delete { place: 6 })),
+        (9_512, Action::Command(1, Command::Delete { key_id: 6 })),
         (9_865, Action::Fault(Fault::Persist { node: 3 })),
         (10_874, Action::Fault(Fault::Persist { node: 2 })),
         (11_093, Action::Fault(Fault::RestoreDisk { node: 2 })),
@@ -189,7 +193,7 @@ fn an_old_copy_that_starts_twice_is_noticed() {
 #[test]
 fn a_copy_from_before_a_rejoin_drops_its_data() {
     let steps = [
-        (1_191, Action::Command(1, Command::Count { place: 4, down: false })),
+        (1_191, Action::Command(1, Command::Count { key_id: 4, down: false })),
         (1_474, Action::Fault(Fault::Save { node: 2 })),
         (2_370, Action::Fault(Fault::CopyDisk { node: 2 })),
         (2_966, Action::Fault(Fault::Kill { node: 2 })),
@@ -198,9 +202,9 @@ fn a_copy_from_before_a_rejoin_drops_its_data() {
         (5_748, Action::Fault(Fault::Start { node: 2 })),
         (
             6_209,
-            Action::Command(1, Command::Set { place: 4, text: "7", ends: Deadline::At(1_397) }),
+            Action::Command(1, Command::Set { key_id: 4, text: "7", ends: Deadline::At(1_397) }),
         ),
-        (9_287, Action::Command(2, Command::Append { place: 6 })),
+        (9_287, Action::Command(2, Command::Append { key_id: 6 })),
         (10_838, Action::Fault(Fault::Save { node: 0 })),
         (10_966, Action::Fault(Fault::RestoreDisk { node: 2 })),
     ];
@@ -214,11 +218,11 @@ fn an_old_copy_that_was_only_dialled_is_noticed_at_its_next_start() {
         (1_317, Action::Fault(Fault::Kill { node: 0 })),
         (1_709, Action::Fault(Fault::Start { node: 0 })),
         (2_138, Action::Fault(Fault::Save { node: 3 })),
-        (2_572, Action::Command(3, Command::CountFloat { place: 3, down: false })),
-        (2_982, Action::Command(3, Command::Count { place: 16, down: false })),
+        (2_572, Action::Command(3, Command::CountFloat { key_id: 3, down: false })),
+        (2_982, Action::Command(3, Command::Count { key_id: 16, down: false })),
         (3_235, Action::Fault(Fault::Persist { node: 0 })),
         (4_558, Action::Fault(Fault::CopyDisk { node: 0 })),
-        (4_565, Action::Command(2, Command::Delete { place: 3 })),
+        (4_565, Action::Command(2, Command::Delete { key_id: 3 })),
         (5_390, Action::Fault(Fault::Persist { node: 1 })),
         (5_446, Action::Fault(Fault::Persist { node: 3 })),
         (5_919, Action::Fault(Fault::Persist { node: 0 })),
@@ -235,12 +239,12 @@ fn an_old_copy_that_was_only_dialled_is_noticed_at_its_next_start() {
 #[test]
 fn a_copy_that_no_running_node_can_notice_is_emptied() {
     let steps = [
-        (845, Action::Command(1, Command::CountFloat { place: 4, down: false })),
-        (1_606, Action::Command(2, Command::Count { place: 12, down: true })),
-        (5_914, Action::Command(1, Command::Set { place: 4, text: "0", ends: Deadline::Keep })),
+        (845, Action::Command(1, Command::CountFloat { key_id: 4, down: false })),
+        (1_606, Action::Command(2, Command::Count { key_id: 12, down: true })),
+        (5_914, Action::Command(1, Command::Set { key_id: 4, text: "0", ends: Deadline::Keep })),
         (8_158, Action::Fault(Fault::CopyDisk { node: 2 })),
-        (8_269, Action::Command(0, Command::Count { place: 1, down: false })),
-        (8_422, Action::Command(2, Command::Count { place: 12, down: false })),
+        (8_269, Action::Command(0, Command::Count { key_id: 1, down: false })),
+        (8_422, Action::Command(2, Command::Count { key_id: 12, down: false })),
         (11_363, Action::Fault(Fault::Save { node: 0 })),
         (12_083, Action::Fault(Fault::Save { node: 1 })),
         (13_030, Action::Fault(Fault::Kill { node: 1 })),

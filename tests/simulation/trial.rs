@@ -4,7 +4,7 @@ use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Highest, MemberDeadline};
 use headcount_store::{
-    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Loaded, Missing, Mode,
+    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadedState, Missing, Mode,
 };
 
 const NOW_MS: u64 = 1_700_000_000_000;
@@ -47,7 +47,7 @@ fn a_type_is_merged_logged_copied_and_expires() {
         let mut decoder = Decoder::new(&bytes).expect("a batch");
         while !decoder.is_empty() {
             let delta = decoder.delta().expect("a delta");
-            assert!(!to.load(&[Loaded { key: KeyRef::new(0, NAME), delta }], NOW_MS));
+            assert!(!to.load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], NOW_MS));
         }
     }
     for keyspace in [&one, &other, &restarted] {

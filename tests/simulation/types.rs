@@ -20,7 +20,7 @@ fn what_is_missed_is_made_up_for() {
 }
 
 #[test]
-fn who_was_forgotten_brings_any_type_back() {
+fn who_was_removed_brings_any_type_back() {
     explore("brings_any_type", &TYPES_AWAY);
 }
 
@@ -50,7 +50,7 @@ fn what_is_taken_from_a_limit_counts_once() {
 /// that is cleared then stays cleared when the newer one expires.
 #[test]
 fn a_cleared_bit_does_not_come_back_with_an_older_incarnation() {
-    let typed = |place, dice| Command::Typed { place, dice, ttl_max_ms: 1_500 };
+    let typed = |key_id, dice| Command::Typed { key_id, dice, ttl_max_ms: 1_500 };
     let steps = [
         (659, Action::Command(0, typed(33, 8_469_564_032_154_988_651))),
         (1_455, Action::Command(2, typed(26, 3_050_754_775_759_489_073))),
@@ -69,7 +69,8 @@ fn a_cleared_bit_does_not_come_back_with_an_older_incarnation() {
 /// A node has no batches from before it was met, so it proves nothing about these.
 #[test]
 fn what_a_new_member_has_does_not_prove_what_came_before() {
-    let typed = |place, dice| Action::Command(1, Command::Typed { place, dice, ttl_max_ms: 1_500 });
+    let typed =
+        |key_id, dice| Action::Command(1, Command::Typed { key_id, dice, ttl_max_ms: 1_500 });
     let steps = [
         (1_021, Action::Fault(Fault::Split { side: 5 })),
         (1_086, typed(36, 1_588_879_895_490_218_084)),
@@ -85,8 +86,8 @@ fn what_a_new_member_has_does_not_prove_what_came_before() {
 /// one of them deletes the key.
 #[test]
 fn a_deletion_that_saw_half_of_the_plain_registers_removes_none() {
-    let typed = |node, place, dice| {
-        Action::Command(node, Command::Typed { place, dice, ttl_max_ms: 1_500 })
+    let typed = |node, key_id, dice| {
+        Action::Command(node, Command::Typed { key_id, dice, ttl_max_ms: 1_500 })
     };
     let steps = [
         (509, Action::Fault(Fault::Split { side: 5 })),
@@ -103,7 +104,7 @@ fn a_deletion_that_saw_half_of_the_plain_registers_removes_none() {
 /// A PERSIST and a push at other nodes leave an element in two incarnations of the list.
 #[test]
 fn an_element_is_removed_from_all_incarnations() {
-    let typed = |dice| Command::Typed { place: 27, dice, ttl_max_ms: 1_500 };
+    let typed = |dice| Command::Typed { key_id: 27, dice, ttl_max_ms: 1_500 };
     let steps = [
         (1_418, Action::Command(1, typed(6_823_496_477_120_426_785))),
         (1_512, Action::Command(1, typed(15_410_403_350_619_896_669))),
@@ -118,7 +119,7 @@ fn an_element_is_removed_from_all_incarnations() {
 /// COPY adds the parts of a stream to what peers still need of the name's earlier value.
 #[test]
 fn a_stream_is_copied_to_a_name_that_was_deleted() {
-    let typed = |place, dice| Command::Typed { place, dice, ttl_max_ms: 1_500 };
+    let typed = |key_id, dice| Command::Typed { key_id, dice, ttl_max_ms: 1_500 };
     let steps = [
         (1_173, Action::Command(1, typed(39, 13_314_147_508_626_561_023))),
         (1_445, Action::Command(2, typed(39, 12_265_812_908_339_956_793))),
@@ -131,7 +132,7 @@ fn a_stream_is_copied_to_a_name_that_was_deleted() {
 /// A node gets a small stream with the tombstones of a round, and never the batches of its writer.
 #[test]
 fn a_stream_that_comes_with_tombstones_has_no_gap() {
-    let typed = |place, dice| Command::Typed { place, dice, ttl_max_ms: 1_500 };
+    let typed = |key_id, dice| Command::Typed { key_id, dice, ttl_max_ms: 1_500 };
     let steps = [
         (1_502, Action::Command(3, typed(39, 14_408_251_341_735_759_902))),
         (1_586, Action::Command(3, typed(40, 2_586_908_160_271_974_553))),
@@ -144,7 +145,7 @@ fn a_stream_that_comes_with_tombstones_has_no_gap() {
 
 /// The partition begins when only one side has agreed on a view with the third member.
 #[test]
-fn two_sides_do_not_forget_each_other_after_a_node_has_joined() {
+fn two_sides_do_not_remove_each_other_after_a_node_has_joined() {
     let faults = [
         (924, Fault::Kill { node: 1 }),
         (2_797, Fault::Start { node: 1 }),
@@ -166,7 +167,7 @@ fn registers_stay_deleted_when_their_deleter_crashes() {
             1_766,
             Action::Command(
                 0,
-                Command::Typed { place: 33, dice: 8_069_397_309_259_002_655, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 33, dice: 8_069_397_309_259_002_655, ttl_max_ms: 1_500 },
             ),
         ),
         (1_925, Action::Fault(Fault::Persist { node: 2 })),
@@ -175,35 +176,35 @@ fn registers_stay_deleted_when_their_deleter_crashes() {
             2_538,
             Action::Command(
                 2,
-                Command::Typed { place: 32, dice: 18_418_976_389_304_317_705, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 32, dice: 18_418_976_389_304_317_705, ttl_max_ms: 1_500 },
             ),
         ),
         (
             2_703,
             Action::Command(
                 0,
-                Command::Typed { place: 33, dice: 15_971_701_077_595_285_825, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 33, dice: 15_971_701_077_595_285_825, ttl_max_ms: 1_500 },
             ),
         ),
         (
             2_743,
             Action::Command(
                 0,
-                Command::Typed { place: 34, dice: 9_199_563_478_199_731_241, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 34, dice: 9_199_563_478_199_731_241, ttl_max_ms: 1_500 },
             ),
         ),
         (
             2_852,
             Action::Command(
                 1,
-                Command::Typed { place: 33, dice: 1_087_679_935_169_304_920, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 33, dice: 1_087_679_935_169_304_920, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_010,
             Action::Command(
                 2,
-                Command::Typed { place: 34, dice: 4_145_389_769_331_262_804, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 34, dice: 4_145_389_769_331_262_804, ttl_max_ms: 1_500 },
             ),
         ),
         (3_108, Action::Fault(Fault::Persist { node: 1 })),
@@ -212,14 +213,14 @@ fn registers_stay_deleted_when_their_deleter_crashes() {
             3_447,
             Action::Command(
                 1,
-                Command::Typed { place: 34, dice: 4_647_733_159_544_069_698, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 34, dice: 4_647_733_159_544_069_698, ttl_max_ms: 1_500 },
             ),
         ),
         (
             3_751,
             Action::Command(
                 0,
-                Command::Typed { place: 33, dice: 10_936_329_785_765_018_679, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 33, dice: 10_936_329_785_765_018_679, ttl_max_ms: 1_500 },
             ),
         ),
         (4_184, Action::Fault(Fault::Persist { node: 1 })),
@@ -237,56 +238,56 @@ fn a_removed_node_does_not_bring_what_another_has_taken() {
             4_104,
             Action::Command(
                 0,
-                Command::Typed { place: 41, dice: 9_990_297_603_640_192_845, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 41, dice: 9_990_297_603_640_192_845, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_140,
             Action::Command(
                 1,
-                Command::Typed { place: 42, dice: 13_617_532_754_034_914_998, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 13_617_532_754_034_914_998, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_357,
             Action::Command(
                 2,
-                Command::Typed { place: 42, dice: 14_573_848_942_000_624_452, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 14_573_848_942_000_624_452, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_525,
             Action::Command(
                 1,
-                Command::Typed { place: 41, dice: 1_597_677_494_402_057_712, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 41, dice: 1_597_677_494_402_057_712, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_564,
             Action::Command(
                 0,
-                Command::Typed { place: 42, dice: 17_709_814_887_594_384_012, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 17_709_814_887_594_384_012, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_564,
             Action::Command(
                 1,
-                Command::Typed { place: 42, dice: 8_451_132_781_575_145_485, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 8_451_132_781_575_145_485, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_628,
             Action::Command(
                 2,
-                Command::Typed { place: 41, dice: 14_299_053_746_145_966_791, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 41, dice: 14_299_053_746_145_966_791, ttl_max_ms: 1_500 },
             ),
         ),
         (
             4_731,
             Action::Command(
                 1,
-                Command::Typed { place: 42, dice: 17_471_942_481_040_792_348, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 17_471_942_481_040_792_348, ttl_max_ms: 1_500 },
             ),
         ),
         (4_739, Action::Fault(Fault::Forget { on: 1, node: 0 })),
@@ -295,7 +296,7 @@ fn a_removed_node_does_not_bring_what_another_has_taken() {
             5_017,
             Action::Command(
                 1,
-                Command::Typed { place: 42, dice: 6_388_453_484_286_775_446, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 42, dice: 6_388_453_484_286_775_446, ttl_max_ms: 1_500 },
             ),
         ),
     ];
@@ -311,7 +312,7 @@ fn a_forwarded_entry_does_not_change_what_a_group_has_read() {
             279,
             Action::Command(
                 2,
-                Command::Typed { place: 39, dice: 6_007_057_528_206_131_882, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 39, dice: 6_007_057_528_206_131_882, ttl_max_ms: 1_500 },
             ),
         ),
         (368, Action::Fault(Fault::Split { side: 1 })),
@@ -319,21 +320,21 @@ fn a_forwarded_entry_does_not_change_what_a_group_has_read() {
             454,
             Action::Command(
                 2,
-                Command::Typed { place: 39, dice: 3_755_884_230_425_946_508, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 39, dice: 3_755_884_230_425_946_508, ttl_max_ms: 1_500 },
             ),
         ),
         (
             497,
             Action::Command(
                 2,
-                Command::Typed { place: 40, dice: 12_638_431_802_566_290, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 40, dice: 12_638_431_802_566_290, ttl_max_ms: 1_500 },
             ),
         ),
         (
             736,
             Action::Command(
                 3,
-                Command::Typed { place: 39, dice: 5_264_677_639_263_383_629, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 39, dice: 5_264_677_639_263_383_629, ttl_max_ms: 1_500 },
             ),
         ),
         (869, Action::Fault(Fault::Persist { node: 2 })),
@@ -343,7 +344,7 @@ fn a_forwarded_entry_does_not_change_what_a_group_has_read() {
             1_107,
             Action::Command(
                 1,
-                Command::Typed { place: 40, dice: 7_939_957_884_722_016_367, ttl_max_ms: 1_500 },
+                Command::Typed { key_id: 40, dice: 7_939_957_884_722_016_367, ttl_max_ms: 1_500 },
             ),
         ),
     ];

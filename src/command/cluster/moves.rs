@@ -8,7 +8,7 @@ use crate::shared::cluster_members::{address_of, members, ranges_text};
 use crate::table::Command;
 use crate::{Args, Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
-use headcount_replication::{Home, Phase, Status};
+use headcount_replication::{SlotAssignment, SlotPhase, Status};
 use headcount_store::SlotSet;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -58,13 +58,13 @@ const NONE: CommandError = CommandError::fixed("ERR No migrations ongoing");
 /// The latest move of some slots.
 struct SlotMigration<'s> {
     id: String,
-    home: &'s Home,
+    home: &'s SlotAssignment,
     slots: Vec<(u16, u16)>,
 }
 
 impl SlotMigration<'_> {
     fn is_copying(&self) -> bool {
-        self.home.phase() == Phase::Copying && self.home.from() != self.home.to()
+        self.home.phase() == SlotPhase::Copying && self.home.from() != self.home.to()
     }
 
     fn operation(&self, status: &Status) -> &'static str {
@@ -73,16 +73,16 @@ impl SlotMigration<'_> {
 
     fn state(&self) -> &'static str {
         match self.home.phase() {
-            Phase::Copying => "copying",
-            Phase::HandingOver => "handing-over",
-            Phase::Done if self.home.from() == self.home.to() => "cancelled",
-            Phase::Done => "success",
+            SlotPhase::Copying => "copying",
+            SlotPhase::HandingOver => "handing-over",
+            SlotPhase::Done if self.home.from() == self.home.to() => "cancelled",
+            SlotPhase::Done => "success",
         }
     }
 
     /// What the move waits for, if it does.
     fn message(&self, status: &Status) -> String {
-        match self.home.phase() == Phase::Done || status.moves_wait_for.is_empty() {
+        match self.home.phase() == SlotPhase::Done || status.moves_wait_for.is_empty() {
             true => String::new(),
             false => format!("waiting for {}", status.moves_wait_for.join(", ")),
         }
@@ -92,14 +92,15 @@ impl SlotMigration<'_> {
 /// The moves that the slot map knows, by the time of their requests.
 fn moves(status: &Status) -> Vec<SlotMigration<'_>> {
     let mut moves: Vec<SlotMigration<'_>> = Vec::new();
-    for run in status.slot_map.runs().filter(|run| run.home.requested().0.0 > 0) {
-        let (stamp, by) = run.home.requested();
-        let groups = xxh3_64([run.home.from(), run.home.to()].join(" ").as_bytes()) as u32;
+    for run in status.slot_map.ranges().filter(|run| run.assignment.requested().0.0 > 0) {
+        let (stamp, by) = run.assignment.requested();
+        let groups =
+            xxh3_64([run.assignment.from(), run.assignment.to()].join(" ").as_bytes()) as u32;
         let id = format!("{:016x}{:08x}{:08x}{groups:08x}", stamp.0, by.node, by.epoch);
         match moves.iter_mut().find(|known| known.id == id) {
             Some(known) => known.slots.push((run.first, run.last)),
             None => {
-                moves.push(SlotMigration { id, home: run.home, slots: vec![(run.first, run.last)] })
+                moves.push(SlotMigration { id, home: run.assignment, slots: vec![(run.first, run.last)] })
             }
         }
     }

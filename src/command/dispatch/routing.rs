@@ -9,7 +9,7 @@ use crate::shared::lua::script_to_forward;
 use crate::shared::stream_keys;
 use crate::table::{CommandGroup, Needs, Route, ScriptName, Split};
 use headcount_base::key_slot;
-use headcount_replication::{Owner, Owners, Phase, SlotTable};
+use headcount_replication::{Owner, Owners, SlotPhase, SlotTable};
 use std::sync::Arc;
 
 pub(super) const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -137,7 +137,7 @@ impl<'b> Batch<'b, '_> {
     ) -> Option<String> {
         let may_redirect = !session.forwarding.is_forwarded && !session.forwarding.is_resumed;
         if !(may_redirect && self.config.get(&self.node.config).cluster_member.redirects)
-            || table.slot_map().home(slot).phase() == Phase::HandingOver
+            || table.slot_map().assignment(slot).phase() == SlotPhase::HandingOver
         {
             return None;
         }

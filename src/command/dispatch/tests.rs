@@ -4,7 +4,7 @@ use crate::registry;
 use headcount_base::Replica;
 use headcount_config::{Config, Permission};
 use headcount_node::{Cluster, NewClient};
-use headcount_replication::{Engine, Now, Settings};
+use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace};
 use std::sync::Arc;
 use std::thread;
@@ -122,7 +122,7 @@ fn only_what_needs_no_password_runs_without_it() {
 
 /// The cluster state of a node that has not reached its peers yet.
 fn cluster() -> Cluster {
-    let settings = Settings {
+    let settings = ReplicationSettings {
         node: 1,
         epoch: 1,
         incarnation: 1,
@@ -142,7 +142,7 @@ fn cluster() -> Cluster {
         databases: 16,
         survives: false,
     };
-    Cluster::new(Engine::new(settings, 1, Now { wall_ms: NOW_MS, mono_ms: 0 }))
+    Cluster::new(ReplicationEngine::new(settings, 1, Now { wall_ms: NOW_MS, mono_ms: 0 }))
 }
 
 /// Otherwise all clients of a worker thread would wait with the one that asks.

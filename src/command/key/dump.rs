@@ -35,7 +35,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (keyspace, key, now_ms) = (&call.node.keyspace, call.key(1), call.now_ms());
     let read = || {
         let keys = keyspace.open(key, Mode::Exclusive, now_ms);
-        if keys.exists(key).unwrap_or(false) { keys.unsealed_state(key) } else { None }
+        if keys.exists(key).unwrap_or(false) { keys.replicated_state(key) } else { None }
     };
     if let Some(failure) = call.node.disk().and_then(|disk| disk.failure()) {
         return Err(CommandError::text(format!(
@@ -59,7 +59,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         None => read().map(|state| Payload { read_ms: now_ms, state, ..Payload::default() }),
     };
     let sealed = payload.and_then(|payload| {
-        let state = payload.seal();
+        let state = payload.encode();
         let value = Value::of_state(key.name, payload.state, payload.read_ms)?;
         Some(redis_payload::write(&value, &state))
     });

@@ -84,8 +84,8 @@ fn empty(kind: Kind) -> Option<Value> {
 /// The bytes are damaged, or contain no state that this version can read.
 pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
     let opened = match state_in(payload) {
-        Some(state) => Payload::open(&state)?,
-        None => Payload::open(payload)?,
+        Some(state) => Payload::decode(&state)?,
+        None => Payload::decode(payload)?,
     };
     for stream in opened.state.incarnations().iter().filter_map(|it| it.members::<StreamPart>()) {
         stream.validate()?;

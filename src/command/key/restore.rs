@@ -248,7 +248,7 @@ fn merge_payload(
         engine.collected.admit(&origin, upto, now)
     };
     call.keys.merge(key, state, &writers, admits).map_err(|why| match why {
-        NotMerged::Forgetful => NEEDS_TOMBSTONES,
+        NotMerged::NoTombstones => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,
         NotMerged::Ahead(Replica { node, .. }) => CommandError::text(format!(
             "TRYAGAIN the payload has newer counts of node {node:08x} than this node: try again in a moment"
@@ -256,7 +256,7 @@ fn merge_payload(
         NotMerged::NotAdmitted(NotAdmitted::Stale) => STALE_PAYLOAD,
         NotMerged::NotAdmitted(NotAdmitted::Unknown) => UNKNOWN_DELETIONS,
         // `headcount restore` recognises the first words of this error.
-        NotMerged::NotAdmitted(why @ NotAdmitted::Forgotten(_)) => {
+        NotMerged::NotAdmitted(why @ NotAdmitted::Removed(_)) => {
             CommandError::text(format!("STALE the payload cannot be merged: {why}"))
         }
     })?;

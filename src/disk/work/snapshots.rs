@@ -5,7 +5,7 @@
 //! and the end of the process: see `replication::journal::coverage`.
 
 use super::{LogWriterLoop, SCRIPT, SECOND};
-use crate::snapshot::{self, Plan};
+use crate::snapshot::{self, SnapshotPlan};
 use headcount_config::SavePoint;
 use headcount_log::Fault;
 use headcount_node::clock::unix_ms;
@@ -51,15 +51,15 @@ impl LogWriterLoop {
     fn suspend(&mut self) {
         let (cluster, now_ms) = (self.disk.cluster.clone(), unix_ms());
         self.is_suspension_due = true;
-        let group = {
+        let record_group = {
             let Some(_beside) = self.node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            let group = engine.take_group(&self.node.keyspace, cluster.now());
+            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
             engine.suspend_journal(now_ms);
-            group
+            record_group
         };
-        self.accept(group);
+        self.accept(record_group);
         self.is_suspension_due = false;
         self.disk.set_logging(false);
         if !self.unappended.is_empty() && self.retry.is_some() {
@@ -135,15 +135,15 @@ impl LogWriterLoop {
 
     fn begin_snapshot(&mut self, beside_scripts: ScriptsBlocked<'_>) -> Result<(), String> {
         let cluster = self.disk.cluster.clone();
-        let (group, replica_state) = {
+        let (record_group, replica_state) = {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
             engine.begin_snapshot();
-            let group = engine.take_group(&self.node.keyspace, cluster.now());
-            (group, engine.replica_state_record())
+            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
+            (record_group, engine.replica_state_record())
         };
-        self.accept(group);
+        self.accept(record_group);
         if !self.unappended.is_empty() {
             return Err("too many writes are waiting for the disk".to_owned());
         }
@@ -156,7 +156,8 @@ impl LogWriterLoop {
         let header = self.writer.snapshot_header().ok_or("nothing was written yet")?;
         let log_bytes = self.disk.stats.log_bytes.swap(0, Relaxed);
         let (node, disk) = (self.node.clone(), self.disk.clone());
-        let (directory, plan) = (self.directory.clone(), Plan { header, replica_state, log_bytes });
+        let (directory, plan) =
+            (self.directory.clone(), SnapshotPlan { header, replica_state, log_bytes });
         let work = move || snapshot::take(&node, &disk, &directory, plan);
         let thread = std::thread::Builder::new().name("snapshot".to_owned());
         self.snapshot = Some(thread.spawn(work).map_err(|error| error.to_string())?);

@@ -1,7 +1,7 @@
 //! Confirmation of writes by peers and by the disk, for WAIT and WAITAOF.
 //!
 //! Writes are identified by the numbered drain that contains them; see
-//! [`Progress`](headcount_replication::Progress).
+//! [`DrainProgress`](headcount_replication::DrainProgress).
 
 use crate::{Disk, Node};
 use std::future::pending;

@@ -1,7 +1,7 @@
 //! Which nodes requests can be forwarded to. The peers' thread derives this from the failure
 //! detector, and serving threads read it, or wait for its changes, without the engine's lock.
 
-use headcount_replication::{Engine, Health, Now, PeerStatus, Service};
+use headcount_replication::{Health, Now, PeerStatus, ReplicationEngine, Service};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::watch;
@@ -89,13 +89,13 @@ impl PeerDirectory {
     }
 
     /// Updates the listings unless that has just been done. The peers' thread calls this.
-    pub fn update_if_stale(&self, engine: &Engine, now: Now) {
+    pub fn update_if_stale(&self, engine: &ReplicationEngine, now: Now) {
         if now.mono_ms >= self.updated_ms.load(Relaxed) + UPDATE_MS {
             self.update(engine, now);
         }
     }
 
-    pub(super) fn update(&self, engine: &Engine, now: Now) {
+    pub(super) fn update(&self, engine: &ReplicationEngine, now: Now) {
         self.updated_ms.store(now.mono_ms, Relaxed);
         if !engine.slot_map().is_divided() {
             return;

@@ -11,7 +11,8 @@ use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
-    Collected, Engine, HandingOver, KnownTypes, Now, Progress, Readiness, SlotTable, Status, Vitals,
+    DrainProgress, GcRecord, HandingOver, KnownTypes, Now, Readiness, ReplicationEngine, SlotTable,
+    Status, Vitals,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -36,9 +37,9 @@ const REFUSALS_MAX: usize = 256;
 /// that asks the engine must not hold a key (`Reach::Engine`).
 pub struct Cluster {
     /// The replication engine.
-    pub engine: Mutex<Engine>,
+    pub engine: Mutex<ReplicationEngine>,
     /// Which writes are confirmed and durable. WAIT reads this without the engine's lock.
-    pub progress: Arc<Progress>,
+    pub progress: Arc<DrainProgress>,
     /// Whether clients may be served. The dispatcher reads this for every command, without the
     /// engine's lock.
     pub readiness: Arc<Readiness>,
@@ -55,7 +56,7 @@ pub struct Cluster {
     pub known_types: Arc<KnownTypes>,
     /// Tells which tombstones were garbage-collected. DUMP and RESTORE read it while they hold a
     /// key, when they must not take the engine's lock.
-    pub collected: Arc<Collected>,
+    pub collected: Arc<GcRecord>,
     /// Notified (all waiters) after peers have confirmed writes.
     pub confirmed: Notify,
     /// Notified when the engine has something to send or to dial before its next tick.
@@ -75,7 +76,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(engine: Engine) -> Cluster {
+    pub fn new(engine: ReplicationEngine) -> Cluster {
         let (progress, readiness) = (engine.progress(), engine.readiness());
         let (collected, known_types) = (engine.collected(), engine.known_types());
         let slot_table = engine.slot_table();
@@ -123,7 +124,7 @@ impl Cluster {
         })
     }
 
-    fn read_status(&self, read: impl Fn(&Engine) -> Status) -> Status {
+    fn read_status(&self, read: impl Fn(&ReplicationEngine) -> Status) -> Status {
         if let Some(engine) = self.engine.try_lock_for(STATUS_WAIT) {
             return read(&engine);
         }
@@ -140,7 +141,7 @@ impl Cluster {
 
     /// Caches the status periodically, and when the slot map has changed: a client that was
     /// redirected asks for the map next. The peers' thread calls this.
-    pub fn note_status(&self, engine: &Engine, keyspace: &Keyspace, now: Now) {
+    pub fn note_status(&self, engine: &ReplicationEngine, keyspace: &Keyspace, now: Now) {
         let mut noted = self.noted.lock();
         let is_outdated = |(status, at_ms): &(Status, u64)| {
             at_ms + STATUS_NOTED_MS <= now.mono_ms
@@ -153,7 +154,11 @@ impl Cluster {
 
     /// Applies a command's change to the engine. The status shows the change as soon as this
     /// returns.
-    pub fn change<R>(&self, keyspace: &Keyspace, change: impl FnOnce(&mut Engine, Now) -> R) -> R {
+    pub fn change<R>(
+        &self,
+        keyspace: &Keyspace,
+        change: impl FnOnce(&mut ReplicationEngine, Now) -> R,
+    ) -> R {
         let (mut engine, now) = (self.engine.lock(), self.now());
         let changed = change(&mut engine, now);
         *self.noted.lock() = Some((engine.status(keyspace, now), now.mono_ms));
@@ -169,7 +174,7 @@ impl Cluster {
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
     pub fn health_reports(&self) -> Option<BTreeMap<u32, Vitals>> {
-        Some(self.engine.try_lock_for(STATUS_WAIT)?.vitals(self.now()))
+        Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
     }
 
     /// Records why the node at `address` could not be joined; `None` clears the record.

@@ -2,7 +2,7 @@
 //!
 //! The log receives changes in numbered drains: a drain collects every key that has changed since
 //! the one before. A reply that must not be lost waits until the drain with its changes is durable;
-//! [`Progress`](headcount_replication::Progress) has the numbers.
+//! [`DrainProgress`](headcount_replication::DrainProgress) has the numbers.
 
 pub mod snapshots;
 
@@ -334,7 +334,7 @@ impl Disk {
     pub async fn room(&self) {
         loop {
             let changed = self.changed.notified();
-            if !self.cluster.engine.lock().is_clogged() {
+            if !self.cluster.engine.lock().is_under_back_pressure() {
                 return;
             }
             self.request_write();

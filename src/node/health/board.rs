@@ -7,7 +7,7 @@ use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::{Problem, away, disk, groups, key_counts, memory, peers, service};
 use crate::Node;
-use headcount_replication::{Remedy, Vitals, Worst};
+use headcount_replication::{Remedy, Vitals, WorstProblem};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -140,7 +140,7 @@ impl State {
             let Problem { kind, severity, title, effect, advice, command, docs, since_ms, .. } =
                 problem;
             report.problem =
-                Some(Worst { is_critical: severity == Severity::Critical, title, since_ms });
+                Some(WorstProblem { is_critical: severity == Severity::Critical, title, since_ms });
             let remedy = Remedy { kind: kind.into(), effect, advice, command, docs: docs.into() };
             report.details.iter_mut().for_each(|details| details.remedy = Some(remedy.clone()));
         }

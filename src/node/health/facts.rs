@@ -6,7 +6,7 @@ use super::rises::Event;
 use crate::clock::unix_ms;
 use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
-use headcount_replication::{Details, KeyCounts, Status, Vitals};
+use headcount_replication::{KeyCounts, NodeStatistics, Status, Vitals};
 use headcount_store::allocator;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub struct Measured {
     /// The recent health reports of the peers.
     reports: BTreeMap<u32, Vitals>,
     /// The last details of each member, however old.
-    details: BTreeMap<u32, Details>,
+    details: BTreeMap<u32, NodeStatistics>,
 }
 
 impl Measured {
@@ -89,7 +89,7 @@ pub struct Facts {
     /// has no `cluster-port`.
     pub reports: BTreeMap<u32, Vitals>,
     /// The details in the nodes' health reports, and the last ones of members that are away.
-    pub details: BTreeMap<u32, Details>,
+    pub details: BTreeMap<u32, NodeStatistics>,
     /// The moves of slots, and why they have stalled. The board fills in both.
     pub moves: Vec<Move>,
     pub stall: Option<Stall>,
@@ -217,7 +217,7 @@ impl Facts {
 fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals {
     let peers = cluster.iter().flat_map(|status| &status.peers);
     let late = peers.filter(|peer| !is_away(peer) && peer.lag_ms >= REPORTED_LAG_MS);
-    let details = Details {
+    let details = NodeStatistics {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         keys: measured.keys.clone(),
         keys_pulled: cluster.map_or(0, |status| status.keys_pulled),

@@ -4,7 +4,7 @@
 //! parts are estimated from some shards, each of which is a random sample of a database.
 
 use headcount_base::key_slot;
-use headcount_replication::{Home, KeyCounts, MovingKeys, Status};
+use headcount_replication::{KeyCounts, MovingKeys, SlotAssignment, Status};
 use headcount_store::Keyspace;
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> O
         return Some(KeyCounts { held, owned: held, moving: Vec::new() });
     }
     let mut counts = KeyCounts { held, owned: 0, moving: Vec::new() };
-    let (runs, all_slots) = (slot_map.runs().collect::<Vec<_>>(), slot_map.slots(|_| true));
+    let (runs, all_slots) = (slot_map.ranges().collect::<Vec<_>>(), slot_map.slots(|_| true));
     for (db, keys) in databases {
         let mut sampled = vec![0_u64; runs.len()];
         // At time 0 nothing has expired, so the walk changes nothing.
@@ -39,14 +39,14 @@ pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> O
             // The parts are differences of running totals, so that rounding loses no key.
             let part = keys * (before + count) / all - keys * before / all;
             before += count;
-            add(&mut counts, run.home, group, part);
+            add(&mut counts, run.assignment, group, part);
         }
     }
     Some(counts)
 }
 
 /// Adds the keys of slots with this assignment to the counts of a node of `group`.
-fn add(counts: &mut KeyCounts, home: &Home, group: &str, keys: u64) {
+fn add(counts: &mut KeyCounts, home: &SlotAssignment, group: &str, keys: u64) {
     if home.owner() == group {
         counts.owned += keys;
     }

@@ -7,7 +7,7 @@
 use super::away::{is_away, is_quiet};
 use super::facts::Facts;
 use super::text::name;
-use headcount_replication::{Details, Home, Phase, Status};
+use headcount_replication::{NodeStatistics, SlotAssignment, SlotPhase, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -164,7 +164,7 @@ fn reports<'f>(
     facts: &'f Facts,
     status: &'f Status,
     group: &'f str,
-) -> impl Iterator<Item = Option<&'f Details>> {
+) -> impl Iterator<Item = Option<&'f NodeStatistics>> {
     let peers = status.peers.iter().filter(move |peer| peer.group == group).map(|peer| peer.node);
     let nodes = peers.chain((status.group == group).then_some(status.node));
     nodes.map(|node| facts.details.get(&node))
@@ -173,13 +173,13 @@ fn reports<'f>(
 /// Lists the moves, without their time estimates.
 fn measure(facts: &Facts, status: &Status) -> Vec<Move> {
     let mut found: BTreeMap<(&str, &str), (u64, MovePhase)> = BTreeMap::new();
-    for run in status.slot_map.runs().filter(|run| run.home.is_moving()) {
-        let phase = phase(run.home);
-        let known = found.entry((run.home.from(), run.home.to())).or_insert((0, phase));
+    for run in status.slot_map.ranges().filter(|run| run.assignment.is_moving()) {
+        let phase = phase(run.assignment);
+        let known = found.entry((run.assignment.from(), run.assignment.to())).or_insert((0, phase));
         *known = (known.0 + u64::from(run.last - run.first) + 1, known.1.min(phase));
     }
     let describe = |((from, to), (slots, phase)): ((&str, &str), (u64, MovePhase))| {
-        let keys_in = |report: &Details| match report.keys.held {
+        let keys_in = |report: &NodeStatistics| match report.keys.held {
             0 => Some(0),
             _ => report
                 .keys
@@ -211,11 +211,11 @@ fn measure(facts: &Facts, status: &Status) -> Vec<Move> {
     found.into_iter().map(describe).collect()
 }
 
-fn phase(home: &Home) -> MovePhase {
+fn phase(home: &SlotAssignment) -> MovePhase {
     match home.phase() {
         _ if home.from() == home.to() => MovePhase::Cancelling,
-        Phase::Copying => MovePhase::Copying,
-        Phase::HandingOver | Phase::Done => MovePhase::HandingOver,
+        SlotPhase::Copying => MovePhase::Copying,
+        SlotPhase::HandingOver | SlotPhase::Done => MovePhase::HandingOver,
     }
 }
 
@@ -236,9 +236,10 @@ pub(super) mod tests {
         for (node, keys) in (0..).zip([1_000, copied[0], copied[1]]) {
             let moving = vec![MovingKeys { from: "main".to_owned(), to: "b".to_owned(), keys }];
             let counts = KeyCounts { held: keys, owned: 0, moving };
-            facts
-                .details
-                .insert(node, Details { keys: counts, keys_pulled: keys, ..Details::default() });
+            facts.details.insert(
+                node,
+                NodeStatistics { keys: counts, keys_pulled: keys, ..NodeStatistics::default() },
+            );
         }
         facts
     }

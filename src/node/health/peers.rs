@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::{listed, name, names, time};
 use super::{Problem, Severity};
-use headcount_replication::{PeerStatus, Remedy, Service, Worst};
+use headcount_replication::{PeerStatus, Remedy, Service, WorstProblem};
 
 pub const CHECKS: &[Check] = &[
     removed,
@@ -49,7 +49,7 @@ fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
 /// The worst problem of a peer, as it has reported it. Earlier releases send no remedy.
 struct Reported<'f> {
     peer: &'f PeerStatus,
-    worst: &'f Worst,
+    worst: &'f WorstProblem,
     remedy: Option<&'f Remedy>,
 }
 
@@ -256,7 +256,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use headcount_replication::{ClientAddress, Details, Health, Status, Vitals};
+    use headcount_replication::{ClientAddress, Health, NodeStatistics, Status, Vitals};
 
     pub fn peer(node: u32) -> PeerStatus {
         PeerStatus {
@@ -306,7 +306,7 @@ pub(super) mod tests {
         let mut facts = facts(vec![peer(1), peer(2), peer(3)]);
         let problem = |is_critical| {
             let title = "Memory is full".to_owned();
-            Some(Worst { is_critical, title, since_ms: 50_000 })
+            Some(WorstProblem { is_critical, title, since_ms: 50_000 })
         };
         facts.reports.insert(1, Vitals::default());
         assert!(found(&facts).is_empty());
@@ -324,9 +324,10 @@ pub(super) mod tests {
     fn the_lag_that_other_nodes_see_counts_too() {
         for (late, title) in [(2, "10.0.0.2:8001 (00000002)"), (0, "this node")] {
             let mut facts = facts(vec![peer(1), peer(2)]);
-            facts
-                .details
-                .insert(1, Details { lags_ms: [(late, 9_000)].into(), ..Details::default() });
+            facts.details.insert(
+                1,
+                NodeStatistics { lags_ms: [(late, 9_000)].into(), ..NodeStatistics::default() },
+            );
             assert_eq!(found(&facts)[0].title, format!("Writes reach {title} 9 s late"));
         }
     }

@@ -10,7 +10,7 @@
 //! it fetches a large state; a peer that hears none closes its connections. Requesting several
 //! portions keeps a distant peer busy.
 
-use crate::wire::message::{Ask, Message, Question, Reply};
+use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::{SealedFrame, VersionVector};
 use foldhash::fast::FixedState;
 use headcount_store::{Keyspace, SlotSet};
@@ -19,9 +19,9 @@ use std::collections::{HashSet, VecDeque};
 /// Number of this node's own entries that one step of a round looks at.
 const WALK_SCAN: usize = 16_384;
 /// Number of states in one portion.
-const PORTION_STATES: usize = 1_024;
+const REQUEST_STATES: usize = 1_024;
 /// Maximum number of portions that are requested at once.
-const PORTIONS_MAX: usize = 16;
+const REQUESTS_MAX: usize = 16;
 
 /// An anti-entropy round, on the node that pulls.
 #[derive(Debug)]
@@ -37,12 +37,12 @@ pub struct SyncClient {
     pulls_all: bool,
     /// Number of portions that may be open. It grows while portions are answered whole, and falls
     /// to one when the states are so large that the peer cuts its answers.
-    portions: usize,
-    phase: Phase,
+    requests_max: usize,
+    phase: RoundPhase,
 }
 
 #[derive(Debug)]
-enum Phase {
+enum RoundPhase {
     Roots,
     Slots {
         db: u16,
@@ -84,10 +84,10 @@ impl SyncClient {
             held: VersionVector::new(),
             databases: VecDeque::new(),
             pulls_all: false,
-            portions: 1,
-            phase: Phase::Roots,
+            requests_max: 1,
+            phase: RoundPhase::Roots,
         };
-        let frame = sync_client.ask(Question::Roots { holds });
+        let frame = sync_client.ask(SyncQuestion::Roots { holds });
         (sync_client, frame)
     }
 
@@ -115,15 +115,20 @@ impl SyncClient {
 
     /// What the peer held when the round began, once the round is over.
     pub fn finished(&self) -> Option<&VersionVector> {
-        matches!(self.phase, Phase::Done).then_some(&self.held)
+        matches!(self.phase, RoundPhase::Done).then_some(&self.held)
     }
 
     /// Handles an answer of the peer, and returns the next questions, if they can be asked already.
-    pub fn answered(&mut self, reply: Reply, keyspace: &Keyspace, now_ms: u64) -> Vec<SealedFrame> {
+    pub fn answered(
+        &mut self,
+        reply: SyncReply,
+        keyspace: &Keyspace,
+        now_ms: u64,
+    ) -> Vec<SealedFrame> {
         self.stepped_ms = now_ms;
-        let phase = std::mem::replace(&mut self.phase, Phase::Done);
+        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
         match (phase, reply) {
-            (Phase::Roots, Reply::Roots { roots, holds }) => {
+            (RoundPhase::Roots, SyncReply::Roots { roots, holds }) => {
                 self.held = holds;
                 let differ = |(db, root): &(u16, u64)| *root != 0 && keyspace.root(*db) != *root;
                 let had_any = keyspace.databases_in_use().iter().any(|db| keyspace.root(*db) != 0);
@@ -132,19 +137,20 @@ impl SyncClient {
                     roots.iter().filter(|root| differ(root)).map(|(db, _)| *db).collect();
                 self.next_database()
             }
-            (Phase::Slots { db }, Reply::Slots { slots: theirs }) => {
+            (RoundPhase::Slots { db }, SyncReply::Slots { slots: theirs }) => {
                 let mine = keyspace.slot_digests(db);
                 let differ = |theirs: &&(u16, u64)| mine.binary_search(theirs).is_err();
                 let slots = theirs.iter().filter(differ).map(|(slot, _)| *slot).collect();
                 let mine = HashSet::default();
-                self.phase = Phase::Walking { differing: Differing { db, slots, mine }, from: 0 };
+                self.phase =
+                    RoundPhase::Walking { differing: Differing { db, slots, mine }, from: 0 };
                 Vec::new()
             }
-            (Phase::Keys { differing }, Reply::Keys { fingerprints, next }) => {
+            (RoundPhase::Keys { differing }, SyncReply::Keys { fingerprints, next }) => {
                 let lacking = fingerprints.iter().enumerate();
                 let lacking = lacking.filter(|(_, print)| !differing.mine.contains(print));
                 let rest = lacking.filter_map(|(at, _)| u32::try_from(at).ok()).collect();
-                self.phase = Phase::States { differing, open: VecDeque::new(), rest, next };
+                self.phase = RoundPhase::States { differing, open: VecDeque::new(), rest, next };
                 self.next_states()
             }
             // The answer belongs to another question. The round stalls, and is given up after a
@@ -160,14 +166,14 @@ impl SyncClient {
     /// returns the next questions.
     pub fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<SealedFrame> {
         self.stepped_ms = now_ms;
-        let Phase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
-        let Some(portion) = open.pop_front() else { return Vec::new() };
-        match portion.get(answered as usize..) {
+        let RoundPhase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
+        let Some(request) = open.pop_front() else { return Vec::new() };
+        match request.get(answered as usize..) {
             Some(unanswered @ [_, ..]) => {
                 unanswered.iter().rev().for_each(|position| rest.push_front(*position));
-                self.portions = 1;
+                self.requests_max = 1;
             }
-            _ => self.portions = (2 * self.portions).min(PORTIONS_MAX),
+            _ => self.requests_max = (2 * self.requests_max).min(REQUESTS_MAX),
         }
         self.next_states()
     }
@@ -176,13 +182,13 @@ impl SyncClient {
     /// `next` is the position from which more tombstones follow.
     pub fn tombstones_merged(&mut self, next: Option<u32>, now_ms: u64) -> Vec<SealedFrame> {
         self.stepped_ms = now_ms;
-        if !matches!(self.phase, Phase::Tombstones) {
+        if !matches!(self.phase, RoundPhase::Tombstones) {
             return Vec::new();
         }
         match next {
-            Some(from) => vec![self.ask(Question::Tombstones { from })],
+            Some(from) => vec![self.ask(SyncQuestion::Tombstones { from })],
             None => {
-                self.phase = Phase::Done;
+                self.phase = RoundPhase::Done;
                 Vec::new()
             }
         }
@@ -191,7 +197,7 @@ impl SyncClient {
     /// Looks through some of this node's own keys, if the round has come to that, and returns the
     /// next questions.
     pub fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64, now_ms: u64) -> Vec<SealedFrame> {
-        let Phase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
+        let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
         self.stepped_ms = now_ms;
         let slots: SlotSet = differing.slots.iter().copied().collect();
         let mine = &mut differing.mine;
@@ -206,8 +212,8 @@ impl SyncClient {
             *from = next;
             return Vec::new();
         }
-        let phase = std::mem::replace(&mut self.phase, Phase::Done);
-        let Phase::Walking { differing, .. } = phase else { return Vec::new() };
+        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
+        let RoundPhase::Walking { differing, .. } = phase else { return Vec::new() };
         if differing.slots.is_empty() {
             return self.next_database();
         }
@@ -215,18 +221,18 @@ impl SyncClient {
     }
 
     fn next_states(&mut self) -> Vec<SealedFrame> {
-        let phase = std::mem::replace(&mut self.phase, Phase::Done);
-        let Phase::States { differing, mut open, mut rest, next } = phase else {
+        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
+        let RoundPhase::States { differing, mut open, mut rest, next } = phase else {
             return Vec::new();
         };
         let mut questions = Vec::new();
-        while open.len() < self.portions && !rest.is_empty() {
-            let positions: Vec<u32> = rest.drain(..rest.len().min(PORTION_STATES)).collect();
-            questions.push(self.ask(Question::States { positions: positions.clone() }));
+        while open.len() < self.requests_max && !rest.is_empty() {
+            let positions: Vec<u32> = rest.drain(..rest.len().min(REQUEST_STATES)).collect();
+            questions.push(self.ask(SyncQuestion::States { positions: positions.clone() }));
             open.push_back(positions);
         }
         if !open.is_empty() {
-            self.phase = Phase::States { differing, open, rest, next };
+            self.phase = RoundPhase::States { differing, open, rest, next };
             return questions;
         }
         match next {
@@ -236,26 +242,27 @@ impl SyncClient {
     }
 
     fn ask_keys(&mut self, differing: Differing, from: u64) -> Vec<SealedFrame> {
-        let question = Question::Keys { db: differing.db, slots: differing.slots.clone(), from };
-        self.phase = Phase::Keys { differing };
+        let question =
+            SyncQuestion::Keys { db: differing.db, slots: differing.slots.clone(), from };
+        self.phase = RoundPhase::Keys { differing };
         vec![self.ask(question)]
     }
 
     fn next_database(&mut self) -> Vec<SealedFrame> {
         let question = match self.databases.pop_front() {
             Some(db) => {
-                self.phase = Phase::Slots { db };
-                Question::Slots { db }
+                self.phase = RoundPhase::Slots { db };
+                SyncQuestion::Slots { db }
             }
             None => {
-                self.phase = Phase::Tombstones;
-                Question::Tombstones { from: 0 }
+                self.phase = RoundPhase::Tombstones;
+                SyncQuestion::Tombstones { from: 0 }
             }
         };
         vec![self.ask(question)]
     }
 
-    fn ask(&self, what: Question) -> SealedFrame {
-        Message::Ask(Ask { round: self.round, what }).seal()
+    fn ask(&self, what: SyncQuestion) -> SealedFrame {
+        ControlMessage::Ask(SyncRequest { round: self.round, what }).to_frame()
     }
 }

@@ -8,5 +8,5 @@ mod recent_merges;
 mod server;
 
 pub use peer_sync::PeerSync;
-pub use recent_merges::Companions;
-pub use server::{Found, Known};
+pub use recent_merges::RecentMerges;
+pub use server::{AnswerContext, PreparedAnswer};

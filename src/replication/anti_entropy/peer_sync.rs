@@ -4,8 +4,8 @@
 use super::client::SyncClient;
 use super::server::SyncServer;
 use crate::caller::Now;
-use crate::wire::batch::{Of, StatesHead};
-use crate::wire::message::{Answer, Ask, Message, Question};
+use crate::wire::batch::{AnswerKind, StatesHead};
+use crate::wire::message::{ControlMessage, SyncQuestion, SyncRequest, SyncResponse};
 use crate::wire::{SealedFrame, VersionVector};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
@@ -35,14 +35,14 @@ pub struct PeerSync {
     /// When the last completed round began (monotonic ms).
     compared_ms: Option<u64>,
     /// Keys of which a delta did not fit the local state, so that they have to be pulled whole.
-    misfits: BTreeSet<NamedKey>,
+    gap_keys: BTreeSet<NamedKey>,
     /// The keys in the open request by name, in the order of the request; empty if none is open.
     requested: Vec<NamedKey>,
 }
 
 /// A peer's turn for a round. The least one comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Turn {
+pub struct RoundTurn {
     can_wait: bool,
     due_ms: u64,
 }
@@ -78,9 +78,9 @@ impl PeerSync {
     }
 
     /// The peer's turn for a round; `None` if no round is due.
-    pub fn turn(&self, now: Now) -> Option<Turn> {
+    pub fn turn(&self, now: Now) -> Option<RoundTurn> {
         let is_due = self.is_urgent || self.next_round_ms <= now.mono_ms;
-        is_due.then_some(Turn { can_wait: !self.is_urgent, due_ms: self.next_round_ms })
+        is_due.then_some(RoundTurn { can_wait: !self.is_urgent, due_ms: self.next_round_ms })
     }
 
     /// Begins a round with this number, and returns the first question. The next round is due after
@@ -105,22 +105,27 @@ impl PeerSync {
     }
 
     /// Handles an answer without states, and returns the next questions.
-    pub fn answered(&mut self, answer: Answer, keyspace: &Keyspace, now: Now) -> Vec<SealedFrame> {
+    pub fn answered(
+        &mut self,
+        answer: SyncResponse,
+        keyspace: &Keyspace,
+        now: Now,
+    ) -> Vec<SealedFrame> {
         let client = self.client_of(answer.round);
         client.map_or_else(Vec::new, |client| client.answered(answer.what, keyspace, now.mono_ms))
     }
 
     /// Records that the states of an answer are merged, and returns the next questions.
     pub fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<SealedFrame> {
-        if let Of::Named { answered } = head.of {
+        if let AnswerKind::Named { answered } = head.of {
             self.end_request(answered);
             return Vec::new();
         }
         let Some(client) = self.client_of(head.round) else { return Vec::new() };
         match head.of {
-            Of::Page { answered } => client.states_merged(answered, now.mono_ms),
-            Of::Tombstones { next } => client.tombstones_merged(next, now.mono_ms),
-            Of::Named { .. } => Vec::new(),
+            AnswerKind::Page { answered } => client.states_merged(answered, now.mono_ms),
+            AnswerKind::Tombstones { next } => client.tombstones_merged(next, now.mono_ms),
+            AnswerKind::Named { .. } => Vec::new(),
         }
     }
 
@@ -160,10 +165,10 @@ impl PeerSync {
         self.end_request(0);
     }
 
-    /// Records that a batch of the peer is merged. The `misfits` among its keys have to be pulled
+    /// Records that a batch of the peer is merged. The `gap_keys` among its keys have to be pulled
     /// whole. `is_missing` means that the node now lacks something of the peer's stream.
-    pub fn batch_merged(&mut self, misfits: Vec<NamedKey>, is_missing: bool, now: Now) {
-        self.misfits.extend(misfits);
+    pub fn batch_merged(&mut self, gap_keys: Vec<NamedKey>, is_missing: bool, now: Now) {
+        self.gap_keys.extend(gap_keys);
         self.is_urgent |= is_missing;
         // The answer that the round waits for comes behind this batch.
         self.extend_wait(now);
@@ -171,48 +176,48 @@ impl PeerSync {
 
     /// Queues keys whose whole states are to be pulled from the peer.
     pub fn fetch(&mut self, keys: impl Iterator<Item = NamedKey>) {
-        self.misfits.extend(keys);
+        self.gap_keys.extend(keys);
     }
 
     /// Whether the whole state of any key is still queued or requested.
     pub fn is_fetching(&self) -> bool {
-        !self.misfits.is_empty() || !self.requested.is_empty()
+        !self.gap_keys.is_empty() || !self.requested.is_empty()
     }
 
     /// Forgets the keys that would have to be pulled whole.
-    pub fn forget_misfits(&mut self) {
-        self.misfits.clear();
+    pub fn clear_gap_keys(&mut self) {
+        self.gap_keys.clear();
     }
 
     /// Records that whole states of keys have arrived. Those of them that were misfits fit now.
     pub fn pulled<'a>(&mut self, keys: impl Iterator<Item = (u16, &'a [u8])>) {
-        if !self.misfits.is_empty() {
+        if !self.gap_keys.is_empty() {
             keys.for_each(|(db, name)| {
-                self.misfits.remove(&(db, name.to_vec()));
+                self.gap_keys.remove(&(db, name.to_vec()));
             });
         }
     }
 
     /// Requests the whole states of the next misfits, up to a limit; `None` if a request is open
     /// already or there are none. While a round is under way, it may bring them.
-    pub fn request_misfits(&mut self) -> Option<SealedFrame> {
-        if !self.requested.is_empty() || self.misfits.is_empty() || self.is_pulling() {
+    pub fn request_gap_keys(&mut self) -> Option<SealedFrame> {
+        if !self.requested.is_empty() || self.gap_keys.is_empty() || self.is_pulling() {
             return None;
         }
         let mut bytes = 0;
         while bytes < NAMED_BYTES && self.requested.len() < NAMED_MAX {
-            let Some(key) = self.misfits.pop_first() else { break };
+            let Some(key) = self.gap_keys.pop_first() else { break };
             bytes += key.1.len();
             self.requested.push(key);
         }
-        let what = Question::Named { keys: self.requested.clone() };
-        Some(Message::Ask(Ask { round: 0, what }).seal())
+        let what = SyncQuestion::Named { keys: self.requested.clone() };
+        Some(ControlMessage::Ask(SyncRequest { round: 0, what }).to_frame())
     }
 
     /// Ends the open request by name. The first `answered` of its keys have arrived; the others are
     /// requested again.
     fn end_request(&mut self, answered: u32) {
-        self.misfits.extend(self.requested.drain(..).skip(answered as usize));
+        self.gap_keys.extend(self.requested.drain(..).skip(answered as usize));
     }
 
     /// The side that answers the peer's questions.
@@ -228,13 +233,13 @@ mod tests {
     #[test]
     fn keys_that_a_round_brings_are_not_requested_by_name() {
         let (mut sync, now) = (PeerSync::default(), Now { wall_ms: 1, mono_ms: 1 });
-        let misfits = [b"one", b"two"].map(|name| (0, name.to_vec()));
+        let gap_keys = [b"one", b"two"].map(|name| (0, name.to_vec()));
         sync.begin_round(1, VersionVector::new(), 1_000, now);
-        sync.batch_merged(misfits.to_vec(), true, now);
-        assert!(sync.request_misfits().is_none(), "the round may bring them");
+        sync.batch_merged(gap_keys.to_vec(), true, now);
+        assert!(sync.request_gap_keys().is_none(), "the round may bring them");
         sync.pulled([(0, &b"one"[..])].into_iter());
         sync.interrupt();
-        assert!(sync.request_misfits().is_some());
-        assert_eq!(sync.requested, misfits[1..]);
+        assert!(sync.request_gap_keys().is_some());
+        assert_eq!(sync.requested, gap_keys[1..]);
     }
 }

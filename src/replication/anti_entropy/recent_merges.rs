@@ -7,7 +7,7 @@
 //! a key that was merged together with others also has the states of the others, read at the same
 //! moment, and the receiver merges an answer as a whole.
 
-use crate::wire::batch::Received;
+use crate::wire::batch::ReceivedState;
 use crate::wire::{VersionVector, vector};
 use foldhash::fast::FixedState;
 use headcount_base::Name;
@@ -19,7 +19,7 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// The keys of recently merged batches and answers.
 #[derive(Debug, Default)]
-pub struct Companions {
+pub struct RecentMerges {
     merged: VecDeque<MergedKeys>,
     /// Number of the last merge.
     last: u64,
@@ -51,18 +51,18 @@ impl MergedKeys {
     }
 }
 
-impl Companions {
+impl RecentMerges {
     /// Records the keys of states that were merged together, and takes their names out of `states`.
     /// `within` is the upper bound of the states.
-    pub fn note(&mut self, within: &VersionVector, states: &mut [Received]) {
+    pub fn note(&mut self, within: &VersionVector, states: &mut [ReceivedState]) {
         if states.len() < 2 {
             return;
         }
         let keys = states.iter_mut().map(|state| (state.db, std::mem::take(&mut state.name)));
-        let together = MergedKeys { within: within.clone(), keys: keys.collect() };
-        self.bytes += together.bytes();
+        let atomic_writes = MergedKeys { within: within.clone(), keys: keys.collect() };
+        self.bytes += atomic_writes.bytes();
         self.last += 1;
-        self.merged.push_back(together);
+        self.merged.push_back(atomic_writes);
         while self.bytes > BYTES_MAX
             && let Some(oldest) = self.merged.pop_front()
         {
@@ -75,8 +75,9 @@ impl Companions {
     pub fn lacked_by(&self, held: &VersionVector, sent: u64) -> Lacked<'_> {
         let first = self.last - self.merged.len() as u64 + 1;
         let new = self.merged.iter().skip(sent.saturating_sub(first - 1) as usize);
-        let lacked = new.filter(|together| !vector::covers(held, &together.within));
-        let keys = lacked.flat_map(|together| &together.keys).map(|(db, name)| (*db, &**name));
+        let lacked = new.filter(|atomic_writes| !vector::covers(held, &atomic_writes.within));
+        let keys =
+            lacked.flat_map(|atomic_writes| &atomic_writes.keys).map(|(db, name)| (*db, &**name));
         Lacked { keys: keys.collect(), upto: self.last }
     }
 }
@@ -98,16 +99,16 @@ mod tests {
     use headcount_base::Replica;
     use headcount_crdt::Key;
 
-    fn states(names: &[&str]) -> Vec<Received> {
+    fn states(names: &[&str]) -> Vec<ReceivedState> {
         let state = |name: &&str| {
             let name = Name::from_slice(name.as_bytes());
-            Received { db: 0, name, state: Key::default() }
+            ReceivedState { db: 0, name, state: Key::default() }
         };
         names.iter().map(state).collect()
     }
 
-    fn lacked(companions: &Companions, held: u64, sent: u64) -> Vec<String> {
-        let lacked = companions.lacked_by(&upto(held), sent).into_keys();
+    fn lacked(recent_merges: &RecentMerges, held: u64, sent: u64) -> Vec<String> {
+        let lacked = recent_merges.lacked_by(&upto(held), sent).into_keys();
         let mut names: Vec<_> = lacked.map(|(_, name)| name.escape_ascii().to_string()).collect();
         names.sort();
         names
@@ -119,26 +120,26 @@ mod tests {
 
     #[test]
     fn what_a_peer_holds_or_was_told_it_does_not_lack() {
-        let mut companions = Companions::default();
-        companions.note(&upto(1), &mut states(&["a", "b"]));
-        companions.note(&upto(2), &mut states(&["alone"]));
-        companions.note(&upto(3), &mut states(&["b", "c"]));
-        assert_eq!(lacked(&companions, 0, 0), ["a", "b", "c"]);
-        assert_eq!(lacked(&companions, 2, 0), ["b", "c"]);
-        assert_eq!(lacked(&companions, 3, 0), [""; 0]);
-        assert_eq!(lacked(&companions, 0, 1), ["b", "c"]);
-        assert_eq!(lacked(&companions, 0, 2), [""; 0]);
+        let mut recent_merges = RecentMerges::default();
+        recent_merges.note(&upto(1), &mut states(&["a", "b"]));
+        recent_merges.note(&upto(2), &mut states(&["alone"]));
+        recent_merges.note(&upto(3), &mut states(&["b", "c"]));
+        assert_eq!(lacked(&recent_merges, 0, 0), ["a", "b", "c"]);
+        assert_eq!(lacked(&recent_merges, 2, 0), ["b", "c"]);
+        assert_eq!(lacked(&recent_merges, 3, 0), [""; 0]);
+        assert_eq!(lacked(&recent_merges, 0, 1), ["b", "c"]);
+        assert_eq!(lacked(&recent_merges, 0, 2), [""; 0]);
     }
 
     #[test]
-    fn the_oldest_are_forgotten() {
-        let mut companions = Companions::default();
+    fn the_oldest_are_discarded() {
+        let mut recent_merges = RecentMerges::default();
         let long = "x".repeat(BYTES_MAX / 3);
         for seq in 1..=5 {
-            companions.note(&upto(seq), &mut states(&[&format!("{seq}"), &long]));
+            recent_merges.note(&upto(seq), &mut states(&[&format!("{seq}"), &long]));
         }
-        assert_eq!(lacked(&companions, 0, 0).len(), 3);
-        assert_eq!(lacked(&companions, 0, 4), ["5", &long]);
-        assert!(companions.bytes <= BYTES_MAX);
+        assert_eq!(lacked(&recent_merges, 0, 0).len(), 3);
+        assert_eq!(lacked(&recent_merges, 0, 4), ["5", &long]);
+        assert!(recent_merges.bytes <= BYTES_MAX);
     }
 }

@@ -1,9 +1,9 @@
 //! The answering side of an anti-entropy round. The protocol is described in `client`.
 
-use super::recent_merges::{Companions, Lacked};
-use crate::garbage::{Collector, Keys};
-use crate::wire::batch::{Deltas, Of, StatesHead};
-use crate::wire::message::{Ask, KIND_STATES, Question, Reply};
+use super::recent_merges::{Lacked, RecentMerges};
+use crate::garbage::{Collector, SharedTombstones};
+use crate::wire::batch::{AnswerKind, Deltas, StatesHead};
+use crate::wire::message::{KIND_STATES, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::{SealedFrame, VersionVector, vector};
 use headcount_base::{Name, Stamp, key_slot};
 use headcount_crdt::Key;
@@ -16,7 +16,7 @@ const PAGE_SCAN: usize = 16_384;
 const ANSWER_BYTES: usize = 1 << 20;
 /// Approximate maximum size of the states that are added to an answer because they were merged
 /// together with requested ones.
-const COMPANIONS_BYTES: usize = 1 << 20;
+const ATOMIC_KEYS_BYTES: usize = 1 << 20;
 /// Maximum number of revived keys that are noted in a round. The next round finds the others.
 const REVIVED_MAX: usize = 10_000;
 /// Maximum number of keys of which a round remembers that it has sent their tombstones.
@@ -34,7 +34,7 @@ pub struct SyncServer {
     page: Vec<(u16, Name)>,
     /// The keys with tombstones that the asking node had not confirmed when it first asked for
     /// them.
-    tombstones: Vec<Keys>,
+    tombstones: Vec<SharedTombstones>,
     /// Those of them that were sent. While nothing is collected, as during moves, a key that is
     /// often deleted is listed for many GC epochs, and its first state has all its tombstones.
     sent: HashSet<(u16, Name)>,
@@ -42,41 +42,41 @@ pub struct SyncServer {
     /// asked for states they had expired, and when it asks for tombstones they live.
     revived: Vec<(u16, Name)>,
     /// In this round, the asking node was sent all keys that were merged together up to this number
-    /// (see `companions`).
+    /// (see `recent_merges`).
     sent_merges: u64,
 }
 
 /// What the answering node knows.
 #[derive(Clone, Copy)]
-pub struct Known<'a> {
+pub struct AnswerContext<'a> {
     pub keyspace: &'a Keyspace,
     /// The key slots that the asking node keeps; `None` if all nodes keep all keys.
     pub needed: Option<&'a SlotSet>,
     /// Whether both nodes are in the same group.
-    pub is_alike: bool,
+    pub is_in_my_group: bool,
     /// Whether the tokens of ONCE that a node has written are kept from the asking node, which has
     /// to get them from its own group, together with the effects of their commands.
     pub withholds_tokens_of: &'a dyn Fn(u32) -> bool,
     /// What the answering node holds.
     pub holds: &'a VersionVector,
-    pub companions: &'a Companions,
+    pub recent_merges: &'a RecentMerges,
     pub collector: &'a Collector,
-    /// What the asking node holds by its latest version report, as `Peer` adds it.
+    /// What the asking node holds by its latest version report, as `PeerState` adds it.
     pub client_holds: Option<&'a VersionVector>,
     /// Unix time in milliseconds.
     pub now_ms: u64,
 }
 
 /// An answer to a question.
-pub enum Found {
-    Reply(Reply),
+pub enum PreparedAnswer {
+    Reply(SyncReply),
     States(FoundStates),
 }
 
 /// An answer with the states of keys.
 pub struct FoundStates {
     deltas: Deltas,
-    of: Of,
+    of: AnswerKind,
 }
 
 impl FoundStates {
@@ -84,7 +84,7 @@ impl FoundStates {
     /// the frame behind all batches that were drained when the states were read. Otherwise a peer
     /// could learn of only one of the keys that a command wrote, and if this node died then, no
     /// peer would ever learn of the others.
-    pub fn seal(self, round: u64, may: &VersionVector) -> SealedFrame {
+    pub fn into_frame(self, round: u64, may: &VersionVector) -> SealedFrame {
         let FoundStates { deltas, of } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
         SealedFrame::new(KIND_STATES, deltas.finish(&head))
@@ -94,24 +94,28 @@ impl FoundStates {
 impl SyncServer {
     /// Whether this is the first question about tombstones in the current round. Its answer is
     /// taken from the collector, so the current GC epoch has to be closed first.
-    pub fn wants_tombstones(&self, ask: &Ask) -> bool {
-        ask.round == self.round && matches!(ask.what, Question::Tombstones { from: 0 })
+    pub fn wants_tombstones(&self, ask: &SyncRequest) -> bool {
+        ask.round == self.round && matches!(ask.what, SyncQuestion::Tombstones { from: 0 })
     }
 
     /// Answers a question; `None` if it belongs to another round.
-    pub fn answer(&mut self, ask: &Ask, known: Known<'_>) -> Option<Found> {
-        let Known { keyspace, now_ms, .. } = known;
-        if let Question::Named { keys } = &ask.what {
+    pub fn answer(
+        &mut self,
+        ask: &SyncRequest,
+        known: AnswerContext<'_>,
+    ) -> Option<PreparedAnswer> {
+        let AnswerContext { keyspace, now_ms, .. } = known;
+        if let SyncQuestion::Named { keys } = &ask.what {
             return Some(self.named(keys, known));
         }
-        if let Question::Roots { holds: theirs } = &ask.what {
+        if let SyncQuestion::Roots { holds: theirs } = &ask.what {
             *self = SyncServer {
                 round: ask.round,
                 is_open: true,
                 holds: theirs.clone(),
                 ..SyncServer::default()
             };
-            return Some(Found::Reply(roots(known)));
+            return Some(PreparedAnswer::Reply(roots(known)));
         }
         if ask.round != self.round {
             return None;
@@ -119,19 +123,19 @@ impl SyncServer {
         if self.wants_tombstones(ask) {
             // A node of another group holds batches of which it has not got the keys.
             let nothing = VersionVector::new();
-            let holds = if known.is_alike { &self.holds } else { &nothing };
+            let holds = if known.is_in_my_group { &self.holds } else { &nothing };
             self.tombstones = known.collector.unconfirmed_by(holds).cloned().collect();
         }
         Some(match &ask.what {
-            Question::Slots { db } => {
-                Found::Reply(Reply::Slots { slots: slots(*db, known).collect() })
+            SyncQuestion::Slots { db } => {
+                PreparedAnswer::Reply(SyncReply::Slots { slots: slots(*db, known).collect() })
             }
-            Question::Keys { db, slots, from } => {
-                Found::Reply(self.keys(*db, slots, *from, keyspace, now_ms))
+            SyncQuestion::Keys { db, slots, from } => {
+                PreparedAnswer::Reply(self.keys(*db, slots, *from, keyspace, now_ms))
             }
-            Question::States { positions } => self.states(positions, known),
-            Question::Tombstones { from } => self.tombstones(*from, known),
-            Question::Roots { .. } | Question::Named { .. } => return None,
+            SyncQuestion::States { positions } => self.states(positions, known),
+            SyncQuestion::Tombstones { from } => self.tombstones(*from, known),
+            SyncQuestion::Roots { .. } | SyncQuestion::Named { .. } => return None,
         })
     }
 
@@ -150,7 +154,7 @@ impl SyncServer {
         from: u64,
         keyspace: &Keyspace,
         now_ms: u64,
-    ) -> Reply {
+    ) -> SyncReply {
         let slots: SlotSet = slots.iter().copied().collect();
         let (mut fingerprints, page) = (Vec::new(), &mut self.page);
         page.clear();
@@ -159,10 +163,10 @@ impl SyncServer {
             page.push((db, Name::from_slice(name)));
         };
         let next = keyspace.walk(db, &slots, from, PAGE_SCAN, now_ms, &mut list);
-        Reply::Keys { fingerprints, next }
+        SyncReply::Keys { fingerprints, next }
     }
 
-    fn states(&mut self, positions: &[u32], known: Known<'_>) -> Found {
+    fn states(&mut self, positions: &[u32], known: AnswerContext<'_>) -> PreparedAnswer {
         // A position that is not on the page is answered by nothing.
         let named = positions.iter().map(|at| {
             let (db, name) = self.page.get(*at as usize)?;
@@ -170,14 +174,14 @@ impl SyncServer {
         });
         let answer = states(named, self.lacked(known), known, whole(known));
         self.sent_merges = answer.upto.unwrap_or(self.sent_merges);
-        Found::States(FoundStates {
+        PreparedAnswer::States(FoundStates {
             deltas: answer.deltas,
-            of: Of::Page { answered: answer.answered },
+            of: AnswerKind::Page { answered: answer.answered },
         })
     }
 
     /// Sends the tombstones from the given position, and behind the last one the revived keys.
-    fn tombstones(&mut self, from: u32, known: Known<'_>) -> Found {
+    fn tombstones(&mut self, from: u32, known: AnswerContext<'_>) -> PreparedAnswer {
         let keyspace = known.keyspace;
         let is_needed = |db: u16, name: &[u8]| known.is_needed(db, key_slot(name));
         let dead: usize = self.tombstones.iter().map(|keys| keys.len()).sum();
@@ -212,12 +216,15 @@ impl SyncServer {
         if !self.is_open {
             self.sent = HashSet::new();
         }
-        Found::States(FoundStates { deltas: answer.deltas, of: Of::Tombstones { next } })
+        PreparedAnswer::States(FoundStates {
+            deltas: answer.deltas,
+            of: AnswerKind::Tombstones { next },
+        })
     }
 
     /// Sends keys whether or not the asking node keeps them: a node that was forgotten compares
     /// what it had written with the states of other groups.
-    fn named(&self, keys: &[(u16, Vec<u8>)], known: Known<'_>) -> Found {
+    fn named(&self, keys: &[(u16, Vec<u8>)], known: AnswerContext<'_>) -> PreparedAnswer {
         let named = keys.iter().map(|(db, name)| Some((*db, &name[..])));
         let push = |deltas: &mut Deltas, db, name: &[u8]| {
             if known.keyspace.has_database(db) {
@@ -225,16 +232,16 @@ impl SyncServer {
             }
         };
         let answer = states(named, self.lacked(known), known, push);
-        Found::States(FoundStates {
+        PreparedAnswer::States(FoundStates {
             deltas: answer.deltas,
-            of: Of::Named { answered: answer.answered },
+            of: AnswerKind::Named { answered: answer.answered },
         })
     }
 
-    fn lacked<'a>(&self, known: Known<'a>) -> Lacked<'a> {
+    fn lacked<'a>(&self, known: AnswerContext<'a>) -> Lacked<'a> {
         let mut held = self.holds.clone();
         known.client_holds.into_iter().for_each(|holds| vector::join(&mut held, holds));
-        known.companions.lacked_by(&held, self.sent_merges)
+        known.recent_merges.lacked_by(&held, self.sent_merges)
     }
 }
 
@@ -248,7 +255,7 @@ struct CollectedStates {
 }
 
 /// Appends the whole state of a key to an answer, if there is such a key.
-fn whole(known: Known<'_>) -> impl Fn(&mut Deltas, u16, &[u8]) {
+fn whole(known: AnswerContext<'_>) -> impl Fn(&mut Deltas, u16, &[u8]) {
     move |deltas, db, name| {
         known.keyspace.read_state(db, name, |it| known.push(deltas, db, name, it))
     }
@@ -260,11 +267,11 @@ fn whole(known: Known<'_>) -> impl Fn(&mut Deltas, u16, &[u8]) {
 fn states<'n>(
     named: impl Iterator<Item = Option<(u16, &'n [u8])>>,
     mut lacked: Lacked<'n>,
-    known: Known<'_>,
+    known: AnswerContext<'_>,
     mut push: impl FnMut(&mut Deltas, u16, &[u8]),
 ) -> CollectedStates {
     let mut deltas = Deltas::new(Stamp::at_ms(known.now_ms));
-    let (mut answered, mut has_companions) = (0, false);
+    let (mut answered, mut has_atomic_keys) = (0, false);
     for named in named {
         if deltas.bytes() >= ANSWER_BYTES {
             break;
@@ -272,17 +279,17 @@ fn states<'n>(
         answered += 1;
         let Some((db, name)) = named else { continue };
         let is_lacked = lacked.take((db, name));
-        has_companions |= is_lacked;
+        has_atomic_keys |= is_lacked;
         // A part of a key that was merged together with others could be half of what a command did.
         match is_lacked {
             true => whole(known)(&mut deltas, db, name),
             false => push(&mut deltas, db, name),
         }
     }
-    if !has_companions {
+    if !has_atomic_keys {
         return CollectedStates { deltas, answered, upto: None };
     }
-    let (upto, bytes_max) = (lacked.upto, deltas.bytes() + COMPANIONS_BYTES);
+    let (upto, bytes_max) = (lacked.upto, deltas.bytes() + ATOMIC_KEYS_BYTES);
     let mut rest = lacked.into_keys();
     while deltas.bytes() < bytes_max
         && let Some((db, name)) = rest.next()
@@ -292,7 +299,7 @@ fn states<'n>(
     CollectedStates { deltas, answered, upto: rest.next().is_none().then_some(upto) }
 }
 
-impl Known<'_> {
+impl AnswerContext<'_> {
     /// Appends a state to an answer, unless it is withheld.
     fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
         if db != TOKENS || !state.has_record_of(self.withholds_tokens_of, self.now_ms) {
@@ -306,16 +313,16 @@ impl Known<'_> {
     }
 }
 
-fn roots(known: Known<'_>) -> Reply {
+fn roots(known: AnswerContext<'_>) -> SyncReply {
     // Where the asking node keeps other slots, the digests of whole databases always differ.
     let has_any = |db: &u16| known.needed.is_none() || slots(*db, known).next().is_some();
     let databases = known.keyspace.databases_in_use().into_iter().filter(has_any);
     let roots = databases.map(|db| (db, known.keyspace.root(db))).collect();
-    Reply::Roots { roots, holds: known.holds.clone() }
+    SyncReply::Roots { roots, holds: known.holds.clone() }
 }
 
 /// The digests of the slots that have any key for the asking node.
-fn slots(db: u16, known: Known<'_>) -> impl Iterator<Item = (u16, u64)> {
+fn slots(db: u16, known: AnswerContext<'_>) -> impl Iterator<Item = (u16, u64)> {
     let digests = known.keyspace.slot_digests(db).into_iter();
     digests.filter(move |(slot, _)| known.is_needed(db, *slot))
 }
@@ -325,26 +332,26 @@ mod tests {
     use super::*;
     use crate::caller::Now;
     use headcount_base::Replica;
-    use headcount_store::{ChangeHistory, KeyRef, Mode};
+    use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
     /// What a node without peers knows besides its keys.
     #[derive(Default)]
     struct State {
         holds: VersionVector,
-        companions: Companions,
+        recent_merges: RecentMerges,
         collector: Collector,
     }
 
     impl State {
-        fn known<'a>(&'a self, keyspace: &'a Keyspace, now_ms: u64) -> Known<'a> {
-            let State { holds, companions, collector } = self;
-            Known {
+        fn known<'a>(&'a self, keyspace: &'a Keyspace, now_ms: u64) -> AnswerContext<'a> {
+            let State { holds, recent_merges, collector } = self;
+            AnswerContext {
                 keyspace,
                 needed: None,
-                is_alike: true,
+                is_in_my_group: true,
                 withholds_tokens_of: &|_| false,
                 holds,
-                companions,
+                recent_merges,
                 collector,
                 client_holds: None,
                 now_ms,
@@ -368,17 +375,20 @@ mod tests {
         let known = state.known(&keyspace, 10);
         let mut server = SyncServer::default();
         let ask = |server: &mut SyncServer, what| {
-            server.answer(&Ask { round: 1, what }, known).expect("an answer")
+            server.answer(&SyncRequest { round: 1, what }, known).expect("an answer")
         };
-        ask(&mut server, Question::Roots { holds: VersionVector::new() });
+        ask(&mut server, SyncQuestion::Roots { holds: VersionVector::new() });
         assert!(other.open(key, Mode::Exclusive, 2).set_deadline(key, None));
         let theirs = other.state(0, b"key").expect("a state");
         assert!(keyspace.merge_delta(0, b"key", &theirs, 10).revived);
         server.note_revived(&[(0, Name::from_slice(b"key"))]);
-        let Found::States(given) = ask(&mut server, Question::Tombstones { from: 0 }) else {
+        let PreparedAnswer::States(given) = ask(&mut server, SyncQuestion::Tombstones { from: 0 })
+        else {
             panic!("no states");
         };
-        assert!(given.deltas.count() == 1 && matches!(given.of, Of::Tombstones { next: None }));
+        assert!(
+            given.deltas.count() == 1 && matches!(given.of, AnswerKind::Tombstones { next: None })
+        );
     }
 
     #[test]
@@ -389,15 +399,16 @@ mod tests {
         for ms in 1..=10 {
             keyspace.open(key, Mode::Exclusive, ms).add(key, 1).expect("a counter");
             assert!(keyspace.open(key, Mode::Exclusive, ms).delete(key));
-            keyspace.drain(ms, &mut |_| {});
+            keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
             let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
             let (may, now) = (VersionVector::from([(me, ms)]), Now { wall_ms: ms, mono_ms: ms });
             state.collector.close(gc_epoch, keys, (&may, &may), true, now);
         }
         let mut server = SyncServer::default();
-        let mut ask = |what| server.answer(&Ask { round: 1, what }, state.known(&keyspace, 10));
-        ask(Question::Roots { holds: VersionVector::new() });
-        let Some(Found::States(given)) = ask(Question::Tombstones { from: 0 }) else {
+        let mut ask =
+            |what| server.answer(&SyncRequest { round: 1, what }, state.known(&keyspace, 10));
+        ask(SyncQuestion::Roots { holds: VersionVector::new() });
+        let Some(PreparedAnswer::States(given)) = ask(SyncQuestion::Tombstones { from: 0 }) else {
             panic!("no states");
         };
         assert_eq!(given.deltas.count(), 1);
@@ -411,11 +422,11 @@ mod tests {
         keyspace.open(key, Mode::Exclusive, 1).add(key, 1).expect("a counter");
         let state = State::default();
         let known = state.known(&keyspace, 1);
-        let ask = Ask { round: 0, what: Question::States { positions: vec![7] } };
+        let ask = SyncRequest { round: 0, what: SyncQuestion::States { positions: vec![7] } };
         let answer = SyncServer::default().answer(&ask, known);
-        let Some(Found::States(FoundStates { deltas, of })) = answer else {
+        let Some(PreparedAnswer::States(FoundStates { deltas, of })) = answer else {
             panic!("no states");
         };
-        assert!(deltas.count() == 0 && matches!(of, Of::Page { answered: 1 }));
+        assert!(deltas.count() == 0 && matches!(of, AnswerKind::Page { answered: 1 }));
     }
 }

@@ -1,14 +1,16 @@
 //! What commands, the configuration and the shutdown ask of the engine.
 
 use super::identity::Cause;
-use super::{Departure, Engine};
+use super::{Departure, ReplicationEngine};
 use crate::caller::Now;
 use crate::outbound::AsOf;
-use crate::peers::Peer;
-use crate::settings::Settings;
+use crate::peers::PeerState;
+use crate::settings::ReplicationSettings;
 use crate::status::{CounterReport, Health, PeerStatus, Status};
-use crate::wire::message::Message;
-use crate::wire::{ClientAddress, KnownStream, Origin, Payload, Standing, Vitals, vector};
+use crate::wire::message::ControlMessage;
+use crate::wire::{
+    ClientAddress, KnownBatchLog, MemberState, Payload, PayloadOrigin, Vitals, vector,
+};
 use headcount_base::Name;
 use headcount_base::clock::MedianClock;
 use headcount_base::decimal::Decimal;
@@ -20,13 +22,13 @@ use std::collections::BTreeMap;
 /// Time between CLUSTER RESET and its effect, in which the other nodes learn that this one leaves.
 const FAREWELL_MS: u64 = 300;
 
-impl Engine {
+impl ReplicationEngine {
     /// CLUSTER MEET. Returns false if the node at this address is connected already.
     pub fn meet(&mut self, address: String) -> bool {
         self.peers.meet(&address)
     }
 
-    /// Undoes [`Engine::meet`] for an address to which a host name no longer resolves. The address
+    /// Undoes [`ReplicationEngine::meet`] for an address to which a host name no longer resolves. The address
     /// is still dialled if the configuration names it or a member announces it.
     pub fn unmeet(&mut self, address: &str) {
         if !self.settings().seeds.iter().any(|seed| seed == address) {
@@ -38,7 +40,7 @@ impl Engine {
     /// confirmation any more, and the node can rejoin only as a new incarnation.
     pub fn forget(&mut self, node: u32) -> bool {
         node != self.settings().node
-            && self.remove_member(node, Standing::Forgotten, "is forgotten")
+            && self.remove_member(node, MemberState::Removed, "is forgotten")
     }
 
     /// CLUSTER RESET of a node without keys. The node leaves its peers and, a moment later, forgets
@@ -46,7 +48,7 @@ impl Engine {
     pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
         // This is read before `leave` drains: what is not drained yet may have been written after
         // the command found the node without keys, and such writes survive the reset.
-        let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.outbound.stream().last());
+        let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.outbound.batch_log().last());
         self.departure = Some(Departure::Reset { due_ms, hard, since });
         self.leave(keyspace, now);
     }
@@ -64,9 +66,9 @@ impl Engine {
         };
         // Other nodes are taken to have everything up to batch `since`. So only what clients wrote
         // after the request is kept.
-        let known = [KnownStream { epoch: self.me().epoch, held: since, upto: since }];
-        self.start_anew(keyspace, node, &known, Cause::Reset, now.wall_ms, now);
-        self.peers.forget_addresses();
+        let known = [KnownBatchLog { epoch: self.me().epoch, held: since, upto: since }];
+        self.start_from_scratch(keyspace, node, &known, Cause::Reset, now.wall_ms, now);
+        self.peers.remove_addresses();
     }
 
     /// Tells the peers that this node leaves, behind all batches with its writes. The caller has to
@@ -76,12 +78,12 @@ impl Engine {
         self.drain(keyspace, now);
         self.detector.leave(now);
         self.follow_detector(now);
-        let last = self.outbound.stream().last();
-        self.peers.send_to_all_after(last, &Message::Leaving.seal());
+        let last = self.outbound.batch_log().last();
+        self.peers.send_to_all_after(last, &ControlMessage::Leaving.to_frame());
     }
 
     /// Applies a changed configuration. The identity of the node stays as it is.
-    pub fn configure(&mut self, settings: Settings) {
+    pub fn configure(&mut self, settings: ReplicationSettings) {
         settings.seeds.iter().for_each(|seed| self.peers.add_seed(seed));
         self.identity.configure(settings);
     }
@@ -98,13 +100,13 @@ impl Engine {
     }
 
     /// Tells all connected peers how this node is.
-    pub fn send_vitals(&mut self, vitals: &Vitals) {
-        self.peers.send_to_all(&vitals.seal());
+    pub fn send_vitals(&mut self, health_report: &Vitals) {
+        self.peers.send_to_all(&health_report.to_frame());
     }
 
     /// How the peers are that have lately said so.
-    pub fn vitals(&self, now: Now) -> BTreeMap<u32, Vitals> {
-        self.peers.vitals(now)
+    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
+        self.peers.health_reports(now)
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
@@ -131,13 +133,13 @@ impl Engine {
             self.identity.set_open(true);
         }
         let met = self.view.members().map(|entry| (entry.node, entry.incarnation)).collect();
-        let origin = Origin { may: vector::beyond(self.versions.may(), &holds), holds, met };
+        let origin = PayloadOrigin { may: vector::beyond(self.versions.may(), &holds), holds, met };
         Some(Payload { read_ms: now.wall_ms, origin, state })
     }
 }
 
 /// Reports.
-impl Engine {
+impl ReplicationEngine {
     /// The status of replication.
     pub fn status(&self, keyspace: &Keyspace, now: Now) -> Status {
         Status {
@@ -149,8 +151,8 @@ impl Engine {
 
     /// The status of replication without the figures that need the locks of keys.
     pub fn status_without_keys(&self, now: Now) -> Status {
-        let Settings { node, epoch, incarnation, ref address, .. } = *self.settings();
-        let (notice, stream) = (self.notices.latest(), self.outbound.stream());
+        let ReplicationSettings { node, epoch, incarnation, ref address, .. } = *self.settings();
+        let (notice, batch_log) = (self.notices.latest(), self.outbound.batch_log());
         let counts = self.peers.counts();
         let peers = self.peers.iter().map(|(node, peer)| self.peer_status(*node, peer, now));
         Status {
@@ -167,8 +169,8 @@ impl Engine {
             peers: peers.collect(),
             awaited: self.rejoining.awaited().to_vec(),
             view_agreed: self.reports().agreed(),
-            stream_batches: stream.last(),
-            window_bytes: stream.bytes() as u64,
+            stream_batches: batch_log.last(),
+            window_bytes: batch_log.bytes() as u64,
             keys_in_doubt: self.rejoining.waiting() as u64,
             full_resyncs: counts.full_resyncs,
             sync_rounds: counts.rounds,
@@ -179,12 +181,12 @@ impl Engine {
         }
     }
 
-    fn peer_status(&self, node: u32, peer: &Peer, now: Now) -> PeerStatus {
+    fn peer_status(&self, node: u32, peer: &PeerState, now: Now) -> PeerStatus {
         let health = match peer.is_heard(self.settings().node_timeout_ms, now) {
             true => Health::Alive,
             false => self.detector.health(node).unwrap_or(Health::Down),
         };
-        let unconfirmed = self.outbound.stream().unconfirmed(peer.has(self.me()));
+        let unconfirmed = self.outbound.batch_log().unconfirmed(peer.has(self.me()));
         let group = self.view.slot_map().group_of(node).to_owned();
         peer.status((node, group), health, unconfirmed, now)
     }
@@ -204,7 +206,7 @@ impl Engine {
         field: Option<&[u8]>,
         now: Now,
     ) -> Option<CounterReport> {
-        let (me, stream) = (self.me(), self.outbound.stream());
+        let (me, batch_log) = (self.me(), self.outbound.batch_log());
         let state = keyspace.state(db, name)?;
         let (own, report) = match field {
             None => (state.own(me), CounterReport::of(&state, now.wall_ms)),
@@ -214,10 +216,10 @@ impl Engine {
             }
         };
         let as_of = |seq| match field {
-            None => stream.as_of(db, name, seq),
-            Some(field) => stream.field_as_of(&(db, Name::from_slice(name)), field, &own, seq),
+            None => batch_log.as_of(db, name, seq),
+            Some(field) => batch_log.field_as_of(&(db, Name::from_slice(name)), field, &own, seq),
         };
-        let unconfirmed = |peer: &Peer| match as_of(peer.has(me)) {
+        let unconfirmed = |peer: &PeerState| match as_of(peer.has(me)) {
             AsOf::Unchanged => Some(Decimal::default()),
             AsOf::Was(before) => Some(own.since(&before)),
             AsOf::Unknown => None,
@@ -234,7 +236,7 @@ impl Engine {
         self.other_members().map(|(node, peer)| (node, peer.silence_ms(now))).collect()
     }
 
-    fn other_members(&self) -> impl Iterator<Item = (u32, &Peer)> {
+    fn other_members(&self) -> impl Iterator<Item = (u32, &PeerState)> {
         let members = self.peers.iter().filter(|(node, _)| self.view.is_member(**node));
         members.map(|(node, peer)| (*node, peer))
     }

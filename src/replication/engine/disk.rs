@@ -1,13 +1,13 @@
 //! What this node records on disk, and what it may do only once that is durable (R7). The disk's
 //! thread calls most of this.
 
-use super::Engine;
+use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::journal::{
-    Announced, CannotResume, Claims, Group, Journal, Record, ReplicaState, first_stamp,
+    Announced, CannotResume, Claims, Journal, JournalRecord, RecordGroup, ReplicaState, first_stamp,
 };
 use crate::rejoin::Rejoining;
-use crate::settings::Settings;
+use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
 use headcount_base::Stamp;
 #[cfg(debug_assertions)]
@@ -15,14 +15,14 @@ use headcount_base::planted;
 use headcount_store::Keyspace;
 use rand::RngExt;
 
-impl Engine {
-    /// Begins to record everything in the journal; see [`Engine::take_group`].
+impl ReplicationEngine {
+    /// Begins to record everything in the journal; see [`ReplicationEngine::take_record_group`].
     pub fn keep_journal(&mut self) {
         self.journal.get_or_insert_default();
     }
 
     /// Whether so much waits to be written that nothing more may be received.
-    pub fn is_clogged(&self) -> bool {
+    pub fn is_under_back_pressure(&self) -> bool {
         self.journal.as_ref().is_some_and(Journal::is_full)
     }
 
@@ -32,15 +32,15 @@ impl Engine {
     }
 
     /// Takes the records that have to be appended to the log; `None` if there are none.
-    pub fn take_group(&mut self, keyspace: &Keyspace, now: Now) -> Option<Group> {
+    pub fn take_record_group(&mut self, keyspace: &Keyspace, now: Now) -> Option<RecordGroup> {
         let last = keyspace.last_stamp();
         self.journal.as_mut()?.reserve(last, keyspace.stamp_ms(now.wall_ms));
         let mut replica_state = self.replica_state();
-        let (sealed, swept_ms) = self.collector.sealed();
+        let (stable, swept_ms) = self.collector.stable();
         let claims = Claims {
-            drain: self.outbound.stream().finished(),
+            drain: self.outbound.batch_log().finished(),
             holds: self.versions.holds().clone(),
-            sealed: (sealed.clone(), swept_ms),
+            stable: (stable.clone(), swept_ms),
             announced: Announced {
                 me: self.identity.is_open().then_some((self.me(), self.settings().incarnation)),
                 members: self.view.members().map(|entry| entry.node).collect(),
@@ -48,20 +48,20 @@ impl Engine {
         };
         let journal = self.journal.as_mut()?;
         if journal.is_idle(&replica_state) {
-            journal.skip_group(claims, &self.progress);
+            journal.skip_record_group(claims, &self.progress);
             return None;
         }
-        self.identity.note_shared(self.outbound.stream().shared());
+        self.identity.note_confirmed(self.outbound.batch_log().confirmed());
         replica_state.epochs = self.identity.epochs().clone();
         self.progress.set_journal_bytes(0);
-        Some(journal.close_group(replica_state, claims))
+        Some(journal.close_record_group(replica_state, claims))
     }
 
     /// Records that the records of all groups up to this one are durable.
-    pub fn kept(&mut self, group: u64) {
+    pub fn note_durable(&mut self, record_group: u64) {
         let is_alone = self.settings().is_alone();
         let Some(journal) = &mut self.journal else { return };
-        if let Some(holds) = journal.kept(group, is_alone, &self.progress) {
+        if let Some(holds) = journal.note_durable(record_group, is_alone, &self.progress) {
             self.versions.persisted(holds);
         }
         self.peers.ack_all_soon();
@@ -81,7 +81,7 @@ impl Engine {
 
     /// Whether a batch is on its way to the disk and may not be sent to peers before it is there.
     pub fn holds_back(&self) -> bool {
-        self.outbound.stream().last() > self.last_sendable()
+        self.outbound.batch_log().last() > self.last_sendable()
             && self.peers.links_out().next().is_some()
     }
 
@@ -111,14 +111,14 @@ impl Engine {
 }
 
 /// Snapshots.
-impl Engine {
+impl ReplicationEngine {
     /// The current [`ReplicaState`], for a snapshot of everything that was taken so far. To be
-    /// called right after [`Engine::take_group`].
-    pub fn replica_state_record(&self) -> Record {
+    /// called right after [`ReplicationEngine::take_record_group`].
+    pub fn replica_state_record(&self) -> JournalRecord {
         self.replica_state().record()
     }
 
-    /// Stops logging states of keys. To be called right after [`Engine::take_group`].
+    /// Stops logging states of keys. To be called right after [`ReplicationEngine::take_record_group`].
     pub fn suspend_journal(&mut self, at_ms: u64) {
         if let Some(journal) = &mut self.journal {
             journal.suspend(at_ms);
@@ -139,7 +139,7 @@ impl Engine {
     }
 
     /// Logs states of keys while a snapshot is taken, and drops no tombstones: they delete what is
-    /// logged at the same time. To be called before [`Engine::take_group`].
+    /// logged at the same time. To be called before [`ReplicationEngine::take_record_group`].
     pub fn begin_snapshot(&mut self) {
         self.collector.hold_drops(true);
         if let Some(journal) = &mut self.journal {
@@ -152,7 +152,7 @@ impl Engine {
         self.collector.hold_drops(false);
         let Some(journal) = &mut self.journal else { return };
         if exists && let Some(logged) = journal.complete_snapshot() {
-            self.kept(logged);
+            self.note_durable(logged);
             if self.settings().is_alone() {
                 // The snapshot has all that backups may have of this epoch.
                 self.identity.set_open(false);
@@ -170,7 +170,7 @@ impl Engine {
         self.suspend_journal(at_ms);
     }
 
-    /// Reverts [`Engine::begin_journal`] when the disk cannot be written.
+    /// Reverts [`ReplicationEngine::begin_journal`] when the disk cannot be written.
     pub fn abandon_journal(&mut self) {
         self.identity.set_survives(false);
         self.journal = None;
@@ -178,10 +178,10 @@ impl Engine {
 }
 
 /// Starts with data from the disk.
-impl Engine {
+impl ReplicationEngine {
     /// Describes the state that the store has now. To be called after a drain.
     pub fn replica_state(&self) -> ReplicaState {
-        let Settings { node, incarnation, .. } = *self.settings();
+        let ReplicationSettings { node, incarnation, .. } = *self.settings();
         ReplicaState {
             node,
             incarnation,
@@ -189,7 +189,7 @@ impl Engine {
             may: self.versions.may().clone(),
             inbound: self.versions.inbound().clone(),
             view: self.view.entries(),
-            keepers: self.view.keepers().clone(),
+            in_sync_replicas: self.view.in_sync_replicas().clone(),
             slot_map: self.view.slot_map().clone(),
             ends: self.versions.ends().clone(),
             quorum: self.view.quorum().to_vec(),
@@ -197,7 +197,7 @@ impl Engine {
             collected: self.collector.record().all(),
             reserved: self.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: self.identity.epochs().clone(),
-            groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
+            record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
             stale_since_ms: None,
         }
     }
@@ -209,15 +209,26 @@ impl Engine {
 
     /// Starts a node with the state that `replica_state` describes. The node keeps its incarnation,
     /// and writes in the epoch of `settings` or in one of its own of which no other node has more.
-    pub fn restore(settings: Settings, replica_state: ReplicaState, seed: u64, now: Now) -> Engine {
-        let mut engine = Engine::restored(settings, replica_state, seed, now);
+    pub fn restore(
+        settings: ReplicationSettings,
+        replica_state: ReplicaState,
+        seed: u64,
+        now: Now,
+    ) -> ReplicationEngine {
+        let mut engine = ReplicationEngine::restored(settings, replica_state, seed, now);
         // The state lacks recent writes at most, as after a network partition.
         engine.gate.open("the data was loaded");
         engine
     }
 
-    fn restored(settings: Settings, replica_state: ReplicaState, seed: u64, now: Now) -> Engine {
-        let mut engine = Engine { empty_start: None, ..Engine::new(settings, seed, now) };
+    fn restored(
+        settings: ReplicationSettings,
+        replica_state: ReplicaState,
+        seed: u64,
+        now: Now,
+    ) -> ReplicationEngine {
+        let mut engine =
+            ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
         replica_state.view.iter().for_each(|entry| engine.admit(entry, now));
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();
@@ -228,7 +239,7 @@ impl Engine {
             replica_state.ends,
         );
         engine.view.restore_quorum(replica_state.quorum);
-        engine.view.restore_keepers(replica_state.keepers);
+        engine.view.restore_in_sync_replicas(replica_state.in_sync_replicas);
         engine.rejoining = Rejoining::restored(
             replica_state.unreplicated,
             replica_state.node,
@@ -237,8 +248,14 @@ impl Engine {
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
-        engine.identity.restart(replica_state.epochs, replica_state.groups, is_stale, has_met, now);
-        engine.restart_stream();
+        engine.identity.restart(
+            replica_state.epochs,
+            replica_state.record_groups,
+            is_stale,
+            has_met,
+            now,
+        );
+        engine.restart_batch_log();
         engine
     }
 
@@ -261,8 +278,8 @@ impl Engine {
         if node == self.settings().node && group != self.settings().group {
             return Err(CannotResume::OtherGroup { group: group.to_owned() });
         }
-        let settings = Settings { node, incarnation, ..self.settings().clone() };
-        let restored = Engine::restored(settings, replica_state, self.rng.random(), now);
+        let settings = ReplicationSettings { node, incarnation, ..self.settings().clone() };
+        let restored = ReplicationEngine::restored(settings, replica_state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
         (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
         self.moves.take_table_of(
@@ -270,7 +287,7 @@ impl Engine {
             self.view.slot_map(),
             &self.identity.settings().group,
         );
-        self.identity.count_on(&before.identity);
+        self.identity.continue_count(&before.identity);
         self.notices = before.notices.unconnected();
         self.peers.publish_types_to(before.peers.known_types());
         self.collector.replace(before.collector);
@@ -281,13 +298,14 @@ impl Engine {
         } else if self.identity.is_asking() {
             self.gate.hold();
         }
-        let stamp = first_stamp(reserved, now.wall_ms).max(self.identity.epochs().latest_shared());
+        let stamp =
+            first_stamp(reserved, now.wall_ms).max(self.identity.epochs().latest_confirmed());
         keyspace.observe(stamp);
         // The first write may come before the first drain.
         self.note_unshared(keyspace);
         if let Some(journal) = &mut self.journal {
             journal.reserve(keyspace.last_stamp(), now.wall_ms);
-            journal.go_on(self.identity.groups_at_start());
+            journal.continue_count(self.identity.record_groups_at_start());
         }
         Ok(())
     }

@@ -1,16 +1,16 @@
 //! Changes of this node's identity: the choice of its epoch after a start (R1), and its return as a
 //! new incarnation after it was forgotten or reset (R8).
 
-use super::Engine;
+use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::identity::Decision;
-use crate::journal::Anew;
-use crate::members::{FailureDetector, View};
-use crate::outbound::{BatchContext, SharedPrefix};
-use crate::rejoin::{Fetched, OwnStreams, Return};
+use crate::journal::FreshState;
+use crate::members::{FailureDetector, MembershipView};
+use crate::outbound::{BatchContext, ConfirmedPrefix};
+use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode};
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
-use crate::wire::{Away, Forgotten, KnownStream};
+use crate::wire::{Away, KnownBatchLog, RemovalNotice};
 use headcount_base::Replica;
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -24,15 +24,15 @@ pub(super) enum Cause {
     Reset,
 }
 
-impl Engine {
+impl ReplicationEngine {
     /// Returns the replica id that the store is to use.
     pub fn writes_as(&self) -> Replica {
         self.identity.writes_as()
     }
 
     /// Continues this node's stream after the last batch of an earlier run in the same epoch.
-    pub(super) fn restart_stream(&mut self) {
-        self.outbound.restart(self.versions.last_of(self.me()), self.identity.shared());
+    pub(super) fn restart_batch_log(&mut self) {
+        self.outbound.restart(self.versions.last_of(self.me()), self.identity.confirmed());
     }
 
     /// Writes in the proposed epoch once all members agree, or in a fresh one if that takes too
@@ -57,15 +57,15 @@ impl Engine {
     fn write_fresh(&mut self) {
         let has_all = self.reports().has_all_of(self.me());
         if self.identity.write_fresh(has_all) {
-            self.restart_stream();
-            self.peers.note_new_stream();
+            self.restart_batch_log();
+            self.peers.note_new_batch_log();
         }
     }
 
     /// Handles a peer's message that it has met a later run of this incarnation, so this node's
     /// disk has gone back. The node lacks what it had confirmed.
     pub(super) fn mark_outdated(&mut self, address: &str, now: Now) {
-        if self.ask_to_be_forgotten(now) {
+        if self.ask_to_be_removed(now) {
             self.identity.note_witness(address, now);
             tracing::error!(
                 "The data in `dir` is out of date, perhaps because it was copied: the node at \
@@ -76,7 +76,7 @@ impl Engine {
 
     /// Has all members forget this incarnation, whose data is out of date. Returns false if the
     /// node is leaving or has asked already.
-    pub(super) fn ask_to_be_forgotten(&mut self, now: Now) -> bool {
+    pub(super) fn ask_to_be_removed(&mut self, now: Now) -> bool {
         if self.departure.is_some() || !self.identity.mark_outdated() {
             return false;
         }
@@ -93,7 +93,7 @@ impl Engine {
         &mut self,
         keyspace: &Keyspace,
         address: &str,
-        refusal: &Forgotten,
+        refusal: &RemovalNotice,
         away: &[Away],
         now: Now,
     ) {
@@ -103,10 +103,10 @@ impl Engine {
             return;
         }
         // If the others lack what all members had confirmed, only an absent one knows its fate.
-        let is_lacking = |known: &KnownStream| known.upto < self.shared(known.epoch).last();
-        let is_informed = away.is_empty() || !refusal.streams.iter().any(is_lacking);
-        let refusal = &Forgotten { settled: refusal.settled && is_informed, ..refusal.clone() };
-        let Engine { identity, versions, view, peers, rejoining, .. } = self;
+        let is_lacking = |known: &KnownBatchLog| known.upto < self.confirmed(known.epoch).last();
+        let is_informed = away.is_empty() || !refusal.batch_logs.iter().any(is_lacking);
+        let refusal = &RemovalNotice { settled: refusal.settled && is_informed, ..refusal.clone() };
+        let ReplicationEngine { identity, versions, view, peers, rejoining, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         let Some(how) = rejoining.may_rejoin(reports, address, refusal, away, now) else {
             return;
@@ -114,7 +114,7 @@ impl Engine {
         let (node, slot_map) = (self.settings().node, self.view.slot_map().clone());
         let latest = now.wall_ms.max(refusal.latest.saturating_add(1));
         match how {
-            Return::Anew => {
+            RejoinMode::FromScratch => {
                 tracing::warn!(
                     "The cluster had forgotten this node. The node rejoins: it fetches the others' \
                      data, and adds what only it had written"
@@ -122,12 +122,12 @@ impl Engine {
                 self.gate.close(false, now);
                 let members = refusal.members.iter().filter(|entry| entry.is_member()).count();
                 let known = match away.is_empty() || 2 * away.len() < members {
-                    true => refusal.streams.clone(),
-                    false => self.confirmed_by_all(&refusal.streams),
+                    true => refusal.batch_logs.clone(),
+                    false => self.confirmed_by_all(&refusal.batch_logs),
                 };
-                self.start_anew(keyspace, node, &known, Cause::Removed, latest, now);
+                self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
             }
-            Return::WithData => {
+            RejoinMode::WithData => {
                 tracing::warn!(
                     "The cluster had forgotten this node, and no member is known to have its keys. \
                      The node rejoins and keeps them. Those that were deleted meanwhile may come back"
@@ -137,9 +137,9 @@ impl Engine {
                 self.close_gc_epoch(keyspace, now);
                 self.collector.doubt_confirmations();
                 self.identity.renew_incarnation(latest);
-                self.forget_members();
+                self.clear_members();
                 // No member has these keys before the next exchange.
-                self.view.restore_keepers(Some(Vec::new()));
+                self.view.restore_in_sync_replicas(Some(Vec::new()));
             }
         }
         self.learn_slot_map(keyspace, &slot_map);
@@ -148,26 +148,26 @@ impl Engine {
 
     /// Limits what is `known` to members of this node's streams to what all had confirmed. Members
     /// without a majority may have been removed, too, by the ones that they cannot reach.
-    fn confirmed_by_all(&self, known: &[KnownStream]) -> Vec<KnownStream> {
-        let limited = |known: &KnownStream| KnownStream {
-            held: known.held.min(self.shared(known.epoch).last()),
+    fn confirmed_by_all(&self, known: &[KnownBatchLog]) -> Vec<KnownBatchLog> {
+        let limited = |known: &KnownBatchLog| KnownBatchLog {
+            held: known.held.min(self.confirmed(known.epoch).last()),
             ..*known
         };
         known.iter().map(limited).collect()
     }
 
     /// How much of this node's stream in an epoch all members had confirmed.
-    fn shared(&self, epoch: u32) -> SharedPrefix {
+    fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
         match epoch == self.me().epoch {
-            true => self.outbound.stream().shared(),
-            false => self.identity.epochs().shared(epoch),
+            true => self.outbound.batch_log().confirmed(),
+            false => self.identity.epochs().confirmed(epoch),
         }
     }
 
     /// Continues without knowing any other node.
-    fn forget_members(&mut self) {
-        self.peers.start_anew();
-        self.view = View::new(self.identity.entry(), &self.settings().group);
+    fn clear_members(&mut self) {
+        self.peers.start_from_scratch();
+        self.view = MembershipView::new(self.identity.entry(), &self.settings().group);
         self.restart_move_step();
         self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());
     }
@@ -175,11 +175,11 @@ impl Engine {
     /// Continues as a new incarnation, under a new epoch as `node`, that knows no other node. Of
     /// this node's writes only those remain that others lack, by what is `known` to them. The
     /// incarnation is `latest` or a later one.
-    pub(super) fn start_anew(
+    pub(super) fn start_from_scratch(
         &mut self,
         keyspace: &Keyspace,
         node: u32,
-        known: &[KnownStream],
+        known: &[KnownBatchLog],
         cause: Cause,
         latest: u64,
         now: Now,
@@ -189,7 +189,7 @@ impl Engine {
             new.epoch = self.rng.random();
         }
         let (identity, versions) = (&self.identity, &self.versions);
-        let own = OwnStreams { identity, versions, present: self.outbound.stream(), known };
+        let own = OwnBatchLogs { identity, versions, present: self.outbound.batch_log(), known };
         let kept = match cause {
             Cause::Reset => self.rejoining.reset(keyspace, own, new, now),
             Cause::Removed => {
@@ -199,14 +199,18 @@ impl Engine {
         };
         self.identity.renew(new, latest);
         self.gate.release();
-        self.outbound.restart(0, SharedPrefix::default());
+        self.outbound.restart(0, ConfirmedPrefix::default());
         self.versions = Versions::default();
-        self.collector.start_anew();
-        self.forget_members();
+        self.collector.start_from_scratch();
+        self.clear_members();
         self.ticks.put_off_housekeeping(now);
         let (replica_state, count) = (self.replica_state(), kept.count());
         if let Some(journal) = &mut self.journal {
-            journal.start_anew(&Anew { replica_state, count, states: kept.finish(&()) });
+            journal.start_from_scratch(&FreshState {
+                replica_state,
+                count,
+                states: kept.finish(&()),
+            });
         }
     }
 
@@ -216,15 +220,17 @@ impl Engine {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
         }
-        let Engine { identity, versions, view, peers, moves, rejoining, outbound, .. } = self;
+        let ReplicationEngine {
+            identity, versions, view, peers, moves, rejoining, outbound, ..
+        } = self;
         let division = moves.division();
-        let has_all_abroad = division.is_none_or(|it| rejoining.fetch_abroad(view, it, peers));
+        let has_all_remote = division.is_none_or(|it| rejoining.fetch_remote(view, it, peers));
         let reports = VersionReports { identity, versions, view, peers };
-        let fetched = Fetched { reports, division, has_all_abroad };
-        for deltas in rejoining.merge_due(keyspace, &fetched, outbound.stream().last(), now) {
+        let fetched = Fetched { reports, division, has_all_remote };
+        for deltas in rejoining.merge_due(keyspace, &fetched, outbound.batch_log().last(), now) {
             let (me, progress) = (self.me(), &*self.progress);
             let context = BatchContext { keyspace, me, division: None, progress, now };
-            let frame = self.outbound.append_together(&context, deltas);
+            let frame = self.outbound.append_atomic(&context, deltas);
             self.record_batches(&[frame]);
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
             // No group may drop a key before its new one has this batch.

@@ -1,16 +1,17 @@
 //! Connections with other nodes, the membership, and the reports that every tick sends to peers.
 //! The peers' thread calls this.
 
-use super::{Engine, REPLACED_AFTER_MS};
+use super::{REPLACED_AFTER_MS, ReplicationEngine};
 use crate::caller::{Dial, LinkId, Now};
 use crate::journal::Journal;
-use crate::outbound::Reader;
-use crate::peers::Peer;
+use crate::outbound::BatchAudience;
+use crate::peers::PeerState;
 use crate::progress::Confirmed;
 use crate::rejoin;
-use crate::wire::message::{Appended, Holds, Message};
+use crate::wire::message::{ControlMessage, TrailingField, VersionReport};
 use crate::wire::{
-    Awaiting, Entry, Forgotten, Greeting, Refusal, Resume, SealedFrame, Standing, vector,
+    Awaiting, Greeting, MemberState, PeerRefusal, RemovalNotice, Resume, SealedFrame, ViewEntry,
+    vector,
 };
 use headcount_store::Keyspace;
 
@@ -19,9 +20,9 @@ use headcount_store::Keyspace;
 const SILENT_MS_MIN: u64 = 1_500;
 
 /// Connections.
-impl Engine {
+impl ReplicationEngine {
     /// Returns the addresses to dial now. Each is returned again, with backoff, until
-    /// [`Engine::opened`] reports a connection to it.
+    /// [`ReplicationEngine::opened`] reports a connection to it.
     pub fn dials(&mut self, now: Now) -> Vec<Dial> {
         let is_leaving = self.departure.is_some();
         if is_leaving || (self.peers.has_addresses() && !self.may_connect()) {
@@ -57,10 +58,10 @@ impl Engine {
         peer: Greeting,
         resume: Resume,
         now: Now,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), PeerRefusal> {
         if let Err(refusal) = self.check(&peer, now).and_then(|()| self.check_ready()) {
             match refusal {
-                Refusal::Myself => self.peers.forget_address(address),
+                PeerRefusal::Myself => self.peers.remove_address(address),
                 _ => self.not_reached(address, now),
             }
             return Err(refusal);
@@ -68,18 +69,21 @@ impl Engine {
         // The peer has not seen that this node asks to be forgotten. The next greeting tells it.
         if self.identity.is_outdated() {
             self.not_reached(address, now);
-            return Err(Refusal::NotReady);
+            return Err(PeerRefusal::NotReady);
         }
         if !self.peers.answered(address, peer.node, link) {
-            return Err(Refusal::Superseded);
+            return Err(PeerRefusal::Superseded);
         }
         self.meet_peer(&peer, now);
         self.journal.iter_mut().for_each(Journal::note_admitted);
-        let delivered = resume.delivered.min(self.outbound.stream().last());
+        let delivered = resume.delivered.min(self.outbound.batch_log().last());
         // The notice goes first, because a peer that begins with another frame is taken for an
         // older release.
-        let slot_map = self.moves.division().is_some().then(|| self.view.slot_map().seal());
-        let first = [self.notices.latest().seal(), Message::View(self.view.entries()).seal()];
+        let slot_map = self.moves.division().is_some().then(|| self.view.slot_map().to_frame());
+        let first = [
+            self.notices.latest().to_frame(),
+            ControlMessage::View(self.view.entries()).to_frame(),
+        ];
         let first = first.into_iter().chain(slot_map);
         self.peers.opened(peer.node, link, address, delivered, first, now);
         self.detector.announce_to(&peer, now);
@@ -95,23 +99,28 @@ impl Engine {
     ///
     /// # Errors
     /// The peer is refused. The caller has to send it the reason and close the connection.
-    pub fn accept(&mut self, link: LinkId, peer: Greeting, now: Now) -> Result<Resume, Refusal> {
+    pub fn accept(
+        &mut self,
+        link: LinkId,
+        peer: Greeting,
+        now: Now,
+    ) -> Result<Resume, PeerRefusal> {
         let databases = self.settings().databases;
         if peer.databases != databases {
-            return Err(Refusal::Databases { dialler: peer.databases, acceptor: databases });
+            return Err(PeerRefusal::Databases { dialler: peer.databases, acceptor: databases });
         }
         if let Err(refusal) = self.check(&peer, now) {
-            if matches!(refusal, Refusal::Forgotten(_) | Refusal::Awaiting(_)) {
+            if matches!(refusal, PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)) {
                 // All members have to know that this incarnation is forgotten.
-                let entry = Entry::member(peer.node, peer.incarnation, &peer.address);
-                self.admit(&entry.forgotten(), now);
-                self.forget_if_set_back(&peer, now);
+                let entry = ViewEntry::member(peer.node, peer.incarnation, &peer.address);
+                self.admit(&entry.removed(), now);
+                self.remove_if_set_back(&peer, now);
             }
             return Err(refusal);
         }
         let known = self.peers.get(&peer.node);
         if known.is_some_and(|known| known.has_later_connection_than(&peer)) {
-            return Err(Refusal::Superseded);
+            return Err(PeerRefusal::Superseded);
         }
         self.check_ready()?;
         self.meet_peer(&peer, now);
@@ -124,17 +133,17 @@ impl Engine {
         &mut self,
         keyspace: &Keyspace,
         address: &str,
-        refusal: Option<Refusal>,
+        refusal: Option<PeerRefusal>,
         now: Now,
     ) {
         self.not_reached(address, now);
         match refusal {
-            Some(Refusal::Myself) => self.peers.forget_address(address),
-            Some(Refusal::Outdated) => self.mark_outdated(address, now),
-            Some(Refusal::Forgotten(refusal)) => {
+            Some(PeerRefusal::Myself) => self.peers.remove_address(address),
+            Some(PeerRefusal::Outdated) => self.mark_outdated(address, now),
+            Some(PeerRefusal::Removed(refusal)) => {
                 self.rejoin_if_possible(keyspace, address, &refusal, &[], now);
             }
-            Some(Refusal::Awaiting(awaiting)) => {
+            Some(PeerRefusal::Awaiting(awaiting)) => {
                 let Awaiting { refusal, away } = &*awaiting;
                 self.rejoin_if_possible(keyspace, address, refusal, away, now);
             }
@@ -162,10 +171,11 @@ impl Engine {
             return None;
         }
         let last = self.last_sendable();
-        let is_alike = self.view.is_in_my_group(node);
-        let reader = if is_alike { Reader::Alike } else { Reader::Abroad };
+        let is_in_my_group = self.view.is_in_my_group(node);
+        let reader =
+            if is_in_my_group { BatchAudience::OwnGroup } else { BatchAudience::OtherGroup };
         let peer = self.peers.get_mut(&node)?;
-        let frame = peer.next_frame((self.outbound.stream(), reader), last);
+        let frame = peer.next_frame((self.outbound.batch_log(), reader), last);
         self.outbound.note_sent(peer.last_sent());
         frame
     }
@@ -194,53 +204,54 @@ impl Engine {
     }
 
     /// Checks whether a node may be a peer.
-    fn check(&mut self, peer: &Greeting, now: Now) -> Result<(), Refusal> {
+    fn check(&mut self, peer: &Greeting, now: Now) -> Result<(), PeerRefusal> {
         if let Some(known) = self.peers.get_mut(&peer.node) {
-            known.check_duplicate(peer.run, now)?;
+            known.check_duplicate(peer.boot_id, now)?;
         }
         rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
             // A node that is still fetching its data has not reached the members that seem away.
-            Refusal::Awaiting(awaiting) if !self.gate.is_open() => {
-                Refusal::Forgotten(Box::new(Forgotten { settled: false, ..awaiting.refusal }))
+            PeerRefusal::Awaiting(awaiting) if !self.gate.is_open() => {
+                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..awaiting.refusal }))
             }
             refusal => refusal,
         })
     }
 
-    fn check_ready(&mut self) -> Result<(), Refusal> {
-        if self.may_connect() { Ok(()) } else { Err(Refusal::NotReady) }
+    fn check_ready(&mut self) -> Result<(), PeerRefusal> {
+        if self.may_connect() { Ok(()) } else { Err(PeerRefusal::NotReady) }
     }
 
     /// Records a peer's current identity and addresses.
     fn meet_peer(&mut self, greeting: &Greeting, now: Now) {
-        let Greeting { node, incarnation, address, run, .. } = greeting;
-        let entry = Entry { run: *run, ..Entry::member(*node, *incarnation, address) };
+        let Greeting { node, incarnation, address, boot_id, .. } = greeting;
+        let entry =
+            ViewEntry { boot_id: *boot_id, ..ViewEntry::member(*node, *incarnation, address) };
         self.admit(&entry, now);
         self.peers.greeted(greeting, now);
     }
 }
 
 /// Members.
-impl Engine {
+impl ReplicationEngine {
     /// Sends the packets of the failure detector and admits the members that it has discovered.
     pub(super) fn follow_detector(&mut self, now: Now) {
         let (packets, came) = self.detector.take();
         for (node, packet) in packets {
             if let Some(peer) = self.peers.get_mut(&node) {
-                peer.send_if_room(Message::Gossip(packet).seal());
+                peer.send_if_room(ControlMessage::Gossip(packet).to_frame());
             }
         }
         for id in came {
-            self.admit(&Entry::member(id.node, id.incarnation, &id.address), now);
+            self.admit(&ViewEntry::member(id.node, id.incarnation, &id.address), now);
         }
     }
 
     /// Merges a node's entry into the membership view, and sends the view to all peers if that
     /// changed it.
-    pub(super) fn admit(&mut self, entry: &Entry, now: Now) {
+    pub(super) fn admit(&mut self, entry: &ViewEntry, now: Now) {
         let node = entry.node;
         if node == self.settings().node {
-            if self.view.raise_forgotten(node, entry.forgotten) {
+            if self.view.raise_removed(node, entry.removed) {
                 self.send_view();
             }
             return;
@@ -250,26 +261,26 @@ impl Engine {
             return;
         }
         let Some(after) = self.view.get(node) else { return };
-        self.peers.follow(before.as_ref(), after, self.outbound.stream().sent(), now);
-        if after.forgotten > before.map_or(0, |before| before.forgotten) {
+        self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
+        if after.removed > before.map_or(0, |before| before.removed) {
             self.identity.abandon_open_epochs();
         }
         match after.is_member() {
-            true => self.versions.forget_ends(node),
-            false => self.end_streams(node),
+            true => self.versions.discard_ends(node),
+            false => self.end_batch_logs(node),
         }
         self.send_view();
     }
 
     /// Forgets a member that is down, if an earlier incarnation of it runs at its address from an
     /// old copy of its directory. That copy may not be able to rejoin while the member is awaited.
-    fn forget_if_set_back(&mut self, copy: &Greeting, now: Now) {
+    fn remove_if_set_back(&mut self, copy: &Greeting, now: Now) {
         let Greeting { node, incarnation, address, .. } = copy;
         let is_later =
-            |known: &Entry| known.incarnation > *incarnation && known.address == *address;
+            |known: &ViewEntry| known.incarnation > *incarnation && known.address == *address;
         if self.view.get(*node).is_some_and(is_later)
             && self.peers.get(node).is_some_and(|peer| peer.away_ms(now) > REPLACED_AFTER_MS)
-            && self.remove_member(*node, Standing::Forgotten, "is forgotten")
+            && self.remove_member(*node, MemberState::Removed, "is forgotten")
         {
             tracing::warn!(
                 "Forgot node {node:08x}, which is down: an old copy of it runs at its address {address}"
@@ -279,10 +290,10 @@ impl Engine {
 
     /// Ends the membership of a node that has left or is forgotten. Returns false if it was no
     /// member.
-    pub(super) fn remove_member(&mut self, node: u32, standing: Standing, why: &str) -> bool {
-        let is_removed = self.view.set_standing(node, standing);
+    pub(super) fn remove_member(&mut self, node: u32, state: MemberState, why: &str) -> bool {
+        let is_removed = self.view.set_state(node, state);
         if is_removed {
-            self.end_streams(node);
+            self.end_batch_logs(node);
             self.peers.remove(node, why);
             self.send_view();
         }
@@ -291,18 +302,18 @@ impl Engine {
 
     /// Notes that a node is no longer a member. It may have more of this node's open epochs, and
     /// will not be asked.
-    fn end_streams(&mut self, node: u32) {
+    fn end_batch_logs(&mut self, node: u32) {
         self.identity.abandon_open_epochs();
         self.versions.note_ends_of(node);
     }
 
     fn send_view(&mut self) {
-        self.peers.send_to_all(&Message::View(self.view.entries()).seal());
+        self.peers.send_to_all(&ControlMessage::View(self.view.entries()).to_frame());
     }
 }
 
 /// The reports of every tick: to peers, and to the commands and clients of this node.
-impl Engine {
+impl ReplicationEngine {
     /// Answers clients if there is no other node to compare with, or none was reached in time.
     pub(super) fn open_if_alone(&mut self, now: Now) {
         let (is_alone, is_syncing) = (!self.peers.has_addresses(), self.peers.are_syncing());
@@ -322,43 +333,43 @@ impl Engine {
         if !self.peers.values().any(|peer| peer.is_ack_due(now)) {
             return;
         }
-        let (report, last) = (self.version_report(), self.outbound.stream().last());
+        let (report, last) = (self.version_report(), self.outbound.batch_log().last());
         let versions = &self.versions;
-        let arrived = |stream| (versions.delivered(stream), versions.held(stream));
+        let arrived = |batch_log| (versions.delivered(batch_log), versions.held(batch_log));
         for peer in self.peers.values_mut().filter(|peer| peer.is_ack_due(now)) {
             peer.acknowledge(arrived, &report, last, now);
         }
     }
 
-    fn version_report(&self) -> Holds {
+    fn version_report(&self) -> VersionReport {
         let holds = self.reports().certain().clone();
         // With a journal, only what is durable is announced as sealed.
-        let collected_here = self.collector.sealed();
-        let (sealed, swept_ms) = self.journal.as_ref().map_or(collected_here, Journal::sealed);
-        Holds {
+        let collected_here = self.collector.stable();
+        let (stable, swept_ms) = self.journal.as_ref().map_or(collected_here, Journal::stable);
+        VersionReport {
             view: self.view.hash(),
             may: vector::beyond(self.versions.may(), &holds),
             holds,
             ends: self.versions.ends().clone(),
-            sealed: sealed.clone(),
+            stable: stable.clone(),
             swept_ms,
             collected: self.collector.record().all(),
             kept: self.journal.as_ref().map_or(0, |journal| journal.counted().1),
             met: self.peers.met(),
-            parted: Appended(self.peers.parted(self.view.others())),
-            move_progress: Appended(self.moves.progress(&self.move_facts())),
-            empty_start: Appended(self.empty_start),
+            parted: TrailingField(self.peers.parted(self.view.others())),
+            move_progress: TrailingField(self.moves.progress(&self.move_facts())),
+            empty_start: TrailingField(self.empty_start),
         }
     }
 
     /// Updates what WAIT and WAITAOF see of the peers.
     pub(super) fn report_progress(&mut self) {
-        let (me, stream) = (self.me(), self.outbound.stream());
+        let (me, batch_log) = (self.me(), self.outbound.batch_log());
         let drain_of = |seq: u64| match self.rejoining.is_delivered_by(me, seq) {
-            true => stream.drain_of(seq),
+            true => batch_log.drain_of(seq),
             false => 0,
         };
-        let confirmed = |(&node, peer): (&u32, &Peer)| {
+        let confirmed = |(&node, peer): (&u32, &PeerState)| {
             // A peer that has sent no version report yet has confirmed nothing.
             let (has, keeps) = match peer.version_report() {
                 Some(_) => (drain_of(peer.has(me)), drain_of(peer.holds(me))),
@@ -372,24 +383,25 @@ impl Engine {
 
     /// Updates what DUMP and RESTORE see of the members.
     pub(super) fn report_collected(&self) {
-        let has_reported = |node| self.peers.get(&node).is_some_and(Peer::has_reported_collected);
+        let has_reported =
+            |node| self.peers.get(&node).is_some_and(PeerState::has_reported_collected);
         let entries = self.view.entries();
         // A node that has seeds but has never met another node does not know what was collected.
         let has_met = self.settings().seeds.is_empty() || entries.len() > 1;
         let is_known = has_met && self.view.others().all(|entry| has_reported(entry.node));
-        let forgotten = entries.iter().filter(|entry| entry.forgotten > 0);
-        let forgotten = forgotten.map(|entry| (entry.node, entry.forgotten));
-        self.collector.record().note_members(is_known, forgotten, self.survivors());
+        let removed = entries.iter().filter(|entry| entry.removed > 0);
+        let removed = removed.map(|entry| (entry.node, entry.removed));
+        self.collector.record().note_members(is_known, removed, self.survivors());
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::caller::Now;
-    use crate::engine::Engine;
-    use crate::identity::Identity;
-    use crate::settings::Settings;
-    use crate::wire::message::{KIND_CONTROL, Message, Question};
+    use crate::engine::ReplicationEngine;
+    use crate::identity::ReplicaIdentity;
+    use crate::settings::ReplicationSettings;
+    use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
     use crate::wire::{ClientAddress, Resume};
     use headcount_base::Replica;
     use headcount_store::{ChangeHistory, Keyspace};
@@ -397,10 +409,10 @@ mod tests {
     const OUT: u64 = 1;
     const INCOMING: u64 = 2;
 
-    fn asks(engine: &mut Engine) -> bool {
+    fn asks(engine: &mut ReplicationEngine) -> bool {
         let frames = std::iter::from_fn(|| engine.next_frame(OUT));
-        let messages = frames.filter_map(|frame| Message::read(frame.payload()));
-        let is_ask = |message| matches!(message, Message::Ask(ask) if matches!(ask.what, Question::Roots { .. }));
+        let messages = frames.filter_map(|frame| ControlMessage::read(frame.payload()));
+        let is_ask = |message| matches!(message, ControlMessage::Ask(ask) if matches!(ask.what, SyncQuestion::Roots { .. }));
         messages.map(is_ask).fold(false, |any, is_ask| any | is_ask)
     }
 
@@ -409,16 +421,16 @@ mod tests {
     #[test]
     fn a_peer_is_asked_once_it_has_spoken() -> Result<(), Box<dyn std::error::Error>> {
         let now = Now { wall_ms: 1_700_000_000_000, mono_ms: 1_000 };
-        let mut engine = Engine::new(Settings::for_tests(1), 1, now);
+        let mut engine = ReplicationEngine::new(ReplicationSettings::for_tests(1), 1, now);
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms);
-        let peer =
-            Identity::new(Settings::for_tests(2), 1).greeting(ClientAddress::default(), Vec::new());
+        let peer = ReplicaIdentity::new(ReplicationSettings::for_tests(2), 1)
+            .greeting(ClientAddress::default(), Vec::new());
         engine.opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
         engine.accept(INCOMING, peer, now)?;
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));
-        let view = Message::View(engine.view.entries()).seal();
+        let view = ControlMessage::View(engine.view.entries()).to_frame();
         engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
         engine.tick(&keyspace, now);
         assert!(asks(&mut engine));

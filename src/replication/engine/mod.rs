@@ -6,8 +6,8 @@
 //!
 //! | thread | calls | |
 //! |---|---|---|
-//! | peers | [`Engine::tick`], and what is in `links` and `incoming` | runs the protocol |
-//! | disk | [`Engine::flush`], and what is in `disk` | takes records, and tells which are durable |
+//! | peers | [`ReplicationEngine::tick`], and what is in `links` and `incoming` | runs the protocol |
+//! | disk | [`ReplicationEngine::flush`], and what is in `disk` | takes records, and tells which are durable |
 //! | those of commands | what is in `commands` | CLUSTER, INFO, DUMP |
 //!
 //! Both the peers' thread and the disk's drain the store. A client that waits for the disk would
@@ -23,24 +23,24 @@ mod moves;
 mod survivors;
 mod ticks;
 
-use super::anti_entropy::Companions;
+use super::anti_entropy::RecentMerges;
 use super::caller::Now;
-use super::garbage::{Collected, Collector};
+use super::garbage::{Collector, GcRecord};
 use super::groups::{Moves, SlotTable};
-use super::identity::Identity;
+use super::identity::ReplicaIdentity;
 use super::journal::Journal;
-use super::members::{FailureDetector, View};
+use super::members::{FailureDetector, MembershipView};
 use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
-use super::peers::{KnownTypes, Peers};
-use super::progress::Progress;
+use super::peers::{KnownTypes, PeerTable};
+use super::progress::DrainProgress;
 use super::rejoin::Rejoining;
-use super::service::{Gate, Notices, Readiness};
-use super::settings::Settings;
+use super::service::{Gate, Readiness, ServiceNotices};
+use super::settings::ReplicationSettings;
 use super::status::Health;
-use super::versions::{DeadStreams, VersionReports, Versions};
+use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
-use super::wire::{SealedFrame, Standing, VersionVector};
+use super::wire::{MemberState, SealedFrame, VersionVector};
 use headcount_base::Replica;
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
@@ -54,22 +54,22 @@ use ticks::Ticks;
 const REPLACED_AFTER_MS: u64 = 60_000;
 
 /// One node's side of replication. The module of each part explains what it is for.
-pub struct Engine {
+pub struct ReplicationEngine {
     rng: SmallRng,
     ticks: Ticks,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
-    progress: Arc<Progress>,
+    progress: Arc<DrainProgress>,
     /// Set when this node is leaving the cluster. It then dials no other node and does not rejoin.
     departure: Option<Departure>,
-    identity: Identity,
-    view: View,
+    identity: ReplicaIdentity,
+    view: MembershipView,
     detector: FailureDetector,
-    peers: Peers,
+    peers: PeerTable,
     outbound: Outbound,
     versions: Versions,
-    dead_streams: DeadStreams,
+    ended_logs: EndedBatchLogs,
     merger: Merger,
-    companions: Companions,
+    recent_merges: RecentMerges,
     collector: Collector,
     /// When this node's group started from nothing; `None` if the group may have earlier data.
     empty_start: Option<EmptyStart>,
@@ -79,7 +79,7 @@ pub struct Engine {
     moves: Moves,
     /// Whether clients are answered.
     gate: Gate,
-    notices: Notices,
+    notices: ServiceNotices,
 }
 
 /// Why this node is leaving the cluster.
@@ -95,53 +95,53 @@ enum Departure {
     },
 }
 
-impl Engine {
+impl ReplicationEngine {
     /// Creates the engine of a node that starts without data. `seed` determines all of its
     /// randomness.
-    pub fn new(settings: Settings, seed: u64, now: Now) -> Engine {
+    pub fn new(settings: ReplicationSettings, seed: u64, now: Now) -> ReplicationEngine {
         let mut rng = SmallRng::seed_from_u64(seed);
         let (detector_seed, mark) = (rng.random(), rng.random());
-        let mut peers = Peers::default();
+        let mut peers = PeerTable::default();
         settings.seeds.iter().for_each(|seed| peers.add_seed(seed));
-        let identity = Identity::new(settings, mark);
-        let mut engine = Engine {
+        let identity = ReplicaIdentity::new(settings, mark);
+        let mut engine = ReplicationEngine {
             rng,
             ticks: Ticks::new(now),
             progress: Arc::default(),
             departure: None,
-            view: View::new(identity.entry(), &identity.settings().group),
+            view: MembershipView::new(identity.entry(), &identity.settings().group),
             detector: FailureDetector::new(identity.settings(), detector_seed),
             identity,
             peers,
             outbound: Outbound::default(),
             versions: Versions::default(),
-            dead_streams: DeadStreams::default(),
+            ended_logs: EndedBatchLogs::default(),
             merger: Merger::default(),
-            companions: Companions::default(),
+            recent_merges: RecentMerges::default(),
             collector: Collector::default(),
             empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
             rejoining: Rejoining::default(),
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
-            notices: Notices::default(),
+            notices: ServiceNotices::default(),
         };
         engine.restart_move_step();
         engine.open_if_alone(now);
         engine
     }
 
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &ReplicationSettings {
         self.identity.settings()
     }
 
     /// Returns the progress that WAIT reads without locking the engine.
-    pub fn progress(&self) -> Arc<Progress> {
+    pub fn progress(&self) -> Arc<DrainProgress> {
         self.progress.clone()
     }
 
     /// Returns the record of collected garbage that DUMP and RESTORE consult.
-    pub fn collected(&self) -> Arc<Collected> {
+    pub fn collected(&self) -> Arc<GcRecord> {
         self.collector.record().clone()
     }
 
@@ -189,7 +189,7 @@ impl Engine {
     }
 
     /// Does as much as possible while a script runs, so that this node still sends heartbeats.
-    /// Takes the place of [`Engine::tick`].
+    /// Takes the place of [`ReplicationEngine::tick`].
     pub fn tick_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
         self.begin_tick(now);
         self.detector.tick(now);
@@ -201,25 +201,25 @@ impl Engine {
         self.report_progress();
     }
 
-    /// Returns the monotonic time at which to call [`Engine::tick`] next.
+    /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next.
     pub fn next_wake_ms(&self) -> u64 {
         self.ticks.last_ms() + self.settings().tick_ms
     }
 
     /// Drains local writes immediately, unless the journal is full.
     pub fn flush(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_clogged() {
+        if !self.is_under_back_pressure() {
             self.drain(keyspace, now);
         }
     }
 
-    /// Drains as much as possible while a script runs; takes the place of [`Engine::flush`].
+    /// Drains as much as possible while a script runs; takes the place of [`ReplicationEngine::flush`].
     pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_clogged() {
+        if !self.is_under_back_pressure() {
             // This drain is never marked as finished, as dirty keys may be left. Clients wait for
             // the next one.
             self.progress.begin();
-            self.drain_to_stream(keyspace, DrainExtent::BesideScript, now);
+            self.drain_to_batch_log(keyspace, DrainExtent::BesideScript, now);
         }
     }
 
@@ -230,7 +230,7 @@ impl Engine {
 
     /// What this node knows of the cluster, to ask what the members have.
     fn reports(&self) -> VersionReports<'_> {
-        let Engine { identity, versions, view, peers, .. } = self;
+        let ReplicationEngine { identity, versions, view, peers, .. } = self;
         VersionReports { identity, versions, view, peers }
     }
 
@@ -253,7 +253,7 @@ impl Engine {
     fn drain(&mut self, keyspace: &Keyspace, now: Now) {
         self.note_unshared(keyspace);
         let drain = self.progress.begin();
-        self.drain_to_stream(keyspace, DrainExtent::Whole, now);
+        self.drain_to_batch_log(keyspace, DrainExtent::Whole, now);
         // The drained batches contain the payloads that were merged, so the upper bound has to
         // cover them.
         let mut merged = self.collector.record().take_merged();
@@ -262,18 +262,18 @@ impl Engine {
         self.outbound.finish_drain(drain);
         // A node without peers need not keep batches for anybody.
         let window_bytes = self.settings().window_bytes;
-        if !keyspace.has_peers() || self.outbound.stream().bytes() > window_bytes {
-            self.trim_stream();
+        if !keyspace.has_peers() || self.outbound.batch_log().bytes() > window_bytes {
+            self.trim_batch_log();
         }
     }
 
-    fn drain_to_stream(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
+    fn drain_to_batch_log(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         if keyspace.has_dirty() {
-            let Engine { identity, versions, view, peers, progress, moves, .. } = self;
+            let ReplicationEngine { identity, versions, view, peers, progress, moves, .. } = self;
             let (me, division) = (identity.replica(), moves.division());
             let context = BatchContext { keyspace, me, division, progress, now };
             let reports = VersionReports { identity, versions, view, peers };
-            self.outbound.forget_confirmed(|within| reports.all_hold(within));
+            self.outbound.discard_confirmed(|within| reports.all_hold(within));
             let needs_states =
                 keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
             let frames = self.outbound.drain(&context, extent, versions.may(), needs_states);
@@ -293,26 +293,26 @@ impl Engine {
             frames.iter().for_each(|frame| journal.own(node, frame));
         }
         if !frames.is_empty() {
-            self.versions.wrote(self.identity.replica(), self.outbound.stream().last());
+            self.versions.wrote(self.identity.replica(), self.outbound.batch_log().last());
         }
     }
 }
 
 /// Housekeeping.
-impl Engine {
+impl ReplicationEngine {
     fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_clogged() {
+        if !self.is_under_back_pressure() {
             self.close_gc_epoch(keyspace, now);
         }
-        self.close_dead_gaps(now);
+        self.close_ended_gaps(now);
         self.review_epochs();
         self.moves.check_for_foreign_keys(keyspace);
         if self.moves.allows_collection(&self.move_facts()) {
             self.collect(keyspace, now);
         }
-        self.trim_stream();
+        self.trim_batch_log();
         self.merge_undelivered(keyspace, now);
-        self.forget_missing(now);
+        self.remove_missing(now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms()) {
             let timeout_ms = self.settings().node_timeout_ms;
             self.gate.open_if_overdue("the other node did not answer in time", timeout_ms, now);
@@ -344,33 +344,33 @@ impl Engine {
     fn collect(&mut self, keyspace: &Keyspace, now: Now) {
         if self.view.others().next().is_none() && self.collector.has_garbage() {
             // By R4, later members must not get the batches with what is about to be collected.
-            self.outbound.note_sent(self.outbound.stream().last());
+            self.outbound.note_sent(self.outbound.batch_log().last());
         }
-        let Engine { identity, versions, view, peers, journal, .. } = self;
+        let ReplicationEngine { identity, versions, view, peers, journal, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
-        let has_sealed = |may: &VersionVector, swept_ms| {
-            journal.as_ref().is_none_or(|journal| journal.has_sealed(may, swept_ms))
+        let is_durably_stable = |may: &VersionVector, swept_ms| {
+            journal.as_ref().is_none_or(|journal| journal.is_durably_stable(may, swept_ms))
         };
         let grace_ms = identity.settings().grace_ms;
-        let ended = self.collector.advance(keyspace, &reports, has_sealed, grace_ms, now);
+        let ended = self.collector.advance(keyspace, &reports, is_durably_stable, grace_ms, now);
         if let Some(journal) = journal {
             ended.iter().for_each(|ended| journal.ended(ended, now.wall_ms));
         }
     }
 
     /// Closes the gaps in ended streams of which this node has all that is left.
-    fn close_dead_gaps(&mut self, now: Now) {
-        let Engine { identity, versions, view, peers, .. } = self;
+    fn close_ended_gaps(&mut self, now: Now) {
+        let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
-        let (closed, has_new) = self.dead_streams.check(&reports, now);
+        let (closed, has_new) = self.ended_logs.check(&reports, now);
         if has_new {
             self.peers.compare_with_all();
         }
-        for (stream, upto) in closed {
-            if !self.view.is_member(stream.node) {
-                self.versions.note_end_of(stream);
+        for (batch_log, upto) in closed {
+            if !self.view.is_member(batch_log.node) {
+                self.versions.note_end_of(batch_log);
             }
-            self.versions.close_gap(stream, upto);
+            self.versions.close_gap(batch_log, upto);
         }
     }
 
@@ -380,42 +380,42 @@ impl Engine {
         if !self.reports().settled() {
             return;
         }
-        for stream in self.identity.earlier_streams() {
+        for batch_log in self.identity.earlier_batch_logs() {
             let reports = self.reports();
-            let held = reports.certain().get(&stream).copied().unwrap_or(0);
-            let has_all = reports.has_all_of(stream);
-            let all_have = reports.all_hold(&VersionVector::from([(stream, held)]));
-            self.identity.review_epoch(stream.epoch, has_all, all_have);
+            let held = reports.certain().get(&batch_log).copied().unwrap_or(0);
+            let has_all = reports.has_all_of(batch_log);
+            let all_have = reports.all_hold(&VersionVector::from([(batch_log, held)]));
+            self.identity.review_epoch(batch_log.epoch, has_all, all_have);
         }
     }
 
     /// Drops the batches that all members have, and the oldest ones beyond the window.
-    fn trim_stream(&mut self) {
+    fn trim_batch_log(&mut self) {
         let me = self.me();
-        let mut doubts = Vec::new();
+        let mut possible_ends = Vec::new();
         for entry in self.view.others() {
             match self.peers.get(&entry.node) {
-                Some(peer) => doubts.extend(peer.possible_ends(me)),
-                None => doubts.push(0..=0),
+                Some(peer) => possible_ends.extend(peer.possible_ends(me)),
+                None => possible_ends.push(0..=0),
             }
         }
-        if doubts.is_empty() && self.identity.has_greeted() {
+        if possible_ends.is_empty() && self.identity.has_greeted() {
             // A node may have admitted this one and lost the connection before it could reply. If
             // it removes this node, all writes are undelivered.
-            doubts.push(0..=0);
+            possible_ends.push(0..=0);
         }
         // After CLUSTER RESET, this node keeps what clients have written since the command.
         if let Some(Departure::Reset { since, .. }) = self.departure {
-            doubts.push(since..=since);
+            possible_ends.push(since..=since);
         }
         let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
         let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
-        self.outbound.trim(&doubts, all_hold, self.identity.settings());
+        self.outbound.trim(&possible_ends, all_hold, self.identity.settings());
     }
 
     /// Forgets members that were away for longer than `node-forget-after`, and those whose place
     /// another node has taken.
-    fn forget_missing(&mut self, now: Now) {
+    fn remove_missing(&mut self, now: Now) {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
         let here: BTreeSet<u32> = up.chain([self.settings().node]).collect();
         for (node, is_replaced) in self.view.missing(&here) {
@@ -429,12 +429,12 @@ impl Engine {
                     "Forgot node {node:08x}, which is down: another node runs at its address {}",
                     peer.address()
                 );
-                self.remove_member(node, Standing::Forgotten, "is forgotten");
+                self.remove_member(node, MemberState::Removed, "is forgotten");
             } else if away_ms > self.settings().forget_after_ms {
                 tracing::warn!(
                     "Forgot node {node:08x}, which was away for {away_ms} ms (node-forget-after)"
                 );
-                self.remove_member(node, Standing::Forgotten, "is forgotten");
+                self.remove_member(node, MemberState::Removed, "is forgotten");
             }
         }
     }

@@ -1,18 +1,18 @@
 //! Connects the move protocol (`groups::Moves`) with the other parts of the engine.
 
-use super::Engine;
+use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::groups::{HandingOver, MoveEffect, MoveFacts, SlotMap};
 use crate::journal::Journal;
-use crate::peers::Peer;
+use crate::peers::PeerState;
 use crate::rejoin::Rejoining;
-use crate::settings::Settings;
+use crate::settings::ReplicationSettings;
 use crate::versions::VersionReports;
 use crate::wire::VersionVector;
 use crate::wire::message::MoveProgress;
 use headcount_store::{Keyspace, Kind, SlotSet};
 
-impl Engine {
+impl ReplicationEngine {
     /// The slot map, which assigns key slots to groups.
     pub fn slot_map(&self) -> &SlotMap {
         self.view.slot_map()
@@ -43,7 +43,7 @@ impl Engine {
             // This node's next request to move a slot must get a later stamp.
             keyspace.observe(self.view.slot_map().latest());
             self.restart_move_step();
-            self.peers.send_to_all(&self.view.slot_map().seal());
+            self.peers.send_to_all(&self.view.slot_map().to_frame());
             self.peers.ack_all_soon();
         }
     }
@@ -66,7 +66,9 @@ impl Engine {
 
     /// Advances the move protocol, and carries out its effects.
     pub(super) fn advance_moves(&mut self, keyspace: &Keyspace, now: Now) {
-        let Engine { identity, versions, view, peers, journal, rejoining, moves, .. } = self;
+        let ReplicationEngine {
+            identity, versions, view, peers, journal, rejoining, moves, ..
+        } = self;
         let reports = VersionReports { identity, versions, view, peers };
         let facts = EngineFacts { reports, journal: journal.as_ref(), rejoining };
         for effect in moves.advance(&facts, keyspace, now) {
@@ -74,13 +76,13 @@ impl Engine {
                 MoveEffect::CompareWithAll => self.peers.compare_with_all(),
                 MoveEffect::Drain => {
                     self.drain(keyspace, now);
-                    self.moves.note_drained(self.outbound.stream().last());
+                    self.moves.note_drained(self.outbound.batch_log().last());
                     self.advance_moves(keyspace, now);
                 }
                 MoveEffect::Report => self.peers.ack_all_soon(),
                 MoveEffect::WithdrawStable => {
-                    self.collector.unseal();
-                    self.journal.iter_mut().for_each(Journal::unseal);
+                    self.collector.withdraw_stable();
+                    self.journal.iter_mut().for_each(Journal::withdraw_stable);
                 }
                 MoveEffect::RecordInSyncReplicas => self.view.note_exchanged(),
                 MoveEffect::ChangeSlotMap(next) => self.learn_slot_map(keyspace, &next),
@@ -113,7 +115,7 @@ struct EngineFacts<'a> {
 }
 
 impl MoveFacts for EngineFacts<'_> {
-    fn settings(&self) -> &Settings {
+    fn settings(&self) -> &ReplicationSettings {
         self.reports.identity.settings()
     }
 
@@ -140,7 +142,7 @@ impl MoveFacts for EngineFacts<'_> {
     }
 
     fn is_up(&self, node: u32) -> bool {
-        self.reports.peers.get(&node).is_some_and(Peer::is_up)
+        self.reports.peers.get(&node).is_some_and(PeerState::is_up)
     }
 
     fn has_batch(&self, node: u32, seq: u64) -> bool {
@@ -165,11 +167,11 @@ impl MoveFacts for EngineFacts<'_> {
     }
 
     fn next_record_group(&self) -> u64 {
-        self.journal.map_or(0, Journal::next_group)
+        self.journal.map_or(0, Journal::next_record_group)
     }
 
     fn is_durable(&self, record_group: u64) -> bool {
-        self.journal.is_none_or(|journal| journal.total_kept() >= record_group)
+        self.journal.is_none_or(|journal| journal.total_durable() >= record_group)
     }
 
     fn is_exchange_durable(&self, record_group: u64, seq: u64) -> bool {

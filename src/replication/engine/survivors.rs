@@ -7,30 +7,36 @@
 //! It also stops once a backup was merged. Nothing is stored: after a restart of one of the group's
 //! nodes, the operator has to state the loss.
 
-use super::Engine;
+use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::garbage::{LiveNode, Survivors};
-use crate::groups::Home;
+use crate::groups::SlotAssignment;
 use crate::wire::message::{EmptyStart, Finding};
 use headcount_base::Stamp;
 use std::collections::BTreeMap;
 
-impl Engine {
+impl ReplicationEngine {
     /// Revises whether this node's group has started from nothing, and what it has found then.
     pub(super) fn review_empty_start(&mut self, now: Now) {
         let Some(mut own) = self.empty_start else { return };
         let (group, slot_map) = (&self.settings().group, self.view.slot_map());
-        let has_home = |is_met: &dyn Fn(&Home) -> bool| slot_map.runs().any(|run| is_met(run.home));
+        let has_assignment = |is_met: &dyn Fn(&SlotAssignment) -> bool| {
+            slot_map.ranges().any(|range| is_met(range.assignment))
+        };
         if own.finding == Finding::Pending && slot_map.latest() != Stamp::NEVER {
             // Moves need the consent of all members, so one that is over preceded this node.
-            let is_over = |home: &Home| !home.is_moving() && home.from() != home.to();
-            let is_lost = has_home(&is_over) && has_home(&|home| home.owner() == group);
+            let is_over = |assignment: &SlotAssignment| {
+                !assignment.is_moving() && assignment.from() != assignment.to()
+            };
+            let is_lost = has_assignment(&is_over)
+                && has_assignment(&|assignment| assignment.owner() == group);
             own.finding = if is_lost { Finding::Lost } else { Finding::New };
         }
         let peers = self.peers.iter().filter(|(node, _)| self.view.is_in_my_group(**node));
         let mut reports = peers.filter_map(|(_, peer)| peer.version_report());
         let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
-        let gets_slots = has_home(&|home| home.to() == group && home.owner() != group);
+        let gets_slots =
+            has_assignment(&|assignment| assignment.to() == group && assignment.owner() != group);
         let has_restored = self.collector.record().has_restored();
         let is_merging = self.collector.record().is_merging(now);
         self.empty_start = joined.and_then(|start| {

@@ -8,7 +8,7 @@
 use super::survivors::{Loss, Survivors};
 use crate::caller::Now;
 use crate::wire::vector::{covers, join};
-use crate::wire::{Origin, Payload, VersionVector};
+use crate::wire::{Payload, PayloadOrigin, VersionVector};
 use headcount_base::Replica;
 use headcount_crdt::GcEpoch;
 use headcount_store::MERGING_MS;
@@ -27,19 +27,19 @@ pub enum NotAdmitted {
     #[error("this node does not know yet what its peers have deleted: try again in a moment")]
     Unknown,
     #[error("node {0:08x} was forgotten since, and may have written the same data again")]
-    Forgotten(u32),
+    Removed(u32),
 }
 
 /// Record of what was garbage-collected. The engine, which collects, shares it with commands, which
 /// hold the lock of the shard that they ask about. No other lock may be taken while this one is
 /// held.
 #[derive(Debug, Default)]
-pub struct Collected(Mutex<Inner>);
+pub struct GcRecord(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
     /// The latest forgotten incarnation of each node.
-    forgotten: BTreeMap<u32, u64>,
+    removed: BTreeMap<u32, u64>,
     /// Upper bound of the payloads that were merged since the engine last looked.
     merged: VersionVector,
     /// Whether all members have reported what they had collected before they needed this node's
@@ -59,14 +59,14 @@ struct Inner {
 
 impl Inner {
     /// Records that a payload is about to be merged.
-    fn note_merged(&mut self, origin: &Origin, now: Now) {
+    fn note_merged(&mut self, origin: &PayloadOrigin, now: Now) {
         join(&mut self.merged, &origin.holds);
         join(&mut self.merged, &origin.may);
         self.merged_ms = Some(now.mono_ms);
     }
 }
 
-impl Collected {
+impl GcRecord {
     /// Whether this node's group has lost its data since the payload was written.
     pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
         self.0.lock().survivors.have_lost(payload, loss)
@@ -74,13 +74,13 @@ impl Collected {
 
     /// Returns the replica ids under which the connected members write. What these have counted has
     /// been sent to this node; a payload may be the only source of what another replica has
-    /// counted. `has_lost` is the result of [`Collected::has_lost`].
+    /// counted. `has_lost` is the result of [`GcRecord::has_lost`].
     pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
         self.0.lock().survivors.writers(has_lost)
     }
 
-    /// Admits a payload for which [`Collected::has_lost`] holds.
-    pub fn admit_after_loss(&self, origin: &Origin, now: Now) {
+    /// Admits a payload for which [`GcRecord::has_lost`] holds.
+    pub fn admit_after_loss(&self, origin: &PayloadOrigin, now: Now) {
         let mut inner = self.0.lock();
         inner.note_merged(origin, now);
         inner.has_restored = true;
@@ -91,7 +91,12 @@ impl Collected {
     ///
     /// # Errors
     /// Returns why the payload may not be merged.
-    pub fn admit(&self, origin: &Origin, upto: GcEpoch, now: Now) -> Result<(), NotAdmitted> {
+    pub fn admit(
+        &self,
+        origin: &PayloadOrigin,
+        upto: GcEpoch,
+        now: Now,
+    ) -> Result<(), NotAdmitted> {
         let mut inner = self.0.lock();
         if !inner.is_known {
             return Err(NotAdmitted::Unknown);
@@ -105,17 +110,17 @@ impl Collected {
         if is_open || !holds(&inner.floor) || !needed.is_none_or(holds) {
             return Err(NotAdmitted::Stale);
         }
-        let is_forgotten = |(node, incarnation): &&(u32, u64)| {
-            inner.forgotten.get(node).is_some_and(|forgotten| forgotten >= incarnation)
+        let is_removed = |(node, incarnation): &&(u32, u64)| {
+            inner.removed.get(node).is_some_and(|removed| removed >= incarnation)
         };
-        if let Some((node, _)) = origin.met.iter().find(is_forgotten) {
-            return Err(NotAdmitted::Forgotten(*node));
+        if let Some((node, _)) = origin.met.iter().find(is_removed) {
+            return Err(NotAdmitted::Removed(*node));
         }
         inner.note_merged(origin, now);
         Ok(())
     }
 
-    /// Whether [`Collected::admit_after_loss`] has admitted a payload since this node started.
+    /// Whether [`GcRecord::admit_after_loss`] has admitted a payload since this node started.
     pub(crate) fn has_restored(&self) -> bool {
         self.0.lock().has_restored
     }
@@ -158,23 +163,23 @@ impl Collected {
     }
 
     /// Updates what commands see of the other members. `is_known` indicates whether all of them
-    /// have reported what they had collected. `forgotten` has the latest forgotten incarnation of
+    /// have reported what they had collected. `removed` has the latest forgotten incarnation of
     /// each node.
     pub(crate) fn note_members(
         &self,
         is_known: bool,
-        forgotten: impl Iterator<Item = (u32, u64)>,
+        removed: impl Iterator<Item = (u32, u64)>,
         survivors: Survivors,
     ) {
         let mut inner = self.0.lock();
         inner.is_known = is_known;
-        inner.forgotten = forgotten.collect();
+        inner.removed = removed.collect();
         inner.survivors = survivors;
     }
 
     /// Carries the record over to an emptied store, whose shards no longer know what was collected
     /// in them.
-    pub(crate) fn start_anew(&self) {
+    pub(crate) fn start_from_scratch(&self) {
         let all = self.all();
         let mut inner = self.0.lock();
         (inner.floor, inner.is_known) = (all, false);
@@ -190,8 +195,8 @@ mod tests {
         VersionVector::from([(Replica { node: 1, epoch: 1 }, seq)])
     }
 
-    fn holding(seq: u64) -> Origin {
-        Origin { holds: upto(seq), ..Origin::default() }
+    fn holding(seq: u64) -> PayloadOrigin {
+        PayloadOrigin { holds: upto(seq), ..PayloadOrigin::default() }
     }
 
     fn at(mono_ms: u64) -> Now {
@@ -200,7 +205,7 @@ mod tests {
 
     #[test]
     fn a_payload_has_to_hold_what_was_collected_of_its_shard() {
-        let collected = Collected::default();
+        let collected = GcRecord::default();
         let admits = |held, gc_epoch| collected.admit(&holding(held), GcEpoch(gc_epoch), at(0));
         assert_eq!(admits(9, 0), Err(NotAdmitted::Unknown));
         collected.0.lock().is_known = true;
@@ -213,14 +218,14 @@ mod tests {
         collected.learn(&upto(3));
         assert_eq!((admits(2, 0), admits(3, 0)), (Err(NotAdmitted::Stale), Ok(())));
         assert_eq!(collected.all(), upto(7));
-        collected.start_anew();
+        collected.start_from_scratch();
         collected.0.lock().is_known = true;
         assert_eq!((admits(6, 0), admits(7, 0)), (Err(NotAdmitted::Stale), Ok(())));
     }
 
     #[test]
-    fn a_forgotten_gc_epoch_demands_what_the_next_one_does() {
-        let collected = Collected::default();
+    fn a_discarded_gc_epoch_demands_what_the_next_one_does() {
+        let collected = GcRecord::default();
         collected.0.lock().is_known = true;
         let count = GC_EPOCHS_MAX as u32 + 10;
         (1..=count).for_each(|n| collected.note(GcEpoch(n), &upto(n.into())));
@@ -231,7 +236,7 @@ mod tests {
 
     #[test]
     fn merging_is_over_some_time_after_the_last_payload() {
-        let collected = Collected::default();
+        let collected = GcRecord::default();
         collected.0.lock().is_known = true;
         assert!(!collected.is_merging(at(0)));
         collected.admit(&holding(0), GcEpoch(0), at(500)).expect("nothing was ever collected");

@@ -12,7 +12,7 @@
 //! the incarnation: from then on an incarnation of that id with another deadline is known to be
 //! new. It is dropped when all members have sealed it.
 
-use super::collected::Collected;
+use super::collected::GcRecord;
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::vector::{covers, join};
@@ -22,22 +22,22 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Keys that have tombstones.
-pub type Keys = Arc<Vec<KeyTombstones>>;
+pub type SharedTombstones = Arc<Vec<KeyTombstones>>;
 
 /// How far the collection of a GC epoch has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum GcPhase {
     /// The keys wait until all members have confirmed the deletions.
     Noted,
     /// The tombstones are dropped. What is left are keys with expired incarnations.
     Confirmed,
     /// This node has sealed the expired incarnations, and waits until all members have.
-    Sealed,
+    Stable,
 }
 
 /// A closed GC epoch, with the keys in which something is left to collect.
 #[derive(Clone, Debug)]
-struct Closed {
+struct ClosedGcEpoch {
     gc_epoch: GcEpoch,
     may: VersionVector,
     /// What this node held. It cannot seal the expired incarnations of later batches.
@@ -48,8 +48,8 @@ struct Closed {
     is_swept: bool,
     /// Whether a peer may lack these tombstones although it holds `may`.
     is_doubted: bool,
-    keys: Keys,
-    phase: Phase,
+    keys: SharedTombstones,
+    phase: GcPhase,
 }
 
 /// Maximum number of GC epochs that wait for confirmation; beyond it, neighbours are joined. While
@@ -58,42 +58,42 @@ struct Closed {
 const WAITING_MAX: usize = 32;
 
 /// What the other members have confirmed.
-pub trait Members {
+pub trait Confirmations {
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool;
     /// Whether all other members have sealed the incarnations that `may` covers and that had
     /// expired by the wall clock time `swept_ms`.
-    fn sealed(&self, may: &VersionVector, swept_ms: u64) -> bool;
+    fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool;
 }
 
 /// Expired incarnations of keys with which the collector has done something that merges do not
 /// repeat, so a node with a journal records it.
 #[derive(Debug)]
-pub enum Ended {
-    Sealed(Keys),
-    Dropped(Keys),
+pub enum IncarnationStep {
+    Stable(SharedTombstones),
+    Dropped(SharedTombstones),
 }
 
 /// The garbage collector, with the GC epochs that are not fully collected yet, oldest first.
 #[derive(Debug, Default)]
 pub struct Collector {
-    gc_epochs: VecDeque<Closed>,
+    gc_epochs: VecDeque<ClosedGcEpoch>,
     /// What was collected, for DUMP and RESTORE.
-    record: Arc<Collected>,
+    record: Arc<GcRecord>,
     /// Announced to peers, together with `swept_ms`: this node has sealed every incarnation that
     /// this vector covers and that had expired by that wall clock time.
-    sealed: VersionVector,
+    stable: VersionVector,
     swept_ms: u64,
     /// The GC epoch at whose end that was so.
-    sealed_upto: GcEpoch,
+    stable_upto: GcEpoch,
     /// Whether nothing may be dropped at present, because a snapshot is being read.
     holds_drops: bool,
 }
 
 impl Collector {
     /// The record of what was collected, which commands share.
-    pub fn record(&self) -> &Arc<Collected> {
+    pub fn record(&self) -> &Arc<GcRecord> {
         &self.record
     }
 
@@ -104,8 +104,8 @@ impl Collector {
     }
 
     /// Starts over with an emptied store. What was collected before stays on record.
-    pub fn start_anew(&mut self) {
-        self.record.start_anew();
+    pub fn start_from_scratch(&mut self) {
+        self.record.start_from_scratch();
         *self = Collector { record: self.record.clone(), ..Collector::default() };
     }
 
@@ -138,12 +138,12 @@ impl Collector {
     ) {
         if keys.is_empty() {
             // No earlier GC epoch has anything left to seal, so all that has expired is sealed.
-            if is_swept && self.gc_epochs.iter().all(|closed| closed.phase == Phase::Sealed) {
+            if is_swept && self.gc_epochs.iter().all(|closed| closed.phase == GcPhase::Stable) {
                 self.announce(gc_epoch, holds.clone(), now.wall_ms);
             }
             return;
         }
-        self.gc_epochs.push_back(Closed {
+        self.gc_epochs.push_back(ClosedGcEpoch {
             gc_epoch,
             may: may.clone(),
             holds: holds.clone(),
@@ -151,9 +151,9 @@ impl Collector {
             is_swept,
             is_doubted: false,
             keys: Arc::new(keys),
-            phase: Phase::Noted,
+            phase: GcPhase::Noted,
         });
-        while self.gc_epochs.iter().filter(|closed| closed.phase == Phase::Noted).count()
+        while self.gc_epochs.iter().filter(|closed| closed.phase == GcPhase::Noted).count()
             > WAITING_MAX
         {
             self.join_smallest();
@@ -162,7 +162,7 @@ impl Collector {
 
     /// Joins two neighbouring GC epochs that wait for confirmation: the pair with the fewest keys.
     fn join_smallest(&mut self) {
-        let noted = self.gc_epochs.iter().position(|closed| closed.phase == Phase::Noted);
+        let noted = self.gc_epochs.iter().position(|closed| closed.phase == GcPhase::Noted);
         let pairs = noted.unwrap_or(0)..self.gc_epochs.len().saturating_sub(1);
         let keys = |at: usize| self.gc_epochs.get(at).map_or(0, |closed| closed.keys.len());
         let Some(at) = pairs.min_by_key(|at| keys(*at) + keys(at + 1)) else { return };
@@ -175,62 +175,63 @@ impl Collector {
 
     /// Takes every step that the members' confirmations allow, and returns those that the journal
     /// has to record, in their order. Nothing is collected while a backup is merged. An expired
-    /// incarnation lives on for `grace_ms` at least, and until `has_sealed` says that a crash
-    /// cannot undo its sealing here. (Its arguments are those of [`Members::sealed`].)
+    /// incarnation lives on for `grace_ms` at least, and until `is_durably_stable` says that a crash
+    /// cannot undo its sealing here. (Its arguments are those of [`Confirmations::stable`].)
     #[must_use]
     pub fn advance(
         &mut self,
         keyspace: &Keyspace,
-        members: &impl Members,
-        has_sealed: impl Fn(&VersionVector, u64) -> bool,
+        members: &impl Confirmations,
+        is_durably_stable: impl Fn(&VersionVector, u64) -> bool,
         grace_ms: u64,
         now: Now,
-    ) -> Vec<Ended> {
+    ) -> Vec<IncarnationStep> {
         let mut steps = Vec::new();
         if self.record.is_merging(now) {
             return steps;
         }
         for closed in &mut self.gc_epochs {
-            if closed.phase == Phase::Noted && !self.holds_drops {
+            if closed.phase == GcPhase::Noted && !self.holds_drops {
                 closed.collect(keyspace, members, &self.record, now);
             }
-            steps.extend(closed.seal(keyspace, members, grace_ms, now));
-            if closed.phase == Phase::Sealed
+            steps.extend(closed.mark_stable(keyspace, members, grace_ms, now));
+            if closed.phase == GcPhase::Stable
                 && !self.holds_drops
-                && has_sealed(&closed.may, closed.closed.wall_ms)
+                && is_durably_stable(&closed.may, closed.closed.wall_ms)
             {
                 steps.extend(closed.drop_incarnations(keyspace, members, now));
             }
         }
         // An announcement covers all earlier GC epochs too, so it ends before the first one that
         // is not sealed.
-        let is_sealed = |closed: &&Closed| closed.phase == Phase::Sealed || closed.keys.is_empty();
-        let sealed = self.gc_epochs.iter().take_while(is_sealed);
+        let is_stable =
+            |closed: &&ClosedGcEpoch| closed.phase == GcPhase::Stable || closed.keys.is_empty();
+        let stable = self.gc_epochs.iter().take_while(is_stable);
         // A later GC epoch without tombstones may have been announced already. Without that, two
         // nodes could wait for each other: each has seen a batch that the other's announcement
         // does not cover.
-        let news = sealed.filter(|it| it.is_swept && it.gc_epoch > self.sealed_upto).last();
-        if let Some(Closed { gc_epoch, holds, closed, .. }) = news {
+        let latest = stable.filter(|it| it.is_swept && it.gc_epoch > self.stable_upto).last();
+        if let Some(ClosedGcEpoch { gc_epoch, holds, closed, .. }) = latest {
             self.announce(*gc_epoch, holds.clone(), closed.wall_ms);
         }
         self.gc_epochs.retain(|closed| !closed.keys.is_empty());
         steps
     }
 
-    fn announce(&mut self, upto: GcEpoch, sealed: VersionVector, swept_ms: u64) {
-        (self.sealed_upto, self.sealed, self.swept_ms) = (upto, sealed, swept_ms);
+    fn announce(&mut self, upto: GcEpoch, stable: VersionVector, swept_ms: u64) {
+        (self.stable_upto, self.stable, self.swept_ms) = (upto, stable, swept_ms);
     }
 
     /// Withdraws what was announced as sealed, because this node has fetched keys whose
     /// incarnations it has not sealed.
-    pub fn unseal(&mut self) {
-        (self.sealed, self.swept_ms) = (VersionVector::new(), 0);
+    pub fn withdraw_stable(&mut self) {
+        (self.stable, self.swept_ms) = (VersionVector::new(), 0);
     }
 
     /// Returns what to announce to peers: every incarnation that the vector covers and that had
     /// expired by the wall clock time is sealed.
-    pub fn sealed(&self) -> (&VersionVector, u64) {
-        (&self.sealed, self.swept_ms)
+    pub fn stable(&self) -> (&VersionVector, u64) {
+        (&self.stable, self.swept_ms)
     }
 
     /// Iterates over the keys whose tombstones may be unknown to a peer that has reported the
@@ -238,55 +239,55 @@ impl Collector {
     pub fn unconfirmed_by<'a>(
         &'a self,
         holds: &'a VersionVector,
-    ) -> impl Iterator<Item = &'a Keys> {
+    ) -> impl Iterator<Item = &'a SharedTombstones> {
         let lacking = self.gc_epochs.iter().filter(|it| it.is_doubted || !covers(holds, &it.may));
         lacking.map(|closed| &closed.keys)
     }
 }
 
-impl Closed {
+impl ClosedGcEpoch {
     fn collect(
         &mut self,
         keyspace: &Keyspace,
-        members: &impl Members,
-        record: &Collected,
+        members: &impl Confirmations,
+        record: &GcRecord,
         now: Now,
     ) {
         if members.confirmed(&self.may, 0) {
             let (upto, now_ms) = (self.gc_epoch, now.wall_ms);
             record.note(upto, &self.may);
             self.keys = Arc::new(keyspace.collect(&self.keys, upto, now_ms));
-            self.phase = Phase::Confirmed;
+            self.phase = GcPhase::Confirmed;
         }
     }
 
-    fn seal(
+    fn mark_stable(
         &mut self,
         keyspace: &Keyspace,
-        members: &impl Members,
+        members: &impl Confirmations,
         grace_ms: u64,
         now: Now,
-    ) -> Option<Ended> {
+    ) -> Option<IncarnationStep> {
         let grace_over_ms = self.closed.mono_ms.saturating_add(grace_ms);
-        let is_due = self.phase == Phase::Confirmed
+        let is_due = self.phase == GcPhase::Confirmed
             && now.mono_ms >= grace_over_ms
             && members.confirmed(&self.may, grace_over_ms);
         is_due.then(|| {
-            keyspace.seal(&self.keys, self.gc_epoch, now.wall_ms);
-            self.phase = Phase::Sealed;
-            Ended::Sealed(self.keys.clone())
+            keyspace.mark_stable(&self.keys, self.gc_epoch, now.wall_ms);
+            self.phase = GcPhase::Stable;
+            IncarnationStep::Stable(self.keys.clone())
         })
     }
 
     fn drop_incarnations(
         &mut self,
         keyspace: &Keyspace,
-        members: &impl Members,
+        members: &impl Confirmations,
         now: Now,
-    ) -> Option<Ended> {
-        members.sealed(&self.may, self.closed.wall_ms).then(|| {
-            keyspace.drop_sealed(&self.keys, now.wall_ms);
-            Ended::Dropped(std::mem::take(&mut self.keys))
+    ) -> Option<IncarnationStep> {
+        members.stable(&self.may, self.closed.wall_ms).then(|| {
+            keyspace.drop_stable(&self.keys, now.wall_ms);
+            IncarnationStep::Dropped(std::mem::take(&mut self.keys))
         })
     }
 }
@@ -295,25 +296,25 @@ impl Closed {
 mod tests {
     use super::*;
     use headcount_base::{Name, Replica, Stamp, Tag};
-    use headcount_store::{ChangeHistory, KeyRef, Mode};
+    use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
     /// Members that never seal anything.
     struct Unsealed {
         confirm: bool,
     }
 
-    impl Members for Unsealed {
+    impl Confirmations for Unsealed {
         fn confirmed(&self, _: &VersionVector, _: u64) -> bool {
             self.confirm
         }
 
-        fn sealed(&self, _: &VersionVector, _: u64) -> bool {
+        fn stable(&self, _: &VersionVector, _: u64) -> bool {
             false
         }
     }
 
     #[test]
-    fn announcements_go_on_while_a_sealed_incarnation_waits() {
+    fn announcements_go_on_while_a_stable_incarnation_waits() {
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let mut collector = Collector::default();
@@ -325,7 +326,7 @@ mod tests {
             collector.close(GcEpoch(gc_epoch as u32), keys, (&may, &may), true, now);
             let _ = collector.advance(&keyspace, &Unsealed { confirm: true }, |_, _| true, 0, now);
             assert_eq!(collector.gc_epochs.len(), 1, "it waits until the others have sealed it");
-            assert_eq!(collector.sealed(), (&may, now.wall_ms));
+            assert_eq!(collector.stable(), (&may, now.wall_ms));
         }
     }
 
@@ -343,7 +344,7 @@ mod tests {
                 keys.add(key, 1).expect("a counter");
                 assert!(keys.delete(key));
             }
-            keyspace.drain(ms, &mut |_| {});
+            keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
             let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
             assert_eq!(keys.len(), 2);
             let may = VersionVector::from([(me, ms)]);
@@ -362,9 +363,9 @@ mod tests {
 
     /// A node that is still fetching may get an expired incarnation that it has not sealed.
     #[test]
-    fn only_what_is_held_is_announced_as_sealed() {
-        let stream = headcount_base::Replica { node: 2, epoch: 1 };
-        let [holds, may] = [3, 7].map(|seq| VersionVector::from([(stream, seq)]));
+    fn only_what_is_held_is_announced_as_stable() {
+        let batch_log = headcount_base::Replica { node: 2, epoch: 1 };
+        let [holds, may] = [3, 7].map(|seq| VersionVector::from([(batch_log, seq)]));
         let mut collector = Collector::default();
         collector.close(
             GcEpoch(1),
@@ -373,6 +374,6 @@ mod tests {
             true,
             Now { wall_ms: 9, mono_ms: 9 },
         );
-        assert_eq!(collector.sealed(), (&holds, 9));
+        assert_eq!(collector.stable(), (&holds, 9));
     }
 }

@@ -5,6 +5,6 @@ mod collected;
 mod collector;
 mod survivors;
 
-pub use collected::{Collected, NotAdmitted};
-pub use collector::{Collector, Ended, Keys, Members};
+pub use collected::{GcRecord, NotAdmitted};
+pub use collector::{Collector, Confirmations, IncarnationStep, SharedTombstones};
 pub use survivors::{LiveNode, Loss, Survivors};

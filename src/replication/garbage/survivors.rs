@@ -55,7 +55,7 @@ impl Survivors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::Origin;
+    use crate::wire::PayloadOrigin;
     use headcount_crdt::Key;
 
     /// Node 1 is in another group than node 2.
@@ -69,7 +69,7 @@ mod tests {
     }
 
     fn payload(read_ms: u64, met: &[(u32, u64)]) -> Payload {
-        let origin = Origin { met: met.to_vec(), ..Origin::default() };
+        let origin = PayloadOrigin { met: met.to_vec(), ..PayloadOrigin::default() };
         Payload { read_ms, origin, state: Key::default() }
     }
 

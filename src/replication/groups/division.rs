@@ -1,7 +1,7 @@
 //! What the slot map means for the data of one node: which keys it keeps, and which ones other
 //! groups need.
 
-use super::slot_map::{Home, Phase, SlotMap};
+use super::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use headcount_base::key_slot;
 use headcount_store::{SlotSet, is_hidden};
 
@@ -11,17 +11,19 @@ pub struct Division {
     /// The slots that this node holds or fetches.
     kept: SlotSet,
     /// The slots that nodes of other groups hold or fetch.
-    abroad: SlotSet,
+    remote: SlotSet,
 }
 
 impl Division {
     /// The division for the nodes of a group; `None` if all nodes keep all keys.
     pub fn of(map: &SlotMap, group: &str) -> Option<Division> {
-        let is_abroad =
-            |home: &Home| home.to() != group || home.phase() != Phase::Done && home.from() != group;
+        let is_remote = |assignment: &SlotAssignment| {
+            assignment.to() != group
+                || assignment.phase() != SlotPhase::Done && assignment.from() != group
+        };
         map.is_divided().then(|| Division {
-            kept: map.slots(|home| home.is_kept_by(group)),
-            abroad: map.slots(is_abroad),
+            kept: map.slots(|assignment| assignment.is_kept_by(group)),
+            remote: map.slots(is_remote),
         })
     }
 
@@ -37,7 +39,7 @@ impl Division {
 
     /// Whether nodes of other groups need what is written to a key. All nodes keep function
     /// libraries and the tokens of ONCE.
-    pub fn is_abroad(&self, db: u16, name: &[u8]) -> bool {
-        is_hidden(db) || self.abroad.contains(key_slot(name))
+    pub fn is_remote(&self, db: u16, name: &[u8]) -> bool {
+        is_hidden(db) || self.remote.contains(key_slot(name))
     }
 }

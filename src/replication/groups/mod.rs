@@ -11,5 +11,5 @@ mod step;
 pub use division::Division;
 pub use moves::{MoveEffect, MoveFacts, Moves};
 pub use owners::{Owner, Owners, Sender};
-pub use slot_map::{HandingOver, Home, Phase, Run, SlotMap};
+pub use slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase, SlotRange};
 pub use slot_table::SlotTable;

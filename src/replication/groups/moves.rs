@@ -1,7 +1,7 @@
 //! The protocol that moves key slots between groups, as a state machine without I/O.
 //! docs/design/groups.md explains why it is safe.
 //!
-//! All moves advance together, one *step* for each [`Phase`] of a slot. A step is identified by the
+//! All moves advance together, one *step* for each [`SlotPhase`] of a slot. A step is identified by the
 //! hash of the membership view, which includes the slot map. Once all members have agreed on that
 //! view, each member
 //!
@@ -13,15 +13,15 @@
 //! exchanged writes the next phase into the slot map. So no member is more than one step behind,
 //! and every step has the consent of all. Any change of the view restarts the step.
 //!
-//! [`Phase`]: super::Phase
+//! [`SlotPhase`]: super::Phase
 
 use super::division::Division;
-use super::slot_map::{Home, SlotMap};
+use super::slot_map::{SlotAssignment, SlotMap};
 use super::slot_table::SlotTable;
 use super::step::{MoveStep, SlotExchange};
 use crate::caller::Now;
-use crate::settings::Settings;
-use crate::wire::batch::Received;
+use crate::settings::ReplicationSettings;
+use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
@@ -30,7 +30,7 @@ use std::sync::Arc;
 
 /// What the move protocol has to know about this node and the other members.
 pub trait MoveFacts {
-    fn settings(&self) -> &Settings;
+    fn settings(&self) -> &ReplicationSettings;
     fn slot_map(&self) -> &SlotMap;
     /// The node ids of the other members.
     fn others(&self) -> impl Iterator<Item = u32>;
@@ -279,7 +279,7 @@ impl Moves {
     /// Schedules another drop if any of these merged states belongs to another group. The drop must
     /// come before tombstones are collected: otherwise this node could take a bare deadline for
     /// that of a deleted key, and reset it on all nodes.
-    pub fn check_for_foreign_states(&mut self, states: &[Received]) {
+    pub fn check_for_foreign_states(&mut self, states: &[ReceivedState]) {
         let Some(division) = &self.division else { return };
         if states.iter().any(|state| !division.keeps(state.db, &state.name)) {
             self.dropped_all_but = None;
@@ -355,6 +355,7 @@ fn empty_target_group(facts: &impl MoveFacts) -> Option<&str> {
         facts.settings().group == group
             || facts.others().any(|node| slot_map.group_of(node) == group)
     };
-    let moving = slot_map.runs().map(|run| run.home).filter(|home| home.is_moving());
-    moving.map(Home::to).find(|group| !has_node(group))
+    let moving =
+        slot_map.ranges().map(|range| range.assignment).filter(|assignment| assignment.is_moving());
+    moving.map(SlotAssignment::to).find(|group| !has_node(group))
 }

@@ -30,12 +30,12 @@ pub struct Owners {
     pub groups: Vec<String>,
     /// Rises with each snapshot.
     pub version: u64,
-    runs: Vec<OwnedRun>,
+    ranges: Vec<OwnedRange>,
 }
 
 /// Consecutive slots with the same owner.
 #[derive(Debug)]
-struct OwnedRun {
+struct OwnedRange {
     last: u16,
     for_clients: Owner,
     for_peers: Owner,
@@ -64,30 +64,30 @@ impl Owners {
                 groups.len() - 1
             })
         };
-        let mut runs = Vec::new();
-        for run in slot_map.runs() {
-            let home = run.home;
-            index_of(home.to());
-            if home.is_moving() {
-                index_of(home.from());
+        let mut ranges = Vec::new();
+        for range in slot_map.ranges() {
+            let assignment = range.assignment;
+            index_of(assignment.to());
+            if assignment.is_moving() {
+                index_of(assignment.from());
             }
-            let mut owner = |sender| match step.serving_group(home, own_group, sender) {
+            let mut owner = |sender| match step.serving_group(assignment, own_group, sender) {
                 Some(group) if group == own_group => Owner::ThisNode,
                 Some(group) => Owner::Group(index_of(group)),
                 None => Owner::Settling,
             };
             let (for_clients, for_peers) = (owner(Sender::Client), owner(Sender::Peer));
-            runs.push(OwnedRun { last: run.last, for_clients, for_peers });
+            ranges.push(OwnedRange { last: range.last, for_clients, for_peers });
         }
-        Owners { groups, version, runs }
+        Owners { groups, version, ranges }
     }
 
     /// Where the requests of this sender for a slot are executed.
     pub fn of(&self, slot: u16, sender: Sender) -> Owner {
-        let run = self.runs.get(self.runs.partition_point(|run| run.last < slot));
-        run.map_or(Owner::ThisNode, |run| match sender {
-            Sender::Client => run.for_clients,
-            Sender::Peer => run.for_peers,
+        let range = self.ranges.get(self.ranges.partition_point(|range| range.last < slot));
+        range.map_or(Owner::ThisNode, |range| match sender {
+            Sender::Client => range.for_clients,
+            Sender::Peer => range.for_peers,
         })
     }
 
@@ -98,6 +98,6 @@ impl Owners {
 
     /// Whether commands on any slot have to wait.
     pub fn is_any_settling(&self) -> bool {
-        self.runs.iter().any(|run| run.for_clients == Owner::Settling)
+        self.ranges.iter().any(|range| range.for_clients == Owner::Settling)
     }
 }

@@ -7,7 +7,7 @@
 //! begins the next step.
 
 use crate::wire::SealedFrame;
-use crate::wire::message::Message;
+use crate::wire::message::ControlMessage;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
 use headcount_store::SlotSet;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ const MARK: [u8; 5] = [0xfd; 5];
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub enum Phase {
+pub enum SlotPhase {
     /// The old group answers clients. The new one fetches the keys, and gets all changes.
     Copying,
     /// The new group answers clients. The old one hands over what it had written before it knew.
@@ -35,11 +35,11 @@ pub enum Phase {
 
 /// Where the keys of a slot are. Of two states of one slot the greater one is the later one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Home {
+pub struct SlotAssignment {
     /// Number of moves of the slot that were begun, not counting those that others have replaced
     /// while they were copying.
     turn: u32,
-    phase: Phase,
+    phase: SlotPhase,
     /// The time of the request to move the slot, and the node that has taken it.
     requested: (Stamp, Replica),
     from: String,
@@ -47,16 +47,16 @@ pub struct Home {
 }
 
 /// The home of slots that were never moved.
-static NEVER_MOVED: LazyLock<Home> = LazyLock::new(|| Home {
+static NEVER_MOVED: LazyLock<SlotAssignment> = LazyLock::new(|| SlotAssignment {
     turn: 0,
-    phase: Phase::Done,
+    phase: SlotPhase::Done,
     requested: (Stamp::NEVER, Replica::NOBODY),
     from: FIRST_GROUP.to_owned(),
     to: FIRST_GROUP.to_owned(),
 });
 
-impl Home {
-    pub fn phase(&self) -> Phase {
+impl SlotAssignment {
+    pub fn phase(&self) -> SlotPhase {
         self.phase
     }
 
@@ -77,35 +77,35 @@ impl Home {
 
     /// The group that answers clients.
     pub fn owner(&self) -> &str {
-        if self.phase == Phase::Copying { &self.from } else { &self.to }
+        if self.phase == SlotPhase::Copying { &self.from } else { &self.to }
     }
 
     /// Whether the nodes of a group hold the keys of the slot, or fetch them.
     pub fn is_kept_by(&self, group: &str) -> bool {
-        self.to == group || self.phase != Phase::Done && self.from == group
+        self.to == group || self.phase != SlotPhase::Done && self.from == group
     }
 
     /// Whether the slot is on its way to another group.
     pub fn is_moving(&self) -> bool {
-        self.phase != Phase::Done
+        self.phase != SlotPhase::Done
     }
 
     /// The state after the present step.
-    fn stepped(&self) -> Home {
+    fn stepped(&self) -> SlotAssignment {
         let phase = match self.phase {
-            Phase::Copying => Phase::HandingOver,
-            Phase::HandingOver | Phase::Done => Phase::Done,
+            SlotPhase::Copying => SlotPhase::HandingOver,
+            SlotPhase::HandingOver | SlotPhase::Done => SlotPhase::Done,
         };
-        Home { phase, ..self.clone() }
+        SlotAssignment { phase, ..self.clone() }
     }
 }
 
 /// Consecutive slots with the same home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Run<'a> {
+pub struct SlotRange<'a> {
     pub first: u16,
     pub last: u16,
-    pub home: &'a Home,
+    pub assignment: &'a SlotAssignment,
 }
 
 /// The error for slots whose move can no longer be replaced, because the new group has begun to
@@ -123,7 +123,7 @@ pub struct SlotMap {
     groups: BTreeMap<u32, (u64, String)>,
     /// By the first slot of each run with the same home. Slots before the first run were never
     /// moved.
-    homes: BTreeMap<u16, Home>,
+    assignments: BTreeMap<u16, SlotAssignment>,
     #[serde(skip)]
     hash: u64,
 }
@@ -140,8 +140,8 @@ impl SlotMap {
     }
 
     fn rehash(&mut self) {
-        let is_divided = !self.groups.is_empty() || !self.homes.is_empty();
-        let bytes = postcard::to_stdvec(&(&self.groups, &self.homes)).unwrap_or_default();
+        let is_divided = !self.groups.is_empty() || !self.assignments.is_empty();
+        let bytes = postcard::to_stdvec(&(&self.groups, &self.assignments)).unwrap_or_default();
         self.hash = if is_divided { xxh3_64(&bytes).max(1) } else { 0 };
     }
 
@@ -158,52 +158,64 @@ impl SlotMap {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
     }
 
-    pub fn home(&self, slot: u16) -> &Home {
-        self.homes.range(..=slot).next_back().map_or(&*NEVER_MOVED, |(_, home)| home)
+    pub fn assignment(&self, slot: u16) -> &SlotAssignment {
+        self.assignments
+            .range(..=slot)
+            .next_back()
+            .map_or(&*NEVER_MOVED, |(_, assignment)| assignment)
     }
 
     /// All slots, as runs with the same home.
-    pub fn runs(&self) -> impl Iterator<Item = Run<'_>> {
-        let before = self.homes.keys().next().copied().unwrap_or(KEY_SLOTS as u16);
+    pub fn ranges(&self) -> impl Iterator<Item = SlotRange<'_>> {
+        let before = self.assignments.keys().next().copied().unwrap_or(KEY_SLOTS as u16);
         let first = (before > 0).then_some((0, &*NEVER_MOVED));
-        let starts = first.into_iter().chain(self.homes.iter().map(|(start, home)| (*start, home)));
+        let starts = first
+            .into_iter()
+            .chain(self.assignments.iter().map(|(start, assignment)| (*start, assignment)));
         let ends = starts.clone().skip(1).map(|(start, _)| start).chain([KEY_SLOTS as u16]);
-        starts.zip(ends).map(|((first, home), end)| Run { first, last: end - 1, home })
+        starts.zip(ends).map(|((first, assignment), end)| SlotRange {
+            first,
+            last: end - 1,
+            assignment,
+        })
     }
 
     /// The groups that answer for any slot.
     pub fn owners(&self) -> BTreeSet<String> {
-        self.runs().map(|run| run.home.owner().to_owned()).collect()
+        self.ranges().map(|range| range.assignment.owner().to_owned()).collect()
     }
 
     /// Whether any slot is moving.
     pub fn is_moving(&self) -> bool {
-        self.homes.values().any(Home::is_moving)
+        self.assignments.values().any(SlotAssignment::is_moving)
     }
 
     /// Whether any slot is moving to this group.
     pub fn is_moving_to(&self, group: &str) -> bool {
-        self.homes.values().any(|home| home.is_moving() && home.to == group)
+        self.assignments.values().any(|assignment| assignment.is_moving() && assignment.to == group)
     }
 
     /// The slots that a removed node of `group` drops when it rejoins with its data: those that the
     /// group has not begun to serve, or no longer serves. The group that has them may have deleted
     /// some of their keys meanwhile.
     pub fn stale_slots(&self, group: &str) -> SlotSet {
-        self.slots(|home| match home.phase {
-            Phase::HandingOver => !home.is_kept_by(group),
-            Phase::Copying | Phase::Done => home.owner() != group,
+        self.slots(|assignment| match assignment.phase {
+            SlotPhase::HandingOver => !assignment.is_kept_by(group),
+            SlotPhase::Copying | SlotPhase::Done => assignment.owner() != group,
         })
     }
 
     /// The slots whose homes meet a condition.
-    pub fn slots(&self, is_met: impl Fn(&Home) -> bool) -> SlotSet {
-        self.runs().filter(|run| is_met(run.home)).map(|run| run.first..=run.last).collect()
+    pub fn slots(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> SlotSet {
+        self.ranges()
+            .filter(|range| is_met(range.assignment))
+            .map(|range| range.first..=range.last)
+            .collect()
     }
 
     /// The slots that the nodes of both groups keep.
     pub fn shared(&self, one: &str, other: &str) -> SlotSet {
-        self.slots(|home| home.is_kept_by(one) && home.is_kept_by(other))
+        self.slots(|assignment| assignment.is_kept_by(one) && assignment.is_kept_by(other))
     }
 
     /// Merges another map. Returns true if this one has changed.
@@ -216,9 +228,10 @@ impl SlotMap {
             let mine = self.groups.entry(*node).or_default();
             *mine = theirs.max(mine).clone();
         }
-        let starts: BTreeSet<u16> = self.homes.keys().chain(other.homes.keys()).copied().collect();
-        let later = |slot: u16| self.home(slot).max(other.home(slot)).clone();
-        self.set_homes(starts.iter().map(|slot| (*slot, later(*slot))).collect());
+        let starts: BTreeSet<u16> =
+            self.assignments.keys().chain(other.assignments.keys()).copied().collect();
+        let later = |slot: u16| self.assignment(slot).max(other.assignment(slot)).clone();
+        self.set_assignments(starts.iter().map(|slot| (*slot, later(*slot))).collect());
         self.hash != before
     }
 
@@ -227,7 +240,7 @@ impl SlotMap {
     /// # Errors
     /// One of them is.
     pub fn check(&self, slots: &SlotSet) -> Result<(), HandingOver> {
-        let is_over = |slot: &u16| self.home(*slot).phase == Phase::HandingOver;
+        let is_over = |slot: &u16| self.assignment(*slot).phase == SlotPhase::HandingOver;
         slots.iter().find(is_over).map_or(Ok(()), |slot| Err(HandingOver { slot }))
     }
 
@@ -243,43 +256,45 @@ impl SlotMap {
         requested: (Stamp, Replica),
     ) -> Result<usize, HandingOver> {
         self.check(slots)?;
-        let (mut homes, mut count) = (BTreeMap::new(), 0);
-        for Run { first, last, home } in self.runs() {
-            let moved = Home {
-                turn: home.turn + u32::from(home.phase == Phase::Done),
-                phase: Phase::Copying,
+        let (mut assignments, mut count) = (BTreeMap::new(), 0);
+        for SlotRange { first, last, assignment } in self.ranges() {
+            let moved = SlotAssignment {
+                turn: assignment.turn + u32::from(assignment.phase == SlotPhase::Done),
+                phase: SlotPhase::Copying,
                 requested,
-                from: home.owner().to_owned(),
+                from: assignment.owner().to_owned(),
                 to: to.to_owned(),
             };
             let mut was_assigned = None;
             for slot in first..=last {
-                let is_assigned = slots.contains(slot) && home.to != to;
+                let is_assigned = slots.contains(slot) && assignment.to != to;
                 count += usize::from(is_assigned);
                 if was_assigned != Some(is_assigned) {
-                    homes.insert(slot, if is_assigned { moved.clone() } else { home.clone() });
+                    assignments
+                        .insert(slot, if is_assigned { moved.clone() } else { assignment.clone() });
                 }
                 was_assigned = Some(is_assigned);
             }
         }
-        self.set_homes(homes);
+        self.set_assignments(assignments);
         Ok(count)
     }
 
     /// Has all moves take their next step. To be called once all members have done the present one.
     pub fn step(&mut self) {
-        let homes = self.homes.iter().map(|(start, home)| (*start, home.stepped()));
-        self.set_homes(homes.collect());
+        let assignments =
+            self.assignments.iter().map(|(start, assignment)| (*start, assignment.stepped()));
+        self.set_assignments(assignments.collect());
     }
 
     /// Takes over homes, and joins runs that are equal.
-    fn set_homes(&mut self, homes: BTreeMap<u16, Home>) {
-        self.homes.clear();
+    fn set_assignments(&mut self, assignments: BTreeMap<u16, SlotAssignment>) {
+        self.assignments.clear();
         let mut last = NEVER_MOVED.clone();
-        for (start, home) in homes {
-            if home != last {
-                last = home.clone();
-                self.homes.insert(start, home);
+        for (start, assignment) in assignments {
+            if assignment != last {
+                last = assignment.clone();
+                self.assignments.insert(start, assignment);
             }
         }
         self.rehash();
@@ -287,12 +302,12 @@ impl SlotMap {
 
     /// The stamp of the latest request.
     pub fn latest(&self) -> Stamp {
-        self.homes.values().map(|home| home.requested.0).max().unwrap_or_default()
+        self.assignments.values().map(|assignment| assignment.requested.0).max().unwrap_or_default()
     }
 
     /// Encodes the map as a frame for peers.
-    pub fn seal(&self) -> SealedFrame {
-        Message::Gossip([&MARK[..], &self.to_bytes()].concat()).seal()
+    pub fn to_frame(&self) -> SealedFrame {
+        ControlMessage::Gossip([&MARK[..], &self.to_bytes()].concat()).to_frame()
     }
 
     /// Whether a packet is a slot map.
@@ -314,7 +329,7 @@ impl SlotMap {
     /// Decodes a map; `None` if the bytes are not one. Later releases may append fields.
     pub fn read(bytes: &[u8]) -> Option<SlotMap> {
         let (mut map, _) = postcard::take_from_bytes::<SlotMap>(bytes).ok()?;
-        map.homes.retain(|slot, _| usize::from(*slot) < KEY_SLOTS);
+        map.assignments.retain(|slot, _| usize::from(*slot) < KEY_SLOTS);
         map.rehash();
         Some(map)
     }
@@ -333,7 +348,7 @@ mod tests {
     }
 
     fn owners(map: &SlotMap) -> Vec<(u16, u16, &str)> {
-        map.runs().map(|run| (run.first, run.last, run.home.owner())).collect()
+        map.ranges().map(|range| (range.first, range.last, range.assignment.owner())).collect()
     }
 
     #[test]
@@ -351,8 +366,8 @@ mod tests {
         assert_eq!(map.assign(&set([6]), "main", by(1, 4)), Ok(1));
         map.step();
         map.step();
-        assert_eq!(map.home(6).owner(), "main");
-        assert_ne!(map.home(6), map.home(7), "of two moves the later one counts");
+        assert_eq!(map.assignment(6).owner(), "main");
+        assert_ne!(map.assignment(6), map.assignment(7), "of two moves the later one counts");
     }
 
     #[test]
@@ -362,12 +377,12 @@ mod tests {
         other.merge(&one);
         one.step();
         other.assign(&set(0..20), "c", by(2, 2)).expect("a move");
-        assert_eq!(other.home(0).to(), "c", "a move that is copying can be replaced");
+        assert_eq!(other.assignment(0).to(), "c", "a move that is copying can be replaced");
         let mut both = one.clone();
         assert!(both.merge(&other) && other.merge(&one));
         assert_eq!(both, other);
         assert!(!both.merge(&other));
-        assert_eq!((both.home(0).owner(), both.home(10).to()), ("b", "c"));
+        assert_eq!((both.assignment(0).owner(), both.assignment(10).to()), ("b", "c"));
     }
 
     #[test]
@@ -375,8 +390,8 @@ mod tests {
         let mut map = SlotMap::default();
         map.assign(&set([1]), "b", by(1, 1)).expect("a move");
         assert_eq!(map.assign(&set([1]), "main", by(1, 2)), Ok(1));
-        assert_eq!((map.home(1).from(), map.home(1).to()), ("main", "main"));
-        assert!(!map.home(1).is_kept_by("b"));
+        assert_eq!((map.assignment(1).from(), map.assignment(1).to()), ("main", "main"));
+        assert!(!map.assignment(1).is_kept_by("b"));
     }
 
     #[test]

@@ -86,8 +86,10 @@ impl SlotTable {
 
     /// Tells commands for which slots a node of `group` answers.
     pub(super) fn publish(&self, slot_map: &SlotMap, step: &MoveStep, group: &str) {
-        let slots =
-            |sender| slot_map.slots(|home| step.serving_group(home, group, sender) == Some(group));
+        let slots = |sender| {
+            slot_map
+                .slots(|assignment| step.serving_group(assignment, group, sender) == Some(group))
+        };
         let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
         // The bits change under the lock, so that no reader gets owners that are ahead of them.
         let mut published = self.published.write();

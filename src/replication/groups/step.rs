@@ -2,7 +2,7 @@
 //! in each state.
 
 use super::owners::Sender;
-use super::slot_map::{Home, Phase};
+use super::slot_map::{SlotAssignment, SlotPhase};
 use crate::wire::message::MoveProgress;
 
 /// What this node knows of the current step of all moves.
@@ -56,21 +56,21 @@ impl MoveStep {
     /// `None` if the request has to wait.
     pub fn serving_group<'a>(
         &self,
-        home: &'a Home,
+        assignment: &'a SlotAssignment,
         own_group: &'a str,
         sender: Sender,
     ) -> Option<&'a str> {
-        if home.phase() != Phase::HandingOver {
-            return Some(home.owner());
+        if assignment.phase() != SlotPhase::HandingOver {
+            return Some(assignment.owner());
         }
         // A peer may know already that the new group serves the slot.
-        if sender == Sender::Peer && home.to() == own_group {
+        if sender == Sender::Peer && assignment.to() == own_group {
             return Some(own_group);
         }
         match self {
-            MoveStep::Announced => Some(home.from()),
+            MoveStep::Announced => Some(assignment.from()),
             MoveStep::Settling(_) => None,
-            MoveStep::Settled(_) => Some(home.to()),
+            MoveStep::Settled(_) => Some(assignment.to()),
         }
     }
 }

@@ -8,9 +8,9 @@
 //! grow with the number of restarts.
 //!
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
-//! writes in a closed epoch: see [`Proposal`](super::Proposal).
+//! writes in a closed epoch: see [`EpochProposal`](super::EpochProposal).
 
-use crate::outbound::SharedPrefix;
+use crate::outbound::ConfirmedPrefix;
 use headcount_base::Stamp;
 use serde::{Deserialize, Serialize};
 
@@ -31,12 +31,12 @@ struct Epoch {
     /// Whether the epoch is abandoned. No later run writes in an abandoned epoch.
     is_abandoned: bool,
     /// How much of the epoch's stream all members had at some time.
-    shared: SharedPrefix,
+    confirmed: ConfirmedPrefix,
 }
 
 impl Epoch {
     fn new(epoch: u32, is_open: bool) -> Epoch {
-        Epoch { epoch, is_open, is_abandoned: false, shared: SharedPrefix::default() }
+        Epoch { epoch, is_open, is_abandoned: false, confirmed: ConfirmedPrefix::default() }
     }
 }
 
@@ -48,9 +48,8 @@ impl Epochs {
 
     /// Whether `other` allows the same epochs to be written again.
     pub fn are_like(&self, other: &Epochs) -> bool {
-        let but_shared = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
-        let (mine, others) =
-            (self.known.iter().map(but_shared), other.known.iter().map(but_shared));
+        let flags = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
+        let (mine, others) = (self.known.iter().map(flags), other.known.iter().map(flags));
         self.starts == other.starts && mine.eq(others)
     }
 
@@ -71,9 +70,9 @@ impl Epochs {
 
     /// Makes `epoch` the one that is written from now on.
     pub fn take(&mut self, epoch: u32, is_open: bool) {
-        let shared = self.shared(epoch);
+        let confirmed = self.confirmed(epoch);
         self.drop(epoch);
-        self.known.push(Epoch { shared, ..Epoch::new(epoch, is_open) });
+        self.known.push(Epoch { confirmed, ..Epoch::new(epoch, is_open) });
     }
 
     pub fn drop(&mut self, epoch: u32) {
@@ -119,21 +118,21 @@ impl Epochs {
     }
 
     /// Returns how much of an epoch's stream all members had at some time.
-    pub fn shared(&self, epoch: u32) -> SharedPrefix {
+    pub fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
         let known = self.known.iter().find(|known| known.epoch == epoch);
-        known.map(|known| known.shared).unwrap_or_default()
+        known.map(|known| known.confirmed).unwrap_or_default()
     }
 
     /// Notes how much of an epoch's stream all members have had.
-    pub fn note_shared(&mut self, epoch: u32, shared: SharedPrefix) {
+    pub fn note_confirmed(&mut self, epoch: u32, confirmed: ConfirmedPrefix) {
         let known = self.known.iter_mut().find(|known| known.epoch == epoch);
-        known.into_iter().for_each(|known| known.shared = known.shared.max(shared));
+        known.into_iter().for_each(|known| known.confirmed = known.confirmed.max(confirmed));
     }
 
     /// Returns the latest stamp up to which all members had this node's writes, as far as is known.
-    pub fn latest_shared(&self) -> Stamp {
-        let shared = self.known.iter().map(|known| known.shared.upto(u64::MAX));
-        shared.max().unwrap_or(Stamp::NEVER)
+    pub fn latest_confirmed(&self) -> Stamp {
+        let confirmed = self.known.iter().map(|known| known.confirmed.upto(u64::MAX));
+        confirmed.max().unwrap_or(Stamp::NEVER)
     }
 
     /// Iterates over all epochs but `epoch`, the latest first.

@@ -10,9 +10,9 @@
 mod epochs;
 
 use super::caller::Now;
-use super::outbound::SharedPrefix;
-use super::settings::Settings;
-use super::wire::{ClientAddress, Entry, Greeting, Run};
+use super::outbound::ConfirmedPrefix;
+use super::settings::ReplicationSettings;
+use super::wire::{BootId, ClientAddress, Greeting, ViewEntry};
 use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted;
@@ -33,15 +33,15 @@ const WITNESS_FIRST_MS: u64 = 20_000;
 const TOLD_EPOCHS_MAX: usize = 256;
 
 /// The identity of this node.
-pub struct Identity {
-    settings: Settings,
+pub struct ReplicaIdentity {
+    settings: ReplicationSettings,
     /// This run of the program.
-    run: Run,
+    boot_id: BootId,
     /// The epochs of this node's present incarnation.
     epochs: Epochs,
-    proposal: Option<Proposal>,
+    proposal: Option<EpochProposal>,
     /// Number of record groups that this incarnation had logged when the run began.
-    groups_at_start: u64,
+    record_groups_at_start: u64,
     /// Whether a peer has met a later run of this incarnation. This node's disk then holds an older
     /// state than it once did.
     is_outdated: bool,
@@ -53,7 +53,7 @@ pub struct Identity {
 
 /// A closed epoch that this node is about to write in again, unless a member has met a later run.
 #[derive(Clone, Copy, Debug)]
-struct Proposal {
+struct EpochProposal {
     /// The epoch to write in instead if the members do not answer in time.
     fresh: u32,
     until_ms: u64,
@@ -70,15 +70,15 @@ pub enum Decision {
     Expired,
 }
 
-impl Identity {
+impl ReplicaIdentity {
     /// The identity of a node that starts without data. `mark` is a random number.
-    pub fn new(settings: Settings, mark: u64) -> Identity {
-        let run = Run { start: 1, mark };
-        Identity {
-            run,
-            epochs: Epochs::begin(settings.epoch, !settings.is_alone(), run.start),
+    pub fn new(settings: ReplicationSettings, mark: u64) -> ReplicaIdentity {
+        let boot_id = BootId { start: 1, mark };
+        ReplicaIdentity {
+            boot_id,
+            epochs: Epochs::begin(settings.epoch, !settings.is_alone(), boot_id.start),
             proposal: None,
-            groups_at_start: 0,
+            record_groups_at_start: 0,
             is_outdated: false,
             witness: None,
             connections: 0,
@@ -86,14 +86,14 @@ impl Identity {
         }
     }
 
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &ReplicationSettings {
         &self.settings
     }
 
     /// Applies a changed configuration. Who the node is stays as it is.
-    pub fn configure(&mut self, settings: Settings) {
-        let Settings { node, epoch, incarnation, .. } = self.settings;
-        self.settings = Settings { node, epoch, incarnation, ..settings };
+    pub fn configure(&mut self, settings: ReplicationSettings) {
+        let ReplicationSettings { node, epoch, incarnation, .. } = self.settings;
+        self.settings = ReplicationSettings { node, epoch, incarnation, ..settings };
     }
 
     /// Sets whether the node's state survives a crash from now on.
@@ -113,33 +113,33 @@ impl Identity {
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
     }
 
-    pub fn run(&self) -> Run {
-        self.run
+    pub fn boot_id(&self) -> BootId {
+        self.boot_id
     }
 
     /// Number of record groups that this incarnation had logged when the run began.
-    pub fn groups_at_start(&self) -> u64 {
-        self.groups_at_start
+    pub fn record_groups_at_start(&self) -> u64 {
+        self.record_groups_at_start
     }
 
     /// This node's entry in the membership view.
-    pub fn entry(&self) -> Entry {
-        let Settings { node, incarnation, address, .. } = &self.settings;
-        Entry { run: self.run, ..Entry::member(*node, *incarnation, address) }
+    pub fn entry(&self) -> ViewEntry {
+        let ReplicationSettings { node, incarnation, address, .. } = &self.settings;
+        ViewEntry { boot_id: self.boot_id, ..ViewEntry::member(*node, *incarnation, address) }
     }
 
     /// The greeting for the handshake of the next connection. `met` has the incarnations of other
     /// nodes that this one has met.
     pub fn greeting(&mut self, clients: ClientAddress, met: Vec<(u32, u64)>) -> Greeting {
         self.connections += 1;
-        let Settings { node, epoch, incarnation, databases, .. } = self.settings;
+        let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
             node,
             epoch,
             epochs: self.epochs.others_than(epoch).take(TOLD_EPOCHS_MAX).collect(),
             incarnation,
-            run: self.run,
-            kept: self.groups_at_start,
+            boot_id: self.boot_id,
+            kept: self.record_groups_at_start,
             is_outdated: self.is_outdated,
             address: self.settings.address.clone(),
             clients,
@@ -155,34 +155,34 @@ impl Identity {
     }
 
     /// Continues the count of connections of the identity that this one replaces.
-    pub fn count_on(&mut self, before: &Identity) {
+    pub fn continue_count(&mut self, before: &ReplicaIdentity) {
         self.connections = before.connections;
     }
 }
 
 /// The choice of the epoch.
-impl Identity {
+impl ReplicaIdentity {
     pub fn epochs(&self) -> &Epochs {
         &self.epochs
     }
 
     /// How much of this node's present stream all members had in earlier runs.
-    pub fn shared(&self) -> SharedPrefix {
-        self.epochs.shared(self.settings.epoch)
+    pub fn confirmed(&self) -> ConfirmedPrefix {
+        self.epochs.confirmed(self.settings.epoch)
     }
 
     /// Notes how much of this node's present stream all members have had.
-    pub fn note_shared(&mut self, shared: SharedPrefix) {
-        self.epochs.note_shared(self.settings.epoch, shared);
+    pub fn note_confirmed(&mut self, confirmed: ConfirmedPrefix) {
+        self.epochs.note_confirmed(self.settings.epoch, confirmed);
     }
 
-    /// Continues the incarnation that has written in `epochs` and logged `groups` of records.
+    /// Continues the incarnation that has written in `epochs` and logged `record_groups` of records.
     /// `is_stale` means that some of its latest writes are lost, and `has_met` that it has members
     /// to ask. The epoch in the settings is a fresh one.
     pub fn restart(
         &mut self,
         epochs: Epochs,
-        groups: u64,
+        record_groups: u64,
         is_stale: bool,
         has_met: bool,
         now: Now,
@@ -192,7 +192,7 @@ impl Identity {
             // Peers and backups may have more of the open epochs than this node will ever know.
             self.epochs.abandon_open();
         }
-        (self.run.start, self.groups_at_start) = (self.epochs.starts, groups);
+        (self.boot_id.start, self.record_groups_at_start) = (self.epochs.starts, record_groups);
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::EpochNotHeard) {
             self.epochs.close_all();
@@ -202,7 +202,8 @@ impl Identity {
         self.settings.epoch = known.unwrap_or(fresh);
         if known.is_some() && has_met && !self.settings.is_alone() {
             self.epochs.take(fresh, true);
-            self.proposal = Some(Proposal { fresh, until_ms: now.mono_ms + ANSWERED_WITHIN_MS });
+            self.proposal =
+                Some(EpochProposal { fresh, until_ms: now.mono_ms + ANSWERED_WITHIN_MS });
         }
         self.epochs.take(self.settings.epoch, !self.settings.is_alone());
     }
@@ -251,7 +252,7 @@ impl Identity {
 
     /// The streams that this incarnation has written in earlier runs, unless it is not certain yet
     /// in which epoch it writes now.
-    pub fn earlier_streams(&self) -> Vec<Replica> {
+    pub fn earlier_batch_logs(&self) -> Vec<Replica> {
         if self.proposal.is_some() || self.is_outdated {
             return Vec::new();
         }

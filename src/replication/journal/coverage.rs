@@ -10,7 +10,7 @@
 //! To the replication protocol this is a very slow disk: the version vector that the node reports
 //! covers what a start would read, so no peer drops a tombstone before the snapshot has it.
 
-use super::{Record, SUSPENDED, has_states};
+use super::{JournalRecord, SUSPENDED, has_states};
 
 /// Which groups of records contain states that a start would read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,13 +40,16 @@ impl Coverage {
     }
 }
 
-pub fn suspended(at_ms: u64) -> Record {
-    Record { kind: SUSPENDED, payload: postcard::to_stdvec(&at_ms).unwrap_or_default() }
+pub fn suspended(at_ms: u64) -> JournalRecord {
+    JournalRecord { kind: SUSPENDED, payload: postcard::to_stdvec(&at_ms).unwrap_or_default() }
 }
 
 /// Removes the states of keys from records whose snapshot has failed, as they count only with it.
-pub fn without_states(records: impl IntoIterator<Item = Record>, at_ms: u64) -> Vec<Record> {
-    let mut rest: Vec<Record> = Vec::new();
+pub fn without_states(
+    records: impl IntoIterator<Item = JournalRecord>,
+    at_ms: u64,
+) -> Vec<JournalRecord> {
+    let mut rest: Vec<JournalRecord> = Vec::new();
     for record in records {
         if !has_states(record.kind) {
             rest.push(record);

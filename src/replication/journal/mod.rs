@@ -14,14 +14,14 @@ pub mod saving;
 pub use coverage::without_states;
 pub use replica_state::{CannotResume, ReplicaState, first_stamp};
 
-use super::garbage::Ended;
-use super::progress::Progress;
+use super::garbage::IncarnationStep;
+use super::progress::DrainProgress;
 use super::wire::vector::covers;
 use super::wire::{SealedFrame, VersionVector};
 use coverage::{Coverage, suspended};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_store::{KeyTombstones, SlotSet};
-use record_group_count::GroupCount;
+use record_group_count::RecordGroupCount;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -33,12 +33,12 @@ pub const STATES: u8 = 2;
 /// keys.
 pub const REPLICA_STATE: u8 = 3;
 /// Record kind: key incarnations that were sealed, as [`ExpiredIncarnations`].
-pub const SEALED: u8 = 4;
+pub const STABLE: u8 = 4;
 /// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`].
 pub const DROPPED: u8 = 5;
 /// Record kind: the node has dropped its whole state and continues as a new incarnation, with the
-/// states in this record ([`Anew`]).
-pub const ANEW: u8 = 6;
+/// states in this record ([`FreshState`]).
+pub const FRESH_STATE: u8 = 6;
 /// Record kind: keys that were removed, together with all that was known about them ([`Removed`]).
 /// Only earlier builds wrote this kind and the next one: a batch has removed keys among its deltas.
 pub const REMOVED: u8 = 7;
@@ -80,7 +80,7 @@ const RESERVED_AHEAD_MS: u64 = 100;
 
 /// A record of the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub struct JournalRecord {
     /// The record kind with its flags, from 1 to 254.
     pub kind: u8,
     pub payload: Vec<u8>,
@@ -96,7 +96,7 @@ pub fn has_states(kind: u8) -> bool {
             | DIVIDED_STATE
             | STATE_IN_SAME_GROUPS
             | STATE_WITH_SAME_WRITES
-            | ANEW
+            | FRESH_STATE
             | SUSPENDED
             | RESUMED
     )
@@ -104,14 +104,14 @@ pub fn has_states(kind: u8) -> bool {
 
 /// Records that are appended to the log together, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Group {
-    /// Identifies the group in [`Engine::kept`](crate::Engine::kept). Numbers are
+pub struct RecordGroup {
+    /// Identifies the group in [`ReplicationEngine::note_durable`](crate::ReplicationEngine::note_durable). Numbers are
     /// consecutive.
     pub number: u64,
-    pub records: Vec<Record>,
+    pub records: Vec<JournalRecord>,
 }
 
-/// Expired incarnations of keys: the payload of [`SEALED`] and [`DROPPED`] records.
+/// Expired incarnations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ExpiredIncarnations {
     /// When the incarnations were sealed or dropped (Unix ms). All their deadlines had passed by
@@ -126,9 +126,10 @@ type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
 impl ExpiredIncarnations {
     /// The expired incarnations of `keys`; `None` if there are none.
     pub fn of(keys: &[KeyTombstones], at_ms: u64) -> Option<ExpiredIncarnations> {
-        let with_incarnations = keys.iter().filter(|key| !key.ended().is_empty());
-        let tags =
-            |key: &KeyTombstones| key.ended().iter().map(|tag| (tag.stamp, tag.replica)).collect();
+        let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
+        let tags = |key: &KeyTombstones| {
+            key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect()
+        };
         let of_keys: Vec<_> =
             with_incarnations.map(|key| (key.db, key.name.to_vec(), tags(key))).collect();
         (!of_keys.is_empty()).then_some(ExpiredIncarnations { at_ms, of_keys })
@@ -152,10 +153,10 @@ impl ExpiredIncarnations {
 /// Databases and names of removed keys.
 pub type Removed<'a> = Vec<(u16, &'a [u8])>;
 
-/// Payload of an [`ANEW`] record: the state with which the node continues after it has dropped
+/// Payload of an [`FRESH_STATE`] record: the state with which the node continues after it has dropped
 /// everything.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Anew {
+pub struct FreshState {
     pub replica_state: ReplicaState,
     /// Number of states in `states`.
     pub count: u32,
@@ -175,13 +176,13 @@ pub struct Announced {
 pub struct Claims {
     pub drain: u64,
     pub holds: VersionVector,
-    pub sealed: (VersionVector, u64),
+    pub stable: (VersionVector, u64),
     pub announced: Announced,
 }
 
 /// A group that was taken and is not durable yet.
 #[derive(Debug)]
-struct Mark {
+struct PendingRecordGroup {
     /// The number of the group in this run.
     number: u64,
     /// Number of groups that were taken over all runs, up to this one.
@@ -192,7 +193,7 @@ struct Mark {
 /// The records that wait to be written, and how much of the journal is durable.
 #[derive(Debug, Default)]
 pub struct Journal {
-    records: Vec<Record>,
+    records: Vec<JournalRecord>,
     bytes: usize,
     /// Number of the last group that was taken in this run.
     last_taken: u64,
@@ -202,17 +203,17 @@ pub struct Journal {
     logged_holds: VersionVector,
     coverage: Coverage,
     /// Marks of the groups that were taken and would not all survive a crash yet.
-    marks: VecDeque<Mark>,
+    marks: VecDeque<PendingRecordGroup>,
     /// The [`ReplicaState`] that was recorded last.
     replica_state: Option<ReplicaState>,
     reserved: Stamp,
     /// What may be announced as sealed, because it is durable.
-    sealed: (VersionVector, u64),
+    stable: (VersionVector, u64),
     /// Number of groups that were taken, over all runs.
     total_taken: u64,
     /// Number of groups that are durable, over all runs.
-    total_kept: u64,
-    count: GroupCount,
+    total_durable: u64,
+    count: RecordGroupCount,
     /// The contacts that are durably recorded.
     announced: Announced,
 }
@@ -237,10 +238,10 @@ impl Journal {
     }
 
     /// Records which expired incarnations of keys were sealed or dropped.
-    pub fn ended(&mut self, ended: &Ended, at_ms: u64) {
+    pub fn ended(&mut self, ended: &IncarnationStep, at_ms: u64) {
         let (kind, keys) = match ended {
-            Ended::Sealed(keys) => (SEALED, keys),
-            Ended::Dropped(keys) => (DROPPED, keys),
+            IncarnationStep::Stable(keys) => (STABLE, keys),
+            IncarnationStep::Dropped(keys) => (DROPPED, keys),
         };
         if self.coverage.has_states()
             && let Some(key_incarnations) = ExpiredIncarnations::of(keys, at_ms)
@@ -257,14 +258,14 @@ impl Journal {
         }
     }
 
-    /// Records that the node has dropped everything except the states in `anew`.
-    pub fn start_anew(&mut self, anew: &Anew) {
+    /// Records that the node has dropped everything except the states in `fresh`.
+    pub fn start_from_scratch(&mut self, fresh: &FreshState) {
         // The new incarnation does not hold what the previous one did.
         self.marks.iter_mut().for_each(|mark| mark.claims.holds.clear());
         self.logged_holds.clear();
         // The record has no slot map, so the next one must have it.
         self.replica_state = None;
-        self.push(ANEW, postcard::to_stdvec(anew).unwrap_or_default());
+        self.push(FRESH_STATE, postcard::to_stdvec(fresh).unwrap_or_default());
         // The record is a whole state, so all that follows it counts as well, until the next
         // snapshot has ended.
         self.coverage = Coverage::Whole;
@@ -272,7 +273,7 @@ impl Journal {
 
     fn push(&mut self, kind: u8, payload: Vec<u8>) {
         self.bytes += payload.len();
-        self.records.push(Record { kind, payload });
+        self.records.push(JournalRecord { kind, payload });
     }
 
     pub fn is_full(&self) -> bool {
@@ -284,15 +285,15 @@ impl Journal {
         self.bytes
     }
 
-    /// What may be announced as sealed, because it is durable (see [`Collector::sealed`]).
-    pub fn sealed(&self) -> (&VersionVector, u64) {
-        (&self.sealed.0, self.sealed.1)
+    /// What may be announced as sealed, because it is durable (see [`Collector::stable`]).
+    pub fn stable(&self) -> (&VersionVector, u64) {
+        (&self.stable.0, self.stable.1)
     }
 
     /// Withdraws what may be announced as sealed.
-    pub fn unseal(&mut self) {
-        let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.sealed);
-        claims.chain([&mut self.sealed]).for_each(|sealed| *sealed = (VersionVector::new(), 0));
+    pub fn withdraw_stable(&mut self) {
+        let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.stable);
+        claims.chain([&mut self.stable]).for_each(|stable| *stable = (VersionVector::new(), 0));
     }
 
     pub fn reserved(&self) -> Stamp {
@@ -301,15 +302,15 @@ impl Journal {
 
     /// Whether it is durably recorded that all incarnations are sealed that `may` covers and that
     /// had expired by the wall clock time `swept_ms`.
-    pub fn has_sealed(&self, may: &VersionVector, swept_ms: u64) -> bool {
-        let (sealed, upto_ms) = &self.sealed;
-        *upto_ms >= swept_ms && covers(sealed, may)
+    pub fn is_durably_stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
+        let (stable, upto_ms) = &self.stable;
+        *upto_ms >= swept_ms && covers(stable, may)
     }
 
     /// Continues the count of groups of earlier runs.
-    pub fn go_on(&mut self, total: u64) {
-        (self.total_taken, self.total_kept) = (total, total);
-        self.count = GroupCount::new(total);
+    pub fn continue_count(&mut self, total: u64) {
+        (self.total_taken, self.total_durable) = (total, total);
+        self.count = RecordGroupCount::new(total);
     }
 
     /// Records that a peer has admitted this run, so that its further groups count.
@@ -319,11 +320,11 @@ impl Journal {
 
     /// How many of the groups that were taken count, and how many of the durable ones.
     pub fn counted(&self) -> (u64, u64) {
-        (self.count.of(self.total_taken), self.count.of(self.total_kept))
+        (self.count.of(self.total_taken), self.count.of(self.total_durable))
     }
 
     /// The number, over all runs, of the group that will have all present records.
-    pub fn next_group(&self) -> u64 {
+    pub fn next_record_group(&self) -> u64 {
         self.total_taken + u64::from(!self.records.is_empty())
     }
 
@@ -333,8 +334,8 @@ impl Journal {
     }
 
     /// Number of groups that are durable, over all runs.
-    pub fn total_kept(&self) -> u64 {
-        self.total_kept
+    pub fn total_durable(&self) -> u64 {
+        self.total_durable
     }
 
     /// Whether it is durably recorded that this node connects with peers as this replica and
@@ -394,7 +395,7 @@ impl Journal {
             Coverage::Whole => self.last_taken,
             Coverage::Suspended { last } | Coverage::Awaited { last } => last,
         };
-        let Record { kind, payload } = suspended(at_ms);
+        let JournalRecord { kind, payload } = suspended(at_ms);
         self.push(kind, payload);
         self.coverage = Coverage::Suspended { last };
     }
@@ -422,12 +423,12 @@ impl Journal {
 
     /// Records that nothing that was drained since the last group needs a record, so the drain
     /// is durable once that group is.
-    pub fn skip_group(&mut self, claims: Claims, progress: &Progress) {
-        let Claims { drain, sealed, .. } = claims;
+    pub fn skip_record_group(&mut self, claims: Claims, progress: &DrainProgress) {
+        let Claims { drain, stable, .. } = claims;
         match self.marks.back_mut() {
-            Some(mark) => (mark.claims.drain, mark.claims.sealed) = (drain, sealed),
+            Some(mark) => (mark.claims.drain, mark.claims.stable) = (drain, stable),
             None => {
-                self.sealed = sealed;
+                self.stable = stable;
                 progress.set_durable(drain);
             }
         }
@@ -437,40 +438,49 @@ impl Journal {
     }
 
     /// Takes the records as a group, with `replica_state` as the last one.
-    pub fn close_group(&mut self, mut replica_state: ReplicaState, claims: Claims) -> Group {
+    pub fn close_record_group(
+        &mut self,
+        mut replica_state: ReplicaState,
+        claims: Claims,
+    ) -> RecordGroup {
         (self.last_taken, self.total_taken) = (self.last_taken + 1, self.total_taken + 1);
-        replica_state.groups = self.count.of(self.total_taken);
-        let Record { kind, payload } = replica_state.record_after(self.replica_state.as_ref());
+        replica_state.record_groups = self.count.of(self.total_taken);
+        let JournalRecord { kind, payload } =
+            replica_state.record_after(self.replica_state.as_ref());
         self.push(kind, payload);
         self.replica_state = Some(replica_state);
         self.bytes = 0;
-        self.marks.push_back(Mark { number: self.last_taken, total: self.total_taken, claims });
-        Group { number: self.last_taken, records: std::mem::take(&mut self.records) }
+        self.marks.push_back(PendingRecordGroup {
+            number: self.last_taken,
+            total: self.total_taken,
+            claims,
+        });
+        RecordGroup { number: self.last_taken, records: std::mem::take(&mut self.records) }
     }
 
     /// Records that the records of all groups up to this one are durable. Returns what the node
     /// would still hold after a crash, if that has changed.
-    pub fn kept(
+    pub fn note_durable(
         &mut self,
-        group: u64,
+        record_group: u64,
         is_alone: bool,
-        progress: &Progress,
+        progress: &DrainProgress,
     ) -> Option<VersionVector> {
-        self.last_logged = self.last_logged.max(group);
-        if let Some(mark) = self.marks.iter().rev().find(|mark| mark.number <= group) {
+        self.last_logged = self.last_logged.max(record_group);
+        if let Some(mark) = self.marks.iter().rev().find(|mark| mark.number <= record_group) {
             self.announced = mark.claims.announced.clone();
             self.logged_holds.clone_from(&mark.claims.holds);
             progress.set_logged(mark.claims.drain);
         }
         // Peers drop tombstones that this node has confirmed, so it confirms only what a start
         // would read. A node without peers need not send its latest writes.
-        let last = if is_alone { group } else { self.coverage.survives().min(group) };
+        let last = if is_alone { record_group } else { self.coverage.survives().min(record_group) };
         let mut durable = None;
         while self.marks.front().is_some_and(|mark| mark.number <= last)
-            && let Some(Mark { total, claims, .. }) = self.marks.pop_front()
+            && let Some(PendingRecordGroup { total, claims, .. }) = self.marks.pop_front()
         {
             durable = Some(claims.holds);
-            (self.sealed, self.total_kept) = (claims.sealed, total);
+            (self.stable, self.total_durable) = (claims.stable, total);
             progress.set_durable(claims.drain);
         }
         durable

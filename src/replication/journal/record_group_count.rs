@@ -5,16 +5,16 @@
 
 /// Converts the journal's totals of groups into the number that is recorded and reported.
 #[derive(Debug, Default)]
-pub struct GroupCount {
+pub struct RecordGroupCount {
     /// The total when this run began.
     at_start: u64,
     /// Number of groups that this run had taken when a peer first admitted it.
     skipped: Option<u64>,
 }
 
-impl GroupCount {
-    pub fn new(at_start: u64) -> GroupCount {
-        GroupCount { at_start, skipped: None }
+impl RecordGroupCount {
+    pub fn new(at_start: u64) -> RecordGroupCount {
+        RecordGroupCount { at_start, skipped: None }
     }
 
     /// Counts the groups after the first `total`, unless counting has begun already.

@@ -3,17 +3,17 @@
 
 use super::replica_state::ReplicaState;
 use super::{
-    ANEW, Anew, BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, OWN,
-    REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, SEALED, STATE_IN_SAME_GROUPS,
-    STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
+    BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
+    FreshState, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, STABLE,
+    STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
 };
-use crate::caller::Fault;
-use crate::wire::batch::{FRAME_BYTES_MAX, States};
+use crate::caller::InputFault;
+use crate::wire::batch::{EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica};
 use headcount_crdt::GcEpoch;
-use headcount_store::{KeyRef, Keyspace, Loaded, Part, SlotSet};
+use headcount_store::{KeyRef, Keyspace, LoadPartition, LoadedState, SlotSet};
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -25,11 +25,11 @@ const BEYOND: &str = "a database beyond `databases`";
 
 /// The journal of a node while it is read into an empty store.
 ///
-/// [`Replay::apply`] does all that a record needs. A caller with several threads takes records with
-/// [`Replay::take`] instead, has each thread [`merge`] the states of its own part of the keys, and
-/// applies each [`Change`] once everything taken before it is merged.
+/// [`JournalReplay::apply`] does all that a record needs. A caller with several threads takes records with
+/// [`JournalReplay::take`] instead, has each thread [`merge`] the states of its own part of the keys, and
+/// applies each [`RecordedChange`] once everything taken before it is merged.
 #[derive(Default)]
-pub struct Replay {
+pub struct JournalReplay {
     replica_state: Option<ReplicaState>,
     /// Number of records with states that were taken.
     taken: u64,
@@ -37,7 +37,7 @@ pub struct Replay {
     /// and number of the batch.
     batches: Vec<(u64, Replica, u64)>,
     /// Records of which some states did not fit the local state.
-    misfits: BTreeSet<u64>,
+    gap_keys: BTreeSet<u64>,
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
     /// the node is read from it.
     suspended_ms: Option<u64>,
@@ -50,14 +50,14 @@ pub enum ReplayStep<'a> {
     /// The states have to be merged.
     Merge(RecordStates<'a>),
     /// The change has to be applied once all states before it are merged.
-    Change(Change),
+    Change(RecordedChange),
     /// The change has to be applied in the same way, and then the states have to be merged.
-    ChangeAndMerge(Change, RecordStates<'a>),
+    ChangeAndMerge(RecordedChange, RecordStates<'a>),
 }
 
 /// The states in a record.
 pub struct RecordStates<'a> {
-    /// Identifies the record in [`Replay::misfit`].
+    /// Identifies the record in [`JournalReplay::note_causal_gap`].
     pub record: u64,
     payload: Cow<'a, [u8]>,
     /// Offset of the first state in the payload.
@@ -67,18 +67,21 @@ pub struct RecordStates<'a> {
 }
 
 /// A recorded change that is not a merge.
-pub enum Change {
-    Sealed(ExpiredIncarnations),
+pub enum RecordedChange {
+    Stable(ExpiredIncarnations),
     Dropped(ExpiredIncarnations),
     /// Databases and names of removed keys.
     Removed(Vec<(u16, Name)>),
     DroppedSlots(SlotSet),
-    Anew(Box<Anew>),
+    FreshState(Box<FreshState>),
 }
 
 impl RecordStates<'_> {
-    pub fn states(&self) -> States<'_> {
-        States { bytes: self.payload.get(self.start..).unwrap_or_default(), count: self.count }
+    pub fn states(&self) -> EncodedStates<'_> {
+        EncodedStates {
+            bytes: self.payload.get(self.start..).unwrap_or_default(),
+            count: self.count,
+        }
     }
 }
 
@@ -88,37 +91,37 @@ impl RecordStates<'_> {
 /// A state is malformed, or its database does not exist.
 pub fn merge(
     keyspace: &Keyspace,
-    states: States<'_>,
-    part: Part,
+    states: EncodedStates<'_>,
+    part: LoadPartition,
     now_ms: u64,
-) -> Result<bool, Fault> {
+) -> Result<bool, InputFault> {
     let room = || Vec::with_capacity(AT_ONCE.min(states.count as usize));
-    let (mut loaded, mut misfit) = (room(), false);
+    let (mut loaded, mut has_gap) = (room(), false);
     states.each(|db, name, decoder| {
         if !keyspace.has_database(db) {
             return Err(Malformed(BEYOND));
         }
         let (key, delta) = (KeyRef::new(db, name), decoder.delta()?);
         if keyspace.is_in(part, key) {
-            loaded.push(Loaded { key, delta });
+            loaded.push(LoadedState { key, delta });
         }
         if loaded.len() == AT_ONCE {
-            misfit |= keyspace.load(&loaded, now_ms);
+            has_gap |= keyspace.load(&loaded, now_ms);
             loaded.clear();
         }
         Ok(())
     })?;
-    Ok(keyspace.load(&loaded, now_ms) | misfit)
+    Ok(keyspace.load(&loaded, now_ms) | has_gap)
 }
 
-impl Replay {
+impl JournalReplay {
     /// The recorded [`ReplicaState`], brought up to the end of the journal; `None` if nothing was
     /// recorded.
     #[must_use]
     pub fn into_replica_state(mut self) -> Option<ReplicaState> {
         for (record, replica, seq) in std::mem::take(&mut self.batches) {
-            let misfit = self.misfits.contains(&record);
-            self.replica_state().note_batch(replica, seq, misfit);
+            let has_gap = self.gap_keys.contains(&record);
+            self.replica_state().note_batch(replica, seq, has_gap);
         }
         Some(self.replica_state?.stale_since(self.suspended_ms))
     }
@@ -133,7 +136,7 @@ impl Replay {
         kind: u8,
         payload: &[u8],
         now_ms: u64,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputFault> {
         match self.take(keyspace, kind, payload)? {
             ReplayStep::Done => Ok(()),
             ReplayStep::Merge(states) => self.merge(keyspace, &states, now_ms),
@@ -150,9 +153,9 @@ impl Replay {
         keyspace: &Keyspace,
         states: &RecordStates<'_>,
         now_ms: u64,
-    ) -> Result<(), Fault> {
-        if merge(keyspace, states.states(), Part::WHOLE, now_ms)? {
-            self.misfit(states.record);
+    ) -> Result<(), InputFault> {
+        if merge(keyspace, states.states(), LoadPartition::WHOLE, now_ms)? {
+            self.note_causal_gap(states.record);
         }
         Ok(())
     }
@@ -160,13 +163,13 @@ impl Replay {
     /// Reads the next record, and returns what remains to be done with the keys in it.
     ///
     /// # Errors
-    /// The same as for [`Replay::apply`].
+    /// The same as for [`JournalReplay::apply`].
     pub fn take<'a>(
         &mut self,
         keyspace: &Keyspace,
         kind: u8,
         payload: &'a [u8],
-    ) -> Result<ReplayStep<'a>, Fault> {
+    ) -> Result<ReplayStep<'a>, InputFault> {
         if self.suspended_ms.is_some() && has_states(kind) {
             return Ok(ReplayStep::Done);
         }
@@ -179,7 +182,7 @@ impl Replay {
         Ok(match kind & !(COMPRESSED | OWN) {
             BATCH => ReplayStep::Merge(self.batch(kind & OWN != 0, payload)?),
             STATES => {
-                let (head, States { bytes, count }) = batch::split_answer(&payload)?;
+                let (head, EncodedStates { bytes, count }) = batch::split_answer(&payload)?;
                 self.replica_state().note_states(&head.may);
                 let start = payload.len() - bytes.len();
                 ReplayStep::Merge(self.states(payload, start, count))
@@ -203,26 +206,28 @@ impl Replay {
                 self.suspended_ms = None;
                 ReplayStep::Done
             }
-            SEALED => ReplayStep::Change(Change::Sealed(incarnations(keyspace, &payload)?)),
-            DROPPED => ReplayStep::Change(Change::Dropped(incarnations(keyspace, &payload)?)),
+            STABLE => ReplayStep::Change(RecordedChange::Stable(incarnations(keyspace, &payload)?)),
+            DROPPED => {
+                ReplayStep::Change(RecordedChange::Dropped(incarnations(keyspace, &payload)?))
+            }
             REMOVED => ReplayStep::Change(removed(&payload)?.0),
             DROPPED_SLOTS => {
                 let slots: Vec<u16> = read(&payload)?;
-                ReplayStep::Change(Change::DroppedSlots(slots.into_iter().collect()))
+                ReplayStep::Change(RecordedChange::DroppedSlots(slots.into_iter().collect()))
             }
-            ANEW => {
+            FRESH_STATE => {
                 // The record contains a whole state, so it does not matter what is missing before
                 // it.
                 self.suspended_ms = None;
-                ReplayStep::Change(Change::Anew(Box::new(read(&payload)?)))
+                ReplayStep::Change(RecordedChange::FreshState(Box::new(read(&payload)?)))
             }
-            _ => return Err(Fault::Malformed("a record of an unknown kind")),
+            _ => return Err(InputFault::Malformed("a record of an unknown kind")),
         })
     }
 
     /// Records that some states of a record did not fit the local state.
-    pub fn misfit(&mut self, record: u64) {
-        self.misfits.insert(record);
+    pub fn note_causal_gap(&mut self, record: u64) {
+        self.gap_keys.insert(record);
     }
 
     /// Applies a change. All states before it have to be merged.
@@ -232,41 +237,51 @@ impl Replay {
     pub fn change(
         &mut self,
         keyspace: &Keyspace,
-        change: Change,
+        change: RecordedChange,
         now_ms: u64,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputFault> {
         match change {
-            Change::Sealed(key_incarnations) => {
+            RecordedChange::Stable(key_incarnations) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.seal(&key_incarnations.keys(), GcEpoch(0), at_ms);
+                keyspace.mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms);
             }
-            Change::Dropped(key_incarnations) => {
+            RecordedChange::Dropped(key_incarnations) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.drop_sealed(&key_incarnations.keys(), at_ms);
+                keyspace.drop_stable(&key_incarnations.keys(), at_ms);
             }
-            Change::Removed(keys) => {
+            RecordedChange::Removed(keys) => {
                 let known = keys.iter().filter(|(db, _)| keyspace.has_database(*db));
                 known.for_each(|(db, name)| keyspace.forget(*db, name));
             }
-            Change::DroppedSlots(slots) => {
+            RecordedChange::DroppedSlots(slots) => {
                 keyspace.drop_slots(&slots);
             }
-            Change::Anew(anew) => {
-                let Anew { mut replica_state, count, states } = *anew;
+            RecordedChange::FreshState(fresh) => {
+                let FreshState { mut replica_state, count, states } = *fresh;
                 replica_state.stay_in_group_of(self.replica_state());
                 keyspace.change_replica_id(keyspace.me(), now_ms, |_| Vec::new());
                 self.set_replica_state(replica_state);
                 // These are the node's own states only, so none can fail to fit.
-                merge(keyspace, States { bytes: &states, count }, Part::WHOLE, now_ms)?;
+                merge(
+                    keyspace,
+                    EncodedStates { bytes: &states, count },
+                    LoadPartition::WHOLE,
+                    now_ms,
+                )?;
             }
         }
         Ok(())
     }
 
-    fn batch<'a>(&mut self, own: bool, payload: Cow<'a, [u8]>) -> Result<RecordStates<'a>, Fault> {
-        let (node, batch) =
-            payload.split_first_chunk().ok_or(Fault::Malformed("a batch without a node id"))?;
-        let (head, States { bytes, count }) = batch::split_batch(batch)?;
+    fn batch<'a>(
+        &mut self,
+        own: bool,
+        payload: Cow<'a, [u8]>,
+    ) -> Result<RecordStates<'a>, InputFault> {
+        let (node, batch) = payload
+            .split_first_chunk()
+            .ok_or(InputFault::Malformed("a batch without a node id"))?;
+        let (head, EncodedStates { bytes, count }) = batch::split_batch(batch)?;
         let replica = Replica { node: u32::from_le_bytes(*node), epoch: head.epoch };
         if own {
             self.replica_state().note_own_batch(replica, head.seq);
@@ -290,7 +305,7 @@ impl Replay {
         replica_state: ReplicaState,
     ) -> ReplayStep<'a> {
         // Keys take the least memory if it is known early which replica counts.
-        if let Some(me) = replica_state.goes_on_as().filter(|_| self.replica_state.is_none()) {
+        if let Some(me) = replica_state.continues_as().filter(|_| self.replica_state.is_none()) {
             keyspace.begin_as(me);
         }
         match self.suspended_ms {
@@ -312,33 +327,33 @@ impl Replay {
 }
 
 /// Reads expired incarnations, and checks that their databases exist.
-fn incarnations(keyspace: &Keyspace, payload: &[u8]) -> Result<ExpiredIncarnations, Fault> {
+fn incarnations(keyspace: &Keyspace, payload: &[u8]) -> Result<ExpiredIncarnations, InputFault> {
     let key_incarnations: ExpiredIncarnations = read(payload)?;
     let are_known = key_incarnations.databases().all(|db| keyspace.has_database(db));
-    are_known.then_some(key_incarnations).ok_or(Fault::Malformed(BEYOND))
+    are_known.then_some(key_incarnations).ok_or(InputFault::Malformed(BEYOND))
 }
 
 /// Decompresses a payload. The node id at the start of a batch record is not compressed.
 /// Reads the names of removed keys, and returns what follows them.
-fn removed(payload: &[u8]) -> Result<(Change, &[u8]), Fault> {
+fn removed(payload: &[u8]) -> Result<(RecordedChange, &[u8]), InputFault> {
     let (keys, rest): (Removed<'_>, _) = postcard::take_from_bytes(payload).map_err(|_| INVALID)?;
     let keys = keys.into_iter().map(|(db, name)| (db, Name::from_slice(name)));
-    Ok((Change::Removed(keys.collect()), rest))
+    Ok((RecordedChange::Removed(keys.collect()), rest))
 }
 
-fn opened(kind: u8, payload: &[u8]) -> Result<Cow<'_, [u8]>, Fault> {
+fn opened(kind: u8, payload: &[u8]) -> Result<Cow<'_, [u8]>, InputFault> {
     if kind & COMPRESSED == 0 {
         return Ok(Cow::Borrowed(payload));
     }
     let before = if kind & !(COMPRESSED | OWN) == BATCH { 4 } else { 0 };
-    let damaged = Fault::Malformed("a payload that cannot be decompressed");
+    let damaged = InputFault::Malformed("a payload that cannot be decompressed");
     let (node, block) = payload.split_at_checked(before).ok_or(damaged.clone())?;
     let opened = decompress(block, FRAME_BYTES_MAX).map_err(|_| damaged)?;
     Ok(Cow::Owned([node, &opened].concat()))
 }
 
-fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, Fault> {
+fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, InputFault> {
     postcard::from_bytes(payload).map_err(|_| INVALID)
 }
 
-const INVALID: Fault = Fault::Malformed("the fields of the record");
+const INVALID: InputFault = InputFault::Malformed("the fields of the record");

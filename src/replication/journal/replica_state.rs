@@ -2,14 +2,15 @@
 //! keys.
 
 use super::{
-    DIVIDED_STATE, REPLICA_STATE, RESERVED_MS, Record, STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES,
+    DIVIDED_STATE, JournalRecord, REPLICA_STATE, RESERVED_MS, STATE_IN_SAME_GROUPS,
+    STATE_WITH_SAME_WRITES,
 };
 use crate::groups::SlotMap;
 use crate::identity::Epochs;
-use crate::members::Keepers;
+use crate::members::InSyncReplicas;
 use crate::rejoin::UnreplicatedKeys;
 use crate::versions::Inbound;
-use crate::wire::{Entry, VersionVector, vector};
+use crate::wire::{VersionVector, ViewEntry, vector};
 #[cfg(debug_assertions)]
 use headcount_base::planted;
 use headcount_base::{Replica, Stamp};
@@ -24,7 +25,7 @@ pub struct ReplicaState {
     pub(crate) holds: VersionVector,
     pub(crate) may: VersionVector,
     pub(crate) inbound: BTreeMap<Replica, Inbound>,
-    pub(crate) view: Vec<Entry>,
+    pub(crate) view: Vec<ViewEntry>,
     pub(crate) ends: VersionVector,
     pub(crate) quorum: Vec<u32>,
     pub(crate) unreplicated: UnreplicatedKeys,
@@ -34,10 +35,10 @@ pub struct ReplicaState {
     pub(crate) reserved: Stamp,
     pub(crate) epochs: Epochs,
     /// Number of groups of journal records that count, up to the one that contains this state.
-    pub(crate) groups: u64,
+    pub(crate) record_groups: u64,
     /// This and the slot map follow the other fields, in a record of its own kind.
     #[serde(skip)]
-    pub(crate) keepers: Keepers,
+    pub(crate) in_sync_replicas: InSyncReplicas,
     /// Which group has which keys.
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
@@ -69,20 +70,20 @@ impl ReplicaState {
     }
 
     /// The record with which a start continues from this state.
-    pub(crate) fn record(&self) -> Record {
+    pub(crate) fn record(&self) -> JournalRecord {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
-            return Record { kind: REPLICA_STATE, payload };
+            return JournalRecord { kind: REPLICA_STATE, payload };
         }
-        payload.extend(postcard::to_stdvec(&self.keepers).unwrap_or_default());
+        payload.extend(postcard::to_stdvec(&self.in_sync_replicas).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
-        Record { kind: DIVIDED_STATE, payload }
+        JournalRecord { kind: DIVIDED_STATE, payload }
     }
 
     /// Like [`ReplicaState::record`], for a log whose last record of a state is that of `before`.
-    pub(crate) fn record_after(&self, before: Option<&ReplicaState>) -> Record {
+    pub(crate) fn record_after(&self, before: Option<&ReplicaState>) -> JournalRecord {
         let has_same_groups = |before: &ReplicaState| {
-            before.slot_map == self.slot_map && before.keepers == self.keepers
+            before.slot_map == self.slot_map && before.in_sync_replicas == self.in_sync_replicas
         };
         let Some(before) = before.filter(|before| has_same_groups(before)) else {
             return self.record();
@@ -90,13 +91,13 @@ impl ReplicaState {
         if !self.unreplicated.is_empty() && self.unreplicated == before.unreplicated {
             let rest = ReplicaState { unreplicated: UnreplicatedKeys::default(), ..self.clone() };
             let payload = postcard::to_stdvec(&rest).unwrap_or_default();
-            return Record { kind: STATE_WITH_SAME_WRITES, payload };
+            return JournalRecord { kind: STATE_WITH_SAME_WRITES, payload };
         }
         if !self.slot_map.is_divided() {
             return self.record();
         }
         let payload = postcard::to_stdvec(self).unwrap_or_default();
-        Record { kind: STATE_IN_SAME_GROUPS, payload }
+        JournalRecord { kind: STATE_IN_SAME_GROUPS, payload }
     }
 
     /// Completes the state from a record of this `kind` by what the record leaves out, because it
@@ -105,7 +106,11 @@ impl ReplicaState {
         if kind == STATE_WITH_SAME_WRITES {
             self.unreplicated = before.unreplicated.clone();
         }
-        ReplicaState { keepers: before.keepers.clone(), slot_map: before.slot_map.clone(), ..self }
+        ReplicaState {
+            in_sync_replicas: before.in_sync_replicas.clone(),
+            slot_map: before.slot_map.clone(),
+            ..self
+        }
     }
 
     /// Completes a state that was recorded without a slot map: the node is in the same group as
@@ -117,9 +122,9 @@ impl ReplicaState {
 
     /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
     pub(crate) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
-        let ((state, keepers), slot_map): ((ReplicaState, Keepers), _) =
+        let ((state, in_sync_replicas), slot_map): ((ReplicaState, InSyncReplicas), _) =
             postcard::take_from_bytes(payload).ok()?;
-        Some(ReplicaState { keepers, slot_map: SlotMap::read(slot_map)?, ..state })
+        Some(ReplicaState { in_sync_replicas, slot_map: SlotMap::read(slot_map)?, ..state })
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
@@ -132,7 +137,7 @@ impl ReplicaState {
         (self.node, self.incarnation) == (later.node, later.incarnation)
             && self.view == later.view
             && self.slot_map == later.slot_map
-            && self.keepers == later.keepers
+            && self.in_sync_replicas == later.in_sync_replicas
             && self.quorum == later.quorum
             && self.epochs.are_like(&later.epochs)
     }
@@ -140,24 +145,25 @@ impl ReplicaState {
     /// Takes the identity of the node and the members from a later record. What the node held by
     /// then is lost.
     pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
-        let is_member = |view: &[Entry], node: u32| {
+        let is_member = |view: &[ViewEntry], node: u32| {
             view.iter().any(|entry| entry.node == node && entry.is_member())
         };
         // How much this state has of streams that have ended since is recorded here.
-        for (stream, _) in self.may.iter().filter(|(stream, _)| is_member(&self.view, stream.node))
+        for (batch_log, _) in
+            self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node))
         {
-            if !is_member(&later.view, stream.node) {
-                let held = self.holds.get(stream).copied().unwrap_or(0);
-                self.ends.entry(*stream).or_insert(held);
+            if !is_member(&later.view, batch_log.node) {
+                let held = self.holds.get(batch_log).copied().unwrap_or(0);
+                self.ends.entry(*batch_log).or_insert(held);
             }
         }
-        self.ends.retain(|stream, _| !is_member(&later.view, stream.node));
+        self.ends.retain(|batch_log, _| !is_member(&later.view, batch_log.node));
         vector::join(&mut self.collected, &later.collected);
         self.reserved = self.reserved.max(later.reserved);
         (self.node, self.incarnation) = (later.node, later.incarnation);
         (self.view, self.quorum) = (later.view, later.quorum);
-        (self.keepers, self.slot_map) = (later.keepers, later.slot_map);
-        (self.epochs, self.groups) = (later.epochs, later.groups);
+        (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
+        (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
     }
 
     /// Records that states were pulled, whose upper bound is `may`.
@@ -166,23 +172,23 @@ impl ReplicaState {
     }
 
     /// Records that the node has added a batch to its own stream.
-    pub(crate) fn note_own_batch(&mut self, stream: Replica, seq: u64) {
-        vector::raise(&mut self.may, stream, seq);
-        vector::raise(&mut self.holds, stream, seq);
+    pub(crate) fn note_own_batch(&mut self, batch_log: Replica, seq: u64) {
+        vector::raise(&mut self.may, batch_log, seq);
+        vector::raise(&mut self.holds, batch_log, seq);
     }
 
     /// Records that the state may contain something of a peer's batch.
-    pub(crate) fn expect_batch(&mut self, stream: Replica, seq: u64) {
-        vector::raise(&mut self.may, stream, seq);
+    pub(crate) fn expect_batch(&mut self, batch_log: Replica, seq: u64) {
+        vector::raise(&mut self.may, batch_log, seq);
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that some of its states did not
     /// fit.
-    pub(crate) fn note_batch(&mut self, stream: Replica, seq: u64, incomplete: bool) {
-        let inbound = self.inbound.entry(stream).or_default();
-        if inbound.is_news(seq) {
+    pub(crate) fn note_batch(&mut self, batch_log: Replica, seq: u64, incomplete: bool) {
+        let inbound = self.inbound.entry(batch_log).or_default();
+        if inbound.is_new(seq) {
             inbound.merged(seq, incomplete);
-            let held = self.holds.entry(stream).or_default();
+            let held = self.holds.entry(batch_log).or_default();
             *held = inbound.held(*held);
         }
     }
@@ -193,7 +199,7 @@ impl ReplicaState {
     }
 
     /// The replica as which the node continues to write if it has no cluster port.
-    pub fn goes_on_as(&self) -> Option<Replica> {
+    pub fn continues_as(&self) -> Option<Replica> {
         self.epochs.unheard().map(|epoch| Replica { node: self.node, epoch })
     }
 }

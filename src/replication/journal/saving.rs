@@ -1,7 +1,7 @@
-//! The states of a snapshot, in the form in which [`Replay`](super::replay::Replay) reads them.
+//! The states of a snapshot, in the form in which [`JournalReplay`](super::replay::JournalReplay) reads them.
 
-use super::{ExpiredIncarnations, Record, SEALED};
-use crate::caller::Fault;
+use super::{ExpiredIncarnations, JournalRecord, STABLE};
+use crate::caller::InputFault;
 use crate::wire::batch::Deltas;
 use headcount_base::{Name, Stamp, Tag};
 use headcount_crdt::Key;
@@ -12,10 +12,10 @@ use headcount_store::{KeyTombstones, Keyspace};
 pub const SIZES: u8 = 8;
 
 /// The record that precedes the states of a snapshot, so that a start can make room for them.
-pub fn sizes(keyspace: &Keyspace) -> Record {
+pub fn sizes(keyspace: &Keyspace) -> JournalRecord {
     let databases = keyspace.databases_in_use().into_iter();
     let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.entries(db))).collect();
-    Record { kind: SIZES, payload: postcard::to_stdvec(&sizes).unwrap_or_default() }
+    JournalRecord { kind: SIZES, payload: postcard::to_stdvec(&sizes).unwrap_or_default() }
 }
 
 /// Makes room for the keys that a record of kind [`SIZES`] announces, but for `keys_max` at most,
@@ -23,9 +23,9 @@ pub fn sizes(keyspace: &Keyspace) -> Record {
 ///
 /// # Errors
 /// The record is malformed.
-pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(), Fault> {
-    let sizes: Vec<(u16, u64)> =
-        postcard::from_bytes(sizes).map_err(|_| Fault::Malformed("the sizes of the databases"))?;
+pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(), InputFault> {
+    let sizes: Vec<(u16, u64)> = postcard::from_bytes(sizes)
+        .map_err(|_| InputFault::Malformed("the sizes of the databases"))?;
     let mut left = keys_max;
     for (db, keys) in sizes.into_iter().filter(|(db, _)| keyspace.has_database(*db)) {
         let keys = keys.min(left);
@@ -45,24 +45,24 @@ pub struct StateBlock {
 pub struct Saving {
     base: Stamp,
     deltas: Deltas,
-    sealed: Vec<KeyTombstones>,
+    stable: Vec<KeyTombstones>,
 }
 
 impl Saving {
     /// Begins a snapshot. `base` should be close to the stamps in the states, which makes these
     /// shorter.
     pub fn new(base: Stamp) -> Saving {
-        Saving { base, deltas: Deltas::new(base), sealed: Vec::new() }
+        Saving { base, deltas: Deltas::new(base), stable: Vec::new() }
     }
 
-    /// Adds the state of a key. `sealed` has the deadlines of those of its incarnations that are
+    /// Adds the state of a key. `stable` has the deadlines of those of its incarnations that are
     /// sealed. Returns false if the state is too large.
     #[must_use]
-    pub fn push(&mut self, db: u16, name: &Name, state: &Key, sealed: &[Tag]) -> bool {
+    pub fn push(&mut self, db: u16, name: &Name, state: &Key, stable: &[Tag]) -> bool {
         let before = self.deltas.count();
         self.deltas.push(db, name, state);
-        if !sealed.is_empty() {
-            self.sealed.push(KeyTombstones::new(db, name.clone(), sealed.iter().copied()));
+        if !stable.is_empty() {
+            self.stable.push(KeyTombstones::new(db, name.clone(), stable.iter().copied()));
         }
         self.deltas.count() > before
     }
@@ -79,12 +79,12 @@ impl Saving {
     }
 
     /// The record that follows the last block: the sealed incarnations, if there are any.
-    pub fn finish(self) -> Option<Record> {
+    pub fn finish(self) -> Option<JournalRecord> {
         // All incarnations had expired when they were sealed, whatever the clock says when this is
         // read.
-        let key_incarnations = ExpiredIncarnations::of(&self.sealed, u64::MAX)?;
-        Some(Record {
-            kind: SEALED,
+        let key_incarnations = ExpiredIncarnations::of(&self.stable, u64::MAX)?;
+        Some(JournalRecord {
+            kind: STABLE,
             payload: postcard::to_stdvec(&key_incarnations).unwrap_or_default(),
         })
     }

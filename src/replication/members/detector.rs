@@ -6,7 +6,7 @@
 //! collected here.
 
 use crate::caller::Now;
-use crate::settings::Settings;
+use crate::settings::ReplicationSettings;
 use crate::status::Health;
 use crate::wire::Greeting;
 use foca::{Foca, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
@@ -84,8 +84,8 @@ pub type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
 impl FailureDetector {
     /// Creates the failure detector of the node with these settings. `seed` determines its
     /// randomness.
-    pub fn new(settings: &Settings, seed: u64) -> FailureDetector {
-        let Settings { node, incarnation, ref address, .. } = *settings;
+    pub fn new(settings: &ReplicationSettings, seed: u64) -> FailureDetector {
+        let ReplicationSettings { node, incarnation, ref address, .. } = *settings;
         let me = Id { node, incarnation, rejoin: 0, address: address.clone() };
         let config = config(settings.node_timeout_ms);
         let foca = Foca::new(me, config, SmallRng::seed_from_u64(seed), PostcardCodec);
@@ -177,15 +177,17 @@ fn config(node_timeout_ms: u64) -> foca::Config {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::identity::Identity;
-    use crate::wire::message::Message;
+    use crate::identity::ReplicaIdentity;
+    use crate::wire::message::ControlMessage;
     use crate::wire::{ClientAddress, Notice, Service};
 
     #[test]
     fn a_notice_is_no_packet_of_the_failure_detector() {
         let clients = ClientAddress { host: "10.0.0.1".to_owned(), port: 6379, tls_port: 6390 };
         let notice = Notice { service: Service::Since(7), clients };
-        let Some(Message::Gossip(packet)) = Message::read(notice.seal().payload()) else {
+        let Some(ControlMessage::Gossip(packet)) =
+            ControlMessage::read(notice.to_frame().payload())
+        else {
             panic!("older releases close the connection")
         };
         assert_eq!(Notice::read(&packet), Some(notice.clone()));
@@ -199,8 +201,8 @@ mod tests {
             "the first releases"
         );
         let now = Now { wall_ms: 1, mono_ms: 1 };
-        let mut detector = FailureDetector::new(&Settings::for_tests(u32::MAX), 1);
-        let mut peer = Identity::new(Settings::for_tests(1), 1);
+        let mut detector = FailureDetector::new(&ReplicationSettings::for_tests(u32::MAX), 1);
+        let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(1), 1);
         detector.announce_to(&peer.greeting(ClientAddress::default(), Vec::new()), now);
         let (packets, _) = detector.take();
         assert!(!packets.is_empty());

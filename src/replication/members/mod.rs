@@ -1,4 +1,4 @@
-//! The members of the cluster. The membership view ([`View`]) lists the nodes whose confirmation
+//! The members of the cluster. The membership view ([`MembershipView`]) lists the nodes whose confirmation
 //! causal stability needs (R3). The failure detector discovers nodes, and tells which ones are
 //! down. A member that is down stays in the view until it is forgotten.
 
@@ -6,4 +6,4 @@ mod detector;
 mod view;
 
 pub use detector::FailureDetector;
-pub use view::{Keepers, View};
+pub use view::{InSyncReplicas, MembershipView};

@@ -6,17 +6,17 @@
 //! its view.
 
 use crate::groups::SlotMap;
-use crate::wire::{Entry, Standing};
+use crate::wire::{MemberState, ViewEntry};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The membership view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct View {
+pub struct MembershipView {
     /// This node's id.
     me: u32,
-    nodes: BTreeMap<u32, Entry>,
+    nodes: BTreeMap<u32, ViewEntry>,
     /// Ids of the members that last agreed on the view; empty if this node was never among any.
     quorum: Vec<u32>,
     /// The latest incarnation of each node that was a member here and no longer is. This node may
@@ -28,20 +28,25 @@ pub struct View {
     /// The incarnations that an earlier run had met. Every greeting of this run names them.
     met_earlier: Vec<(u32, u64)>,
     slot_map: SlotMap,
-    keepers: Keepers,
+    in_sync_replicas: InSyncReplicas,
 }
 
 /// The other nodes of this node's group, each with its incarnation, as of when all members had last
 /// exchanged their keys; `None` if they never have. Nodes that have joined since may lack keys that
 /// had moved to the group before.
-pub type Keepers = Option<Vec<(u32, u64)>>;
+pub type InSyncReplicas = Option<Vec<(u32, u64)>>;
 
-impl View {
+impl MembershipView {
     /// The view of a node that knows only itself, and is in this group.
-    pub fn new(me: Entry, group: &str) -> View {
+    pub fn new(me: ViewEntry, group: &str) -> MembershipView {
         let mut slot_map = SlotMap::default();
         slot_map.join_group(me.node, me.incarnation, group);
-        View { me: me.node, nodes: BTreeMap::from([(me.node, me)]), slot_map, ..View::default() }
+        MembershipView {
+            me: me.node,
+            nodes: BTreeMap::from([(me.node, me)]),
+            slot_map,
+            ..MembershipView::default()
+        }
     }
 
     /// This node's id.
@@ -68,33 +73,35 @@ impl View {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
 
-    pub fn keepers(&self) -> &Keepers {
-        &self.keepers
+    pub fn in_sync_replicas(&self) -> &InSyncReplicas {
+        &self.in_sync_replicas
     }
 
     /// Records that all members have exchanged their keys.
     pub fn note_exchanged(&mut self) {
-        self.keepers = Some(self.alike().collect());
+        self.in_sync_replicas = Some(self.own_group().collect());
     }
 
     /// Whether this incarnation of another node is known to have the keys of this node's group.
-    pub fn is_keeper(&self, entry: &Entry) -> bool {
+    pub fn is_in_sync_replica(&self, entry: &ViewEntry) -> bool {
         let it = (entry.node, entry.incarnation);
-        match &self.keepers {
-            Some(keepers) => keepers.contains(&it),
+        match &self.in_sync_replicas {
+            Some(in_sync_replicas) => in_sync_replicas.contains(&it),
             // A node that has lost its data since this one heard of it may not have got them again.
-            None => self.alike().any(|known| known == it) && !self.former.contains_key(&entry.node),
+            None => {
+                self.own_group().any(|known| known == it) && !self.former.contains_key(&entry.node)
+            }
         }
     }
 
-    fn alike(&self) -> impl Iterator<Item = (u32, u64)> {
-        let alike = self.others().filter(|entry| self.is_in_my_group(entry.node));
-        alike.map(|entry| (entry.node, entry.incarnation))
+    fn own_group(&self) -> impl Iterator<Item = (u32, u64)> {
+        let own_group = self.others().filter(|entry| self.is_in_my_group(entry.node));
+        own_group.map(|entry| (entry.node, entry.incarnation))
     }
 
     /// Takes over the keepers of an earlier run or incarnation.
-    pub fn restore_keepers(&mut self, keepers: Keepers) {
-        self.keepers = keepers;
+    pub fn restore_in_sync_replicas(&mut self, in_sync_replicas: InSyncReplicas) {
+        self.in_sync_replicas = in_sync_replicas;
     }
 
     /// The incarnations of other nodes that are members here, or were.
@@ -107,21 +114,21 @@ impl View {
 
     /// Whether a peer's view, `entries`, has forgotten an incarnation that this node has met in
     /// this run, while this node has never agreed on the view with anybody.
-    pub fn has_met_forgotten(&self, entries: &[Entry]) -> bool {
-        let is_forgotten = |(node, incarnation): (u32, u64)| {
-            self.get(node).is_none_or(|known| known.forgotten < incarnation)
-                && entries.iter().any(|it| it.node == node && it.forgotten >= incarnation)
+    pub fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
+        let is_removed = |(node, incarnation): (u32, u64)| {
+            self.get(node).is_none_or(|known| known.removed < incarnation)
+                && entries.iter().any(|it| it.node == node && it.removed >= incarnation)
         };
         self.quorum.is_empty()
-            && self.met().filter(|it| !self.met_earlier.contains(it)).any(is_forgotten)
+            && self.met().filter(|it| !self.met_earlier.contains(it)).any(is_removed)
     }
 
     /// Counts as met what a peer has `met` and its view, `entries`, no longer shows. An incarnation
     /// that the peer knows to be forgotten is left out: the peer is among those who forgot it.
-    pub fn inherit(&mut self, met: &[(u32, u64)], entries: &[Entry]) {
+    pub fn inherit(&mut self, met: &[(u32, u64)], entries: &[ViewEntry]) {
         for &(node, incarnation) in met {
-            let is_replaced = |it: &Entry| {
-                it.node == node && it.incarnation > incarnation && it.forgotten < incarnation
+            let is_replaced = |it: &ViewEntry| {
+                it.node == node && it.incarnation > incarnation && it.removed < incarnation
             };
             if entries.iter().any(is_replaced) {
                 let known = self.inherited.entry(node).or_insert(incarnation);
@@ -177,7 +184,7 @@ impl View {
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
     pub fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
-        let (present, away): (Vec<&Entry>, Vec<&Entry>) =
+        let (present, away): (Vec<&ViewEntry>, Vec<&ViewEntry>) =
             self.members().partition(|entry| here.contains(&entry.node));
         let is_taken = |address: &str| present.iter().any(|entry| entry.address == address);
         let missing: BTreeMap<u32, bool> =
@@ -197,7 +204,7 @@ impl View {
     /// Merges what is known of one node. The later incarnation wins; if they are equal, the later
     /// standing does, and the latest run with its address. The latest incarnation that was
     /// forgotten is kept in any case. Returns true if the view has changed.
-    pub fn merge(&mut self, entry: &Entry) -> bool {
+    pub fn merge(&mut self, entry: &ViewEntry) -> bool {
         match self.nodes.get_mut(&entry.node) {
             None => {
                 self.nodes.insert(entry.node, entry.clone());
@@ -208,16 +215,16 @@ impl View {
                 match known.incarnation.cmp(&entry.incarnation) {
                     Ordering::Less => *known = entry.clone(),
                     Ordering::Equal => {
-                        known.standing = known.standing.max(entry.standing);
+                        known.state = known.state.max(entry.state);
                         // A node that has moved has restarted, so its latest run has the present
                         // address.
-                        if (known.run, &known.address) < (entry.run, &entry.address) {
-                            (known.run, known.address) = (entry.run, entry.address.clone());
+                        if (known.boot_id, &known.address) < (entry.boot_id, &entry.address) {
+                            (known.boot_id, known.address) = (entry.boot_id, entry.address.clone());
                         }
                     }
                     Ordering::Greater => {}
                 }
-                known.forgotten = before.forgotten.max(entry.forgotten);
+                known.removed = before.removed.max(entry.removed);
                 if before.is_member()
                     && (known.incarnation != before.incarnation || !known.is_member())
                 {
@@ -230,15 +237,15 @@ impl View {
 
     /// Raises the standing of a node. Returns false if the node is not in the view, or had this
     /// standing or a later one.
-    pub fn set_standing(&mut self, node: u32, standing: Standing) -> bool {
+    pub fn set_state(&mut self, node: u32, state: MemberState) -> bool {
         match self.nodes.get_mut(&node) {
-            Some(entry) if entry.standing < standing => {
+            Some(entry) if entry.state < state => {
                 if entry.is_member() {
                     self.former.insert(node, entry.incarnation);
                 }
-                entry.standing = standing;
-                if standing == Standing::Forgotten {
-                    entry.forgotten = entry.incarnation;
+                entry.state = state;
+                if state == MemberState::Removed {
+                    entry.removed = entry.incarnation;
                 }
                 true
             }
@@ -246,22 +253,22 @@ impl View {
         }
     }
 
-    pub fn get(&self, node: u32) -> Option<&Entry> {
+    pub fn get(&self, node: u32) -> Option<&ViewEntry> {
         self.nodes.get(&node)
     }
 
     /// Whether a node is a member.
     pub fn is_member(&self, node: u32) -> bool {
-        self.get(node).is_some_and(Entry::is_member)
+        self.get(node).is_some_and(ViewEntry::is_member)
     }
 
     /// The members, in the order of their ids.
-    pub fn members(&self) -> impl Iterator<Item = &Entry> {
+    pub fn members(&self) -> impl Iterator<Item = &ViewEntry> {
         self.nodes.values().filter(|entry| entry.is_member())
     }
 
     /// The members except this node.
-    pub fn others(&self) -> impl Iterator<Item = &Entry> {
+    pub fn others(&self) -> impl Iterator<Item = &ViewEntry> {
         self.members().filter(|entry| entry.node != self.me)
     }
 
@@ -270,26 +277,26 @@ impl View {
         self.nodes.len()
     }
 
-    pub fn entries(&self) -> Vec<Entry> {
+    pub fn entries(&self) -> Vec<ViewEntry> {
         self.nodes.values().cloned().collect()
     }
 
     /// Records that an incarnation of a node was forgotten. Returns true if that is news.
-    pub fn raise_forgotten(&mut self, node: u32, incarnation: u64) -> bool {
+    pub fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
         let Some(entry) = self.nodes.get_mut(&node) else { return false };
-        let news = incarnation > entry.forgotten;
-        entry.forgotten = entry.forgotten.max(incarnation);
-        news
+        let is_new = incarnation > entry.removed;
+        entry.removed = entry.removed.max(incarnation);
+        is_new
     }
 
     /// All members, and at most `others_max` of the other nodes, which are those with the latest
     /// incarnations, without their addresses.
-    pub fn brief(&self, others_max: usize) -> Vec<Entry> {
-        let (mut brief, mut others): (Vec<Entry>, Vec<Entry>) =
-            self.nodes.values().cloned().partition(Entry::is_member);
+    pub fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
+        let (mut brief, mut others): (Vec<ViewEntry>, Vec<ViewEntry>) =
+            self.nodes.values().cloned().partition(ViewEntry::is_member);
         others.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.incarnation));
         let others = others.into_iter().take(others_max);
-        brief.extend(others.map(|entry| Entry { address: String::new(), ..entry }));
+        brief.extend(others.map(|entry| ViewEntry { address: String::new(), ..entry }));
         brief
     }
 
@@ -305,8 +312,8 @@ impl View {
         for entry in self.nodes.values() {
             bytes.extend(entry.node.to_le_bytes());
             bytes.extend(entry.incarnation.to_le_bytes());
-            bytes.push(entry.standing as u8);
-            bytes.extend(entry.forgotten.to_le_bytes());
+            bytes.push(entry.state as u8);
+            bytes.extend(entry.removed.to_le_bytes());
         }
         xxh3_64(&bytes)
     }
@@ -315,33 +322,29 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::Run;
+    use crate::wire::BootId;
 
-    fn entry(node: u32, incarnation: u64, standing: Standing) -> Entry {
-        let entry = Entry::member(node, incarnation, "");
-        if standing == Standing::Forgotten {
-            entry.forgotten()
-        } else {
-            Entry { standing, ..entry }
-        }
+    fn entry(node: u32, incarnation: u64, state: MemberState) -> ViewEntry {
+        let entry = ViewEntry::member(node, incarnation, "");
+        if state == MemberState::Removed { entry.removed() } else { ViewEntry { state, ..entry } }
     }
 
     #[test]
     fn a_later_incarnation_is_a_member_again() {
-        let mut view = View::default();
-        assert!(view.merge(&entry(1, 5, Standing::Member)));
-        assert!(view.merge(&entry(1, 5, Standing::Forgotten)));
-        assert!(!view.merge(&entry(1, 5, Standing::Member)), "forgotten is for good");
+        let mut view = MembershipView::default();
+        assert!(view.merge(&entry(1, 5, MemberState::Member)));
+        assert!(view.merge(&entry(1, 5, MemberState::Removed)));
+        assert!(!view.merge(&entry(1, 5, MemberState::Member)), "forgotten is for good");
         assert!(!view.is_member(1));
-        assert!(view.merge(&entry(1, 6, Standing::Member)));
+        assert!(view.merge(&entry(1, 6, MemberState::Member)));
         assert!(view.is_member(1));
     }
 
     #[test]
     fn a_group_that_is_away_as_a_whole_keeps_its_members() {
-        let mut view = View::new(Entry::member(1, 5, "1:1"), "a");
+        let mut view = MembershipView::new(ViewEntry::member(1, 5, "1:1"), "a");
         for (node, group) in [(2, "a"), (3, "a"), (4, "b"), (5, "b")] {
-            view.merge(&Entry::member(node, 5, &format!("{node}:1")));
+            view.merge(&ViewEntry::member(node, 5, &format!("{node}:1")));
             view.slot_map.join_group(node, 5, group);
         }
         view.note_agreed();
@@ -350,14 +353,14 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_where_its_latest_run_is() {
-        let run = |start, address: &str| Entry {
-            run: Run { start, mark: 9 - start },
-            ..Entry::member(1, 5, address)
+    fn a_node_has_the_address_of_its_latest_boot() {
+        let boot_id = |start, address: &str| ViewEntry {
+            boot_id: BootId { start, mark: 9 - start },
+            ..ViewEntry::member(1, 5, address)
         };
-        let entries = [run(1, "b:1"), run(2, "a:1"), Entry::member(1, 5, "c:1")];
+        let entries = [boot_id(1, "b:1"), boot_id(2, "a:1"), ViewEntry::member(1, 5, "c:1")];
         for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
-            let mut view = View::default();
+            let mut view = MembershipView::default();
             order.iter().for_each(|at| assert!(view.merge(&entries[*at]) || *at != 1));
             assert_eq!(view.get(1).map(|entry| &*entry.address), Some("a:1"), "{order:?}");
         }
@@ -367,11 +370,11 @@ mod tests {
     /// ever were.
     #[test]
     fn a_brief_view_names_all_members_and_few_others() {
-        let mut view = View::default();
+        let mut view = MembershipView::default();
         for node in 1..=5_000 {
-            let standing = if node <= 50 { Standing::Member } else { Standing::Forgotten };
-            let entry = entry(node, u64::MAX - u64::from(node), standing);
-            view.merge(&Entry { address: "a".repeat(255), ..entry });
+            let state = if node <= 50 { MemberState::Member } else { MemberState::Removed };
+            let entry = entry(node, u64::MAX - u64::from(node), state);
+            view.merge(&ViewEntry { address: "a".repeat(255), ..entry });
         }
         let brief = view.brief(1_000);
         assert_eq!(brief.iter().filter(|entry| entry.is_member()).count(), 50);
@@ -384,17 +387,17 @@ mod tests {
     #[test]
     fn views_of_the_same_events_agree() {
         let events = [
-            entry(1, 5, Standing::Member),
-            entry(2, 1, Standing::Forgotten),
-            entry(2, 3, Standing::Member),
+            entry(1, 5, MemberState::Member),
+            entry(2, 1, MemberState::Removed),
+            entry(2, 3, MemberState::Member),
         ];
-        let (mut a, mut b) = (View::default(), View::default());
+        let (mut a, mut b) = (MembershipView::default(), MembershipView::default());
         assert!(events.iter().all(|event| a.merge(event)));
         for event in events.iter().rev() {
             b.merge(event);
         }
         assert_eq!(a.hash(), b.hash());
-        assert_eq!(a.get(2).map(|entry| entry.forgotten), Some(1), "also of one who is back");
-        assert_ne!(a.hash(), View::default().hash());
+        assert_eq!(a.get(2).map(|entry| entry.removed), Some(1), "also of one who is back");
+        assert_ne!(a.hash(), MembershipView::default().hash());
     }
 }

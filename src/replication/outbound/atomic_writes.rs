@@ -28,7 +28,7 @@ const BYTES_MAX: usize = 4 << 20;
 
 /// Keys that were merged together.
 #[derive(Debug)]
-struct Group {
+struct AtomicWrite {
     /// Upper bound of their states.
     within: VersionVector,
     /// What was merged.
@@ -38,14 +38,14 @@ struct Group {
 
 /// What was merged together and not all members have.
 #[derive(Debug, Default)]
-pub struct Together {
-    groups: VecDeque<Group>,
+pub struct AtomicWrites {
+    writes: VecDeque<AtomicWrite>,
     /// How many groups each key is in.
     keys: HashMap<DbKey, u32, FixedState>,
     bytes: usize,
 }
 
-impl Together {
+impl AtomicWrites {
     /// Records deltas that were merged together, from frames of `bytes`. `within` is their upper
     /// bound, and `nodes` the number of nodes that they can have passed.
     pub fn note(
@@ -67,7 +67,7 @@ impl Together {
         // In memory, a key takes several times as much as in a frame.
         let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + 4 * bytes;
         self.bytes += bytes;
-        self.groups.push_back(Group { within, deltas, bytes });
+        self.writes.push_back(AtomicWrite { within, deltas, bytes });
         while self.bytes > BYTES_MAX {
             self.drop_first();
         }
@@ -79,8 +79,8 @@ impl Together {
     }
 
     /// Forgets the oldest groups, as far as all members have them.
-    pub fn forget_known(&mut self, is_known: impl Fn(&VersionVector) -> bool) {
-        while self.groups.front().is_some_and(|group| is_known(&group.within)) {
+    pub fn discard_confirmed(&mut self, is_known: impl Fn(&VersionVector) -> bool) {
+        while self.writes.front().is_some_and(|write| is_known(&write.within)) {
             self.drop_first();
         }
     }
@@ -94,14 +94,14 @@ impl Together {
     ) -> BTreeMap<(DbKey, u8), Key> {
         let mut keys: HashSet<DbKey, FixedState> = written.collect();
         let mut taken: BTreeMap<(DbKey, u8), Key> = BTreeMap::new();
-        let is_sent = |group: &Group, keys: &HashSet<DbKey, FixedState>| {
-            group.deltas.iter().any(|marked| keys.contains(&marked.delta.key()))
+        let is_sent = |write: &AtomicWrite, keys: &HashSet<DbKey, FixedState>| {
+            write.deltas.iter().any(|marked| keys.contains(&marked.delta.key()))
         };
-        while let Some(at) = self.groups.iter().position(|group| is_sent(group, &keys))
-            && let Some(group) = self.groups.remove(at)
+        while let Some(at) = self.writes.iter().position(|write| is_sent(write, &keys))
+            && let Some(write) = self.writes.remove(at)
         {
-            self.release(&group);
-            for Marked { delta, hops } in group.deltas {
+            self.release(&write);
+            for Marked { delta, hops } in write.deltas {
                 keys.insert(delta.key());
                 let merged = taken.entry((delta.key(), hops + 1)).or_default();
                 merged.merge(&delta.state, Tombstones::KEEP);
@@ -111,14 +111,14 @@ impl Together {
     }
 
     fn drop_first(&mut self) {
-        if let Some(group) = self.groups.pop_front() {
-            self.release(&group);
+        if let Some(write) = self.writes.pop_front() {
+            self.release(&write);
         }
     }
 
-    fn release(&mut self, group: &Group) {
-        self.bytes -= group.bytes;
-        for Marked { delta, .. } in &group.deltas {
+    fn release(&mut self, write: &AtomicWrite) {
+        self.bytes -= write.bytes;
+        for Marked { delta, .. } in &write.deltas {
             let key = delta.key();
             if let Some(count) = self.keys.get_mut(&key) {
                 *count -= 1;
@@ -133,22 +133,27 @@ impl Together {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::batch::Received;
+    use crate::wire::batch::ReceivedState;
 
     /// Two nodes write to one of two keys in turn, and no member confirms anything.
     #[test]
     fn keys_are_forwarded_until_they_can_have_passed_every_node() {
         let marked = |((db, name), hops): (DbKey, u8)| Marked {
-            delta: Received { db, name, state: Key::default() },
+            delta: ReceivedState { db, name, state: Key::default() },
             hops,
         };
         let keys = [b"a", b"b"].map(|name| (0, Name::from_slice(name)));
         for nodes in 3..8 {
             let mut sent: Vec<_> = keys.iter().map(|key| (key.clone(), 0)).collect();
             let forwards = (0..100).take_while(|_| {
-                let mut together = Together::default();
-                together.note(VersionVector::new(), sent.drain(..).map(marked).collect(), 0, nodes);
-                sent.extend(together.take_with(keys.iter().take(1).cloned()).into_keys());
+                let mut atomic_writes = AtomicWrites::default();
+                atomic_writes.note(
+                    VersionVector::new(),
+                    sent.drain(..).map(marked).collect(),
+                    0,
+                    nodes,
+                );
+                sent.extend(atomic_writes.take_with(keys.iter().take(1).cloned()).into_keys());
                 sent.len() == 2
             });
             assert_eq!(forwards.count(), nodes - 2);

@@ -2,7 +2,7 @@
 //! them.
 
 use super::baselines::Baselines;
-use super::dropped_baselines::Overflow;
+use super::dropped_baselines::DroppedBaselines;
 use crate::wire::SealedFrame;
 use crate::wire::batch::DbKey;
 use headcount_base::{Name, Stamp};
@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 
 /// A drained batch that is still in the window.
 #[derive(Debug)]
-struct Batch {
+struct RetainedBatch {
     seq: u64,
     /// The last drain that had finished when the batch was added; 0 in a new stream.
     finished: u64,
@@ -23,14 +23,14 @@ struct Batch {
     drained_ms: u64,
     frames: BatchFrames,
     /// What nodes of other groups get instead; `None` if they get the whole batch.
-    abroad: Option<BatchFrames>,
+    remote: Option<BatchFrames>,
     baselines: Baselines,
 }
 
 /// The frames in which a batch is sent.
 #[derive(Debug)]
 pub(super) struct BatchFrames {
-    /// Announces which keys of the batch belong together (see `together`).
+    /// Announces which keys of the batch belong together (see `atomic_writes`).
     pub marks: Option<SealedFrame>,
     pub batch: SealedFrame,
 }
@@ -43,23 +43,23 @@ impl BatchFrames {
 
 /// Which nodes a batch is sent to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Reader {
+pub enum BatchAudience {
     /// A node that holds the same keys.
     #[default]
-    Alike,
+    OwnGroup,
     /// A node of another group.
-    Abroad,
+    OtherGroup,
 }
 
 /// How much of a stream all members had at some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct SharedPrefix {
+pub struct ConfirmedPrefix {
     seq: u64,
     /// Every write up to this stamp is in batch `seq` or an earlier one.
     upto: Stamp,
 }
 
-impl SharedPrefix {
+impl ConfirmedPrefix {
     /// Timestamp such that a peer that has acknowledged batch `held` has every write made before
     /// it, as far as is known.
     pub fn upto(&self, held: u64) -> Stamp {
@@ -99,26 +99,26 @@ pub struct Unconfirmed {
 
 /// The window of batches that members may still need.
 #[derive(Debug, Default)]
-pub struct Stream {
+pub struct BatchLog {
     /// Number of the last batch of an earlier run.
     before: u64,
     last: u64,
     /// The last batch of which any other node may have something.
     sent: u64,
-    shared: SharedPrefix,
+    confirmed: ConfirmedPrefix,
     /// An early batch and the latest one of those that left the window before all members had them.
-    unshared: [SharedPrefix; 2],
-    kept: VecDeque<Batch>,
+    dropped_unconfirmed: [ConfirmedPrefix; 2],
+    kept: VecDeque<RetainedBatch>,
     bytes: usize,
     /// Number of the last drain that has finished.
     finished: u64,
-    overflow: Overflow,
+    dropped_baselines: DroppedBaselines,
 }
 
-impl Stream {
+impl BatchLog {
     /// A stream that continues after batch `last` of an earlier run.
-    pub fn after_batch(last: u64, shared: SharedPrefix) -> Stream {
-        Stream { before: last, last, shared, ..Stream::default() }
+    pub fn after_batch(last: u64, confirmed: ConfirmedPrefix) -> BatchLog {
+        BatchLog { before: last, last, confirmed, ..BatchLog::default() }
     }
 
     /// Number of the last batch.
@@ -146,8 +146,8 @@ impl Stream {
     }
 
     /// How much of this stream all members had at some time.
-    pub fn shared(&self) -> SharedPrefix {
-        self.shared
+    pub fn confirmed(&self) -> ConfirmedPrefix {
+        self.confirmed
     }
 
     /// Adds a batch with the number `last() + 1`. Every local write up to the stamp `upto` is in
@@ -157,12 +157,13 @@ impl Stream {
         &mut self,
         now_ms: u64,
         upto: Stamp,
-        (frames, abroad): (BatchFrames, Option<BatchFrames>),
+        (frames, remote): (BatchFrames, Option<BatchFrames>),
         baselines: Baselines,
     ) {
         self.last += 1;
         let (seq, finished) = (self.last, self.finished);
-        let kept = Batch { seq, finished, upto, drained_ms: now_ms, frames, abroad, baselines };
+        let kept =
+            RetainedBatch { seq, finished, upto, drained_ms: now_ms, frames, remote, baselines };
         self.bytes += kept.bytes();
         self.kept.push_back(kept);
     }
@@ -177,21 +178,26 @@ impl Stream {
     }
 
     /// The frame of a batch, if the batch is still in the window.
-    pub fn frame(&self, seq: u64, reader: Reader) -> Option<SealedFrame> {
+    pub fn frame(&self, seq: u64, reader: BatchAudience) -> Option<SealedFrame> {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
     /// The frame that has to precede a batch, if there is one.
-    pub fn marks(&self, seq: u64, reader: Reader) -> Option<SealedFrame> {
+    pub fn marks(&self, seq: u64, reader: BatchAudience) -> Option<SealedFrame> {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
-    /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. `doubts`
+    /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. `possible_ends`
     /// are the ranges in which the members' copies of this stream may end; no copy ends outside of
     /// them. `notes_max` limits for how many keys and members of keys the baselines of dropped
     /// batches are kept.
-    pub fn trim(&mut self, doubts: &[RangeInclusive<u64>], max_bytes: usize, notes_max: usize) {
-        let all_have = doubts.iter().map(|doubt| *doubt.start()).min().unwrap_or(self.last);
+    pub fn trim(
+        &mut self,
+        possible_ends: &[RangeInclusive<u64>],
+        max_bytes: usize,
+        notes_max: usize,
+    ) {
+        let all_have = possible_ends.iter().map(|ends| *ends.start()).min().unwrap_or(self.last);
         while let Some(front) = self.kept.front() {
             let had = front.seq <= all_have;
             if !had && self.bytes <= max_bytes {
@@ -199,23 +205,23 @@ impl Stream {
             }
             let Some(front) = self.kept.pop_front() else { break };
             self.bytes -= front.bytes();
-            let prefix = SharedPrefix { seq: front.seq, upto: front.upto };
+            let prefix = ConfirmedPrefix { seq: front.seq, upto: front.upto };
             if had {
-                self.shared = self.shared.max(prefix);
+                self.confirmed = self.confirmed.max(prefix);
             } else {
-                self.overflow.note(front.seq, &front.baselines, doubts, notes_max);
-                self.unshared[1] = prefix;
+                self.dropped_baselines.note(front.seq, &front.baselines, possible_ends, notes_max);
+                self.dropped_unconfirmed[1] = prefix;
             }
         }
-        self.overflow.forget(all_have);
+        self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
     /// Records that all members hold the stream up to batch `seq`. They may have pulled by
     /// anti-entropy what had left the window.
     pub fn note_held_by_all(&mut self, seq: u64) {
-        for prefix in self.unshared.into_iter().filter(|prefix| prefix.is_within(seq)) {
-            self.shared = self.shared.max(prefix);
-            self.unshared[0] = self.unshared[1];
+        for prefix in self.dropped_unconfirmed.into_iter().filter(|prefix| prefix.is_within(seq)) {
+            self.confirmed = self.confirmed.max(prefix);
+            self.dropped_unconfirmed[0] = self.dropped_unconfirmed[1];
         }
     }
 
@@ -225,10 +231,10 @@ impl Stream {
         if seq < self.before {
             return AsOf::Unknown;
         }
-        if let Some(before) = self.overflow.first_after(&key, seq) {
+        if let Some(before) = self.dropped_baselines.first_after(&key, seq) {
             return AsOf::Was(before.1.own.clone());
         }
-        if self.overflow.is_incomplete_after(seq) {
+        if self.dropped_baselines.is_incomplete_after(seq) {
             return AsOf::Unknown;
         }
         let mut baselines = self.later(seq).flat_map(|kept| kept.baselines.iter());
@@ -248,12 +254,12 @@ impl Stream {
         own: &LocalContribution,
         seq: u64,
     ) -> AsOf {
-        if seq < self.before || self.overflow.is_incomplete_after(seq) {
+        if seq < self.before || self.dropped_baselines.is_incomplete_after(seq) {
             return AsOf::Unknown;
         }
         let later = self.later(seq).flat_map(|kept| kept.baselines.iter());
         let later = later.filter(|(at, _)| at == key).map(|(_, before)| before);
-        let mut baselines = self.overflow.after(key, seq).cloned().chain(later);
+        let mut baselines = self.dropped_baselines.after(key, seq).cloned().chain(later);
         let Some(first) = baselines.next() else { return AsOf::Unchanged };
         let noted = |before: &Baseline| before.own.member(Kind::Hash, field).cloned();
         // Nothing is noted of a field to which nothing had been contributed: all of it was created
@@ -265,7 +271,7 @@ impl Stream {
     /// The keys that batches after `seq` change, each with the first of those batches and the
     /// baseline before it.
     pub fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
-        let noted = self.overflow.all_after(seq);
+        let noted = self.dropped_baselines.all_after(seq);
         let mut baselines: BTreeMap<DbKey, (u64, Baseline)> =
             noted.map(|(key, note)| (key.clone(), note)).collect();
         for kept in self.later(seq) {
@@ -279,10 +285,10 @@ impl Stream {
         baselines
     }
 
-    /// The batch from which on the result of [`Stream::baselines_after`] may lack keys, or name a
+    /// The batch from which on the result of [`BatchLog::baselines_after`] may lack keys, or name a
     /// later batch than the first one; `None` if the result is complete.
     pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
-        self.overflow.incomplete_from(seq)
+        self.dropped_baselines.incomplete_from(seq)
     }
 
     /// The part of the stream that a peer has not confirmed that has it up to batch `seq`.
@@ -308,26 +314,26 @@ impl Stream {
     }
 
     /// The batches after `seq` that are still in the window.
-    fn later(&self, seq: u64) -> impl Iterator<Item = &Batch> {
+    fn later(&self, seq: u64) -> impl Iterator<Item = &RetainedBatch> {
         let gone = seq.saturating_add(1).saturating_sub(self.first_kept());
         self.kept.iter().skip(usize::try_from(gone).unwrap_or(usize::MAX))
     }
 
-    fn at(&self, seq: u64) -> Option<&Batch> {
+    fn at(&self, seq: u64) -> Option<&RetainedBatch> {
         let offset = seq.checked_sub(self.first_kept())?;
         self.kept.get(usize::try_from(offset).ok()?)
     }
 }
 
-impl Batch {
-    fn frames_for(&self, reader: Reader) -> &BatchFrames {
-        self.abroad.as_ref().filter(|_| reader == Reader::Abroad).unwrap_or(&self.frames)
+impl RetainedBatch {
+    fn frames_for(&self, reader: BatchAudience) -> &BatchFrames {
+        self.remote.as_ref().filter(|_| reader == BatchAudience::OtherGroup).unwrap_or(&self.frames)
     }
 
     /// Approximate size in memory.
     fn bytes(&self) -> usize {
-        let abroad = self.abroad.as_ref().map_or(0, BatchFrames::bytes);
-        self.frames.bytes() + abroad + self.baselines.heap_bytes() + size_of::<Batch>()
+        let remote = self.remote.as_ref().map_or(0, BatchFrames::bytes);
+        self.frames.bytes() + remote + self.baselines.heap_bytes() + size_of::<RetainedBatch>()
     }
 }
 
@@ -345,40 +351,40 @@ mod tests {
     }
 
     /// Adds batch `n`, which raises this node's count on one key from `n - 1` to `n`.
-    fn push(stream: &mut Stream, n: u64) {
+    fn push(batch_log: &mut BatchLog, n: u64) {
         let mut baselines = Baselines::default();
         baselines.note(0, b"hot", Baseline { own: own(n - 1), since: Stamp(n) });
-        stream.push(n, Stamp(n), (frames(), None), baselines);
-        stream.finish_drain(n);
+        batch_log.push(n, Stamp(n), (frames(), None), baselines);
+        batch_log.finish_drain(n);
     }
 
     #[test]
     fn what_overflows_for_one_dead_peer_is_bounded() {
-        let mut stream = Stream::default();
+        let mut batch_log = BatchLog::default();
         for n in 1..=20_000 {
-            push(&mut stream, n);
+            push(&mut batch_log, n);
             // One peer was sent three batches and died; another has all but the last.
-            stream.trim(&[0..=3, n - 1..=n], 1_000, 1_000_000);
+            batch_log.trim(&[0..=3, n - 1..=n], 1_000, 1_000_000);
         }
-        assert_eq!(stream.overflow.count(), 4);
+        assert_eq!(batch_log.dropped_baselines.count(), 4);
         for upto in 0..=3 {
-            assert_eq!(stream.as_of(0, b"hot", upto), AsOf::Was(own(upto)));
+            assert_eq!(batch_log.as_of(0, b"hot", upto), AsOf::Was(own(upto)));
         }
-        assert_eq!(stream.as_of(0, b"hot", 19_999), AsOf::Was(own(19_999)));
-        assert_eq!(stream.as_of(0, b"hot", 20_000), AsOf::Unchanged);
-        assert_eq!(stream.as_of(0, b"cold", 0), AsOf::Unchanged);
-        let baselines = stream.baselines_after(2);
+        assert_eq!(batch_log.as_of(0, b"hot", 19_999), AsOf::Was(own(19_999)));
+        assert_eq!(batch_log.as_of(0, b"hot", 20_000), AsOf::Unchanged);
+        assert_eq!(batch_log.as_of(0, b"cold", 0), AsOf::Unchanged);
+        let baselines = batch_log.baselines_after(2);
         let before = Baseline { own: own(2), since: Stamp(3) };
         assert_eq!(
             baselines.into_iter().collect::<Vec<_>>(),
             [((0, Name::from_slice(b"hot")), (3, before))]
         );
-        stream.trim(&[20_000..=20_000], 1_000, 1_000_000);
-        assert_eq!((stream.overflow.count(), stream.bytes()), (0, 0));
+        batch_log.trim(&[20_000..=20_000], 1_000, 1_000_000);
+        assert_eq!((batch_log.dropped_baselines.count(), batch_log.bytes()), (0, 0));
     }
 
     /// Adds a batch that counts on `members` new fields of one key.
-    fn push_members(stream: &mut Stream, n: u64, members: u64) {
+    fn push_members(batch_log: &mut BatchLog, n: u64, members: u64) {
         let mut own = LocalContribution::default();
         let names = (0..members).map(|member| format!("member:{n}:{member}"));
         names.for_each(|name| {
@@ -386,34 +392,34 @@ mod tests {
         });
         let mut baselines = Baselines::default();
         baselines.note(0, b"hot", Baseline { own, since: Stamp(n) });
-        stream.push(n, Stamp(n), (frames(), None), baselines);
-        stream.finish_drain(n);
+        batch_log.push(n, Stamp(n), (frames(), None), baselines);
+        batch_log.finish_drain(n);
     }
 
     #[test]
     fn what_is_noted_of_members_is_bounded_too() {
-        let mut stream = Stream::default();
+        let mut batch_log = BatchLog::default();
         for n in 1..=100 {
-            push_members(&mut stream, n, 100);
-            stream.trim(&[0..=0], 100_000, 1_000);
-            assert!(stream.bytes() <= 100_000);
+            push_members(&mut batch_log, n, 100);
+            batch_log.trim(&[0..=0], 100_000, 1_000);
+            assert!(batch_log.bytes() <= 100_000);
         }
-        assert!(stream.later(0).count() < 10, "what is noted counts");
-        assert!(stream.overflow.count() <= 1_100);
-        assert!(stream.incomplete_from(0).is_some(), "and what is not noted is known");
+        assert!(batch_log.later(0).count() < 10, "what is noted counts");
+        assert!(batch_log.dropped_baselines.count() <= 1_100);
+        assert!(batch_log.incomplete_from(0).is_some(), "and what is not noted is known");
     }
 
     #[test]
     fn a_batch_confirms_what_was_drained_before_it_and_no_more() {
-        let mut stream = Stream::default();
-        stream.finish_drain(4);
-        push(&mut stream, 5);
-        push(&mut stream, 8);
-        assert_eq!([0, 1, 2].map(|seq| stream.drain_of(seq)), [4, 5, 8]);
-        stream.finish_drain(9);
-        assert_eq!(stream.drain_of(2), 9);
-        let mut anew = Stream::default();
-        push(&mut anew, 10);
-        assert_eq!(anew.drain_of(0), 0, "no drain of the stream before");
+        let mut batch_log = BatchLog::default();
+        batch_log.finish_drain(4);
+        push(&mut batch_log, 5);
+        push(&mut batch_log, 8);
+        assert_eq!([0, 1, 2].map(|seq| batch_log.drain_of(seq)), [4, 5, 8]);
+        batch_log.finish_drain(9);
+        assert_eq!(batch_log.drain_of(2), 9);
+        let mut fresh = BatchLog::default();
+        push(&mut fresh, 10);
+        assert_eq!(fresh.drain_of(0), 0, "no drain of the stream before");
     }
 }

@@ -4,7 +4,7 @@ use super::Outbound;
 use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
-use crate::progress::Progress;
+use crate::progress::DrainProgress;
 use crate::wire::batch::Deltas;
 use crate::wire::{Marks, SealedFrame, VersionVector, vector};
 #[cfg(debug_assertions)]
@@ -24,7 +24,7 @@ pub struct BatchContext<'a> {
     /// Tells which keys other groups need; `None` if they need no batch of their own.
     pub division: Option<&'a Division>,
     /// Receives the size of the encoder's buffer.
-    pub progress: &'a Progress,
+    pub progress: &'a DrainProgress,
     pub now: Now,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Draft<'a> {
     pub states: MarkedStates,
     pub baselines: Baselines,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
-    pub abroad: Option<(&'a Division, MarkedStates)>,
+    pub remote: Option<(&'a Division, MarkedStates)>,
 }
 
 impl MarkedStates {
@@ -62,13 +62,13 @@ impl MarkedStates {
 impl<'a> Draft<'a> {
     /// Creates a draft that has these deltas, and neither baselines nor marks.
     pub fn new(deltas: Deltas) -> Draft<'a> {
-        Draft { states: MarkedStates::new(deltas), baselines: Baselines::default(), abroad: None }
+        Draft { states: MarkedStates::new(deltas), baselines: Baselines::default(), remote: None }
     }
 
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
     fn divided(deltas: Deltas, division: Option<&'a Division>, stamp: Stamp) -> Draft<'a> {
-        let abroad = division.map(|division| (division, MarkedStates::new(Deltas::new(stamp))));
-        Draft { abroad, ..Draft::new(deltas) }
+        let remote = division.map(|division| (division, MarkedStates::new(Deltas::new(stamp))));
+        Draft { remote, ..Draft::new(deltas) }
     }
 
     fn add(&mut self, Drained { db, name, delta, baseline, is_multi_key }: Drained<'_>) {
@@ -80,8 +80,8 @@ impl<'a> Draft<'a> {
 
     fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) {
         self.states.push(db, name, delta, hops);
-        if let Some((division, states)) = &mut self.abroad
-            && division.is_abroad(db, name)
+        if let Some((division, states)) = &mut self.remote
+            && division.is_remote(db, name)
         {
             states.push(db, name, delta, hops);
         }
@@ -112,7 +112,7 @@ impl Outbound {
             if !needs_states {
                 return;
             }
-            splits_command |= self.together.concerns(drained.db, drained.name);
+            splits_command |= self.atomic_writes.concerns(drained.db, drained.name);
             draft.add(drained);
             context.progress.set_encoding_bytes(draft.states.deltas.bytes());
             if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
@@ -151,16 +151,16 @@ impl Outbound {
         let target = DrainTarget::Peers { now_ms: context.now.wall_ms };
         keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| draft.add(drained));
         let written = draft.baselines.iter().map(|(key, _)| key);
-        for (((db, name), hops), merged) in self.together.take_with(written) {
+        for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {
             if let Some(part) = keyspace.part(db, &name, &merged) {
                 draft.push(db, &name, &Delta::Key(&part), Some(hops));
             }
         }
         let mut may = may.clone();
-        if self.stream.last() > 0 {
-            vector::raise(&mut may, context.me, self.stream.last());
+        if self.batch_log.last() > 0 {
+            vector::raise(&mut may, context.me, self.batch_log.last());
         }
-        if let Some((_, states)) = &mut draft.abroad {
+        if let Some((_, states)) = &mut draft.remote {
             states.marks.may.clone_from(&may);
         }
         draft.states.marks.may = may;

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 
 /// Baselines of dropped batches. Each key has its own by the number of the batch, in rising order.
 #[derive(Debug, Default)]
-pub struct Overflow {
+pub struct DroppedBaselines {
     notes: BTreeMap<DbKey, Vec<(u64, Baseline)>>,
     /// Number of baselines, of keys and of members of keys.
     count: usize,
@@ -21,8 +21,8 @@ pub struct Overflow {
     lost_until: u64,
 }
 
-impl Overflow {
-    /// Notes the baselines of a dropped batch, which is later than all before. `doubts` are the
+impl DroppedBaselines {
+    /// Notes the baselines of a dropped batch, which is later than all before. `possible_ends` are the
     /// ranges in which members' copies of the stream may end. A baseline is needed only if a copy
     /// may end between the key's previous baseline and this one. No more than `notes_max`
     /// baselines, of keys and members, are kept, and those that the last key's members need.
@@ -30,7 +30,7 @@ impl Overflow {
         &mut self,
         seq: u64,
         baselines: &Baselines,
-        doubts: &[RangeInclusive<u64>],
+        possible_ends: &[RangeInclusive<u64>],
         notes_max: usize,
     ) {
         self.last = seq;
@@ -40,7 +40,7 @@ impl Overflow {
             }
             let known = self.notes.entry(key).or_default();
             let ends_between = |noted: u64| {
-                doubts.iter().any(|doubt| *doubt.start() < seq && *doubt.end() >= noted)
+                possible_ends.iter().any(|ends| *ends.start() < seq && *ends.end() >= noted)
             };
             if let Some((_, known)) = known.last_mut().filter(|(noted, _)| !ends_between(*noted)) {
                 let noted = known.own.members_noted();
@@ -69,9 +69,9 @@ impl Overflow {
 
     /// Discards everything if all members have the stream up to batch `all_have`, and no later
     /// batch was noted.
-    pub fn forget(&mut self, all_have: u64) {
+    pub fn discard_if_confirmed(&mut self, all_have: u64) {
         if all_have >= self.last {
-            *self = Overflow::default();
+            *self = DroppedBaselines::default();
         }
     }
 

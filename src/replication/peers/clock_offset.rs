@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_set_is_measured_anew() {
+    fn a_clock_that_was_set_is_measured_again() {
         let mut offset = ClockOffset::default();
         let mut heard = |ahead_ms: u64, sent_ms: u64, trip_ms: u64| {
             let wall_ms = sent_ms + trip_ms / 2 + ahead_ms;

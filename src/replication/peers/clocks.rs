@@ -4,10 +4,10 @@
 //! stamps from the future until all clocks have caught up. The section "Clocks" of
 //! docs/design/replication.md explains the rules that prevent this.
 
-use super::Peers;
+use super::PeerTable;
 use super::clock_offset::ClockOffset;
-use super::peer::Peer;
-use crate::caller::{Fault, Now};
+use super::peer::PeerState;
+use crate::caller::{InputFault, Now};
 use headcount_base::Stamp;
 use headcount_base::clock::MedianClock;
 use headcount_store::Keyspace;
@@ -41,7 +41,7 @@ impl PeerClock {
     }
 }
 
-impl Peers {
+impl PeerTable {
     /// Lets stamps follow this node's wall clock only as far as the clock of some connected peer
     /// has come, plus `slack_ms`. A wall clock that jumps ahead then changes no stamps.
     pub fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
@@ -68,7 +68,7 @@ impl Peers {
         latest: Stamp,
         max_ahead_ms: u64,
         now: Now,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputFault> {
         let here_ms = now.wall_ms.max(keyspace.last_stamp().ms());
         let is_ahead = latest.ms() > here_ms.saturating_add(max_ahead_ms);
         if !is_ahead || self.trusts_clock_of(node, max_ahead_ms) {
@@ -76,7 +76,7 @@ impl Peers {
         }
         self.counts.refused_stamps += 1;
         self.note_refused(node, latest.ms().saturating_sub(now.wall_ms));
-        Err(Fault::StampAhead)
+        Err(InputFault::StampAhead)
     }
 
     /// Iterates over the present wall clocks of the peers that were heard from lately.
@@ -111,7 +111,7 @@ impl Peers {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
         let mut connected = self.values().filter(|peer| peer.link_in().is_some());
         offset_ms.is_some_and(|ms| ms.unsigned_abs() <= max_ahead_ms)
-            && connected.all(Peer::announces_service)
+            && connected.all(PeerState::announces_service)
     }
 
     /// Logs once that a peer's clock is off by more than `limit_ms`, and once that it agrees again.
@@ -134,7 +134,7 @@ impl Peers {
     }
 }
 
-fn warn_of_stamps(node: u32, peer: &Peer, ahead_ms: u64) {
+fn warn_of_stamps(node: u32, peer: &PeerState, ahead_ms: u64) {
     let address = peer.address().escape_debug();
     let clock = match peer.clock.offset.offset_ms() {
         Some(offset_ms) => format!("now they differ by {} ms", offset_ms.unsigned_abs()),

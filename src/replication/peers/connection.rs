@@ -2,9 +2,9 @@
 //! one that the peer dialled.
 
 use crate::caller::{LinkId, Now};
-use crate::outbound::{Reader, Stream};
-use crate::wire::message::{Ack, Holds, Message};
-use crate::wire::{Marks, Refusal, SealedFrame};
+use crate::outbound::{BatchAudience, BatchLog};
+use crate::wire::message::{Ack, ControlMessage, VersionReport};
+use crate::wire::{Marks, PeerRefusal, SealedFrame};
 use headcount_base::Replica;
 use std::collections::VecDeque;
 
@@ -20,7 +20,7 @@ const DUPLICATE_MS: u64 = 2_000;
 
 /// A connection that this node dialled. The node sends on it.
 #[derive(Debug)]
-pub struct Outgoing {
+pub struct OutgoingLink {
     link: LinkId,
     /// The address that was dialled.
     address: String,
@@ -30,7 +30,7 @@ pub struct Outgoing {
     is_marked: bool,
     /// Number of the last batch that was sent, 0 for none.
     sent: u64,
-    queue: VecDeque<Queued>,
+    queue: VecDeque<QueuedFrame>,
     ack_due: bool,
     acked_ms: u64,
     /// When the connection was opened (monotonic ms).
@@ -39,7 +39,7 @@ pub struct Outgoing {
 
 /// A connection that the peer dialled. The peer sends on it.
 #[derive(Clone, Debug)]
-pub struct Incoming {
+pub struct IncomingLink {
     link: LinkId,
     replica: Replica,
     /// When the connection was accepted (monotonic ms).
@@ -57,25 +57,25 @@ pub struct Incoming {
 
 /// A queued frame, which is sent after the batches up to `after_seq`.
 #[derive(Debug)]
-struct Queued {
+struct QueuedFrame {
     after_seq: u64,
     frame: SealedFrame,
-    kind: Kind,
+    kind: QueuedKind,
 }
 
 /// The kind of a queued frame, as far as it matters to the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum QueuedKind {
     Ack,
     /// A version report.
-    Holds,
+    VersionReport,
     Other,
 }
 
-impl Incoming {
-    pub fn new(link: LinkId, replica: Replica, now: Now) -> Incoming {
+impl IncomingLink {
+    pub fn new(link: LinkId, replica: Replica, now: Now) -> IncomingLink {
         let since_ms = now.mono_ms;
-        Incoming {
+        IncomingLink {
             link,
             replica,
             since_ms,
@@ -127,16 +127,16 @@ impl Incoming {
 
     /// Refuses another process that tries to connect as the same node. `heard_ms` is when the peer
     /// was last heard.
-    pub fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> Refusal {
+    pub fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> PeerRefusal {
         let since_ms = *self.duplicate_ms.get_or_insert(now.mono_ms);
         let is_alive = heard_ms.is_some_and(|heard_ms| heard_ms > since_ms + DUPLICATE_MS);
-        if is_alive { Refusal::SameId } else { Refusal::Superseded }
+        if is_alive { PeerRefusal::SameId } else { PeerRefusal::Superseded }
     }
 }
 
-impl Outgoing {
-    pub fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> Outgoing {
-        Outgoing {
+impl OutgoingLink {
+    pub fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> OutgoingLink {
+        OutgoingLink {
             link,
             address: address.to_owned(),
             next_seq,
@@ -173,7 +173,7 @@ impl Outgoing {
 
     /// Queues a frame that is to be sent after the batches up to `after_seq`.
     pub fn push_after(&mut self, after_seq: u64, frame: SealedFrame) {
-        self.queue.push_back(Queued { after_seq, frame, kind: Kind::Other });
+        self.queue.push_back(QueuedFrame { after_seq, frame, kind: QueuedKind::Other });
     }
 
     /// Queues a frame that may be lost, unless the queue is full.
@@ -188,14 +188,15 @@ impl Outgoing {
     /// them. Other frames overtake these, or the peer would get no heartbeats.
     pub fn next_frame(
         &mut self,
-        (stream, reader): (&Stream, Reader),
+        (batch_log, reader): (&BatchLog, BatchAudience),
         last: u64,
     ) -> Option<SealedFrame> {
         // Batches that were dropped from the window are skipped. The peer notices the gap.
-        if self.next_seq < stream.first_kept() {
-            (self.next_seq, self.is_marked) = (stream.first_kept(), false);
+        if self.next_seq < batch_log.first_kept() {
+            (self.next_seq, self.is_marked) = (batch_log.first_kept(), false);
         }
-        let is_due = |queued: &Queued| queued.after_seq < self.next_seq && queued.after_seq <= last;
+        let is_due =
+            |queued: &QueuedFrame| queued.after_seq < self.next_seq && queued.after_seq <= last;
         if self.queue.front().is_some_and(is_due) {
             return self.queue.pop_front().map(|first| first.frame);
         }
@@ -204,12 +205,12 @@ impl Outgoing {
             return self.queue.remove(due).map(|queued| queued.frame);
         }
         if !self.is_marked
-            && let Some(marks) = stream.marks(self.next_seq, reader)
+            && let Some(marks) = batch_log.marks(self.next_seq, reader)
         {
             self.is_marked = true;
             return Some(marks);
         }
-        let frame = stream.frame(self.next_seq, reader)?;
+        let frame = batch_log.frame(self.next_seq, reader)?;
         self.is_marked = false;
         self.sent = self.next_seq;
         self.next_seq += 1;
@@ -228,18 +229,22 @@ impl Outgoing {
     /// Queues an acknowledgement and a version report, each unless an earlier one is still queued.
     /// While a version report is queued, perhaps because it waits for the disk, acknowledgements
     /// are sent as heartbeats only.
-    pub fn push_ack(&mut self, ack: Ack, holds: &Holds, last_seq: u64, now: Now) {
-        let waits = |kind: Kind| self.queue.iter().any(|queued| queued.kind == kind);
-        let (ack_waits, report_waits) = (waits(Kind::Ack), waits(Kind::Holds));
+    pub fn push_ack(&mut self, ack: Ack, holds: &VersionReport, last_seq: u64, now: Now) {
+        let waits = |kind: QueuedKind| self.queue.iter().any(|queued| queued.kind == kind);
+        let (ack_waits, report_waits) = (waits(QueuedKind::Ack), waits(QueuedKind::VersionReport));
         self.ack_due = ack_waits || report_waits;
         if !ack_waits && (!report_waits || now.mono_ms >= self.acked_ms + HEARTBEAT_MS) {
             self.acked_ms = now.mono_ms;
-            let frame = Message::Ack(ack).seal();
-            self.queue.push_back(Queued { after_seq: 0, frame, kind: Kind::Ack });
+            let frame = ControlMessage::Ack(ack).to_frame();
+            self.queue.push_back(QueuedFrame { after_seq: 0, frame, kind: QueuedKind::Ack });
         }
         if !report_waits {
-            let frame = Message::Holds(holds.clone()).seal();
-            self.queue.push_back(Queued { after_seq: last_seq, frame, kind: Kind::Holds });
+            let frame = ControlMessage::VersionReport(holds.clone()).to_frame();
+            self.queue.push_back(QueuedFrame {
+                after_seq: last_seq,
+                frame,
+                kind: QueuedKind::VersionReport,
+            });
         }
     }
 }

@@ -12,7 +12,7 @@ const DIAL_TIMEOUT_MS: u64 = 10_000;
 
 /// An address that is dialled until a connection is open.
 #[derive(Clone, Debug)]
-struct Target {
+struct DialTarget {
     /// The node that was last known to answer there.
     node: Option<u32>,
     /// Whether an operator has named the address. It is then dialled even if its node is no member
@@ -25,7 +25,7 @@ struct Target {
 /// All addresses that this node dials.
 #[derive(Clone, Debug, Default)]
 pub struct DialScheduler {
-    targets: BTreeMap<String, Target>,
+    targets: BTreeMap<String, DialTarget>,
 }
 
 impl DialScheduler {
@@ -81,7 +81,7 @@ impl DialScheduler {
     /// Ends the backoff of a node that has proven to be reachable. A dial that is under way is left
     /// alone.
     pub fn retry_now(&mut self, node: u32, now_ms: u64) {
-        let waits = |target: &&mut Target| {
+        let waits = |target: &&mut DialTarget| {
             target.node == Some(node) && target.next_ms <= now_ms + 2 * BACKOFF_MAX_MS
         };
         self.targets.values_mut().filter(waits).for_each(|target| target.next_ms = 0);
@@ -125,8 +125,8 @@ impl DialScheduler {
         due
     }
 
-    fn add(&mut self, address: &str, node: Option<u32>) -> &mut Target {
-        let new = || Target { node, seed: false, next_ms: 0, backoff_ms: BACKOFF_MIN_MS };
+    fn add(&mut self, address: &str, node: Option<u32>) -> &mut DialTarget {
+        let new = || DialTarget { node, seed: false, next_ms: 0, backoff_ms: BACKOFF_MIN_MS };
         self.targets.entry(address.to_owned()).or_insert_with(new)
     }
 }

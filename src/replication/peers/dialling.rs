@@ -1,13 +1,13 @@
 //! Which addresses are dialled, and what becomes of the connections.
 
-use super::Peers;
-use super::peer::Peer;
+use super::PeerTable;
+use super::peer::PeerState;
 use crate::caller::{Dial, LinkId, Now};
-use crate::wire::{Entry, Greeting, SealedFrame};
+use crate::wire::{Greeting, SealedFrame, ViewEntry};
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 
-impl Peers {
+impl PeerTable {
     /// Adds an address that the configuration names.
     pub fn add_seed(&mut self, address: &str) {
         self.dials.add_seed(address);
@@ -20,7 +20,7 @@ impl Peers {
         self.dials.meet(address, |node| is_dialled(of_nodes, node))
     }
 
-    /// Takes back [`Peers::meet`]. The address is still dialled if a member announces it.
+    /// Takes back [`PeerTable::meet`]. The address is still dialled if a member announces it.
     pub fn unmeet(&mut self, address: &str) {
         let of_member = self.values().any(|peer| peer.address() == address);
         self.dials.unmeet(address, of_member);
@@ -40,12 +40,12 @@ impl Peers {
     }
 
     /// Dials no node any more.
-    pub fn forget_addresses(&mut self) {
+    pub fn remove_addresses(&mut self) {
         self.dials.clear();
     }
 
     /// Removes an address that turned out to be this node's own.
-    pub fn forget_address(&mut self, address: &str) {
+    pub fn remove_address(&mut self, address: &str) {
         self.dials.remove_address(address);
     }
 
@@ -75,7 +75,7 @@ impl Peers {
     /// with the link ids.
     pub fn answered(&mut self, address: &str, node: u32, link: LinkId) -> bool {
         self.dials.opened(address, node);
-        self.get(&node).and_then(Peer::link_out).is_none_or(|known| known <= link)
+        self.get(&node).and_then(PeerState::link_out).is_none_or(|known| known <= link)
     }
 
     /// Takes a connection that this node has dialled, and sends `first` on it. The peer has merged
@@ -107,24 +107,25 @@ impl Peers {
 
     /// Follows a change of a node's entry in the membership view. `sent` is the last batch of this
     /// node's stream of which any other node may have something.
-    pub fn follow(&mut self, before: Option<&Entry>, after: &Entry, sent: u64, now: Now) {
+    pub fn follow(&mut self, before: Option<&ViewEntry>, after: &ViewEntry, sent: u64, now: Now) {
         let node = after.node;
         let is_new = before.is_none_or(|before| before.incarnation < after.incarnation);
         // Version reports of an earlier incarnation, or of a run that began with less on disk, are
         // void.
         if before.is_some() && is_new {
             self.hang_up(node, "the peer has restarted without its data");
-            self.get_mut(&node).into_iter().for_each(Peer::note_lost_data);
-        } else if self.get(&node).is_some_and(|peer| peer.is_outdated_by(after.run)) {
+            self.get_mut(&node).into_iter().for_each(PeerState::note_lost_data);
+        } else if self.get(&node).is_some_and(|peer| peer.is_outdated_by(after.boot_id)) {
             self.hang_up(node, "the peer has restarted");
         }
         if !after.is_member() {
-            if before.is_some_and(Entry::is_member) {
+            if before.is_some_and(ViewEntry::is_member) {
                 self.remove(node, "is not a member any more");
             }
             return;
         }
-        let has_moved = |before: &&Entry| before.run < after.run && before.address != after.address;
+        let has_moved =
+            |before: &&ViewEntry| before.boot_id < after.boot_id && before.address != after.address;
         if let Some(before) = before.filter(has_moved) {
             self.dials.remove_member(&before.address, node);
         }
@@ -137,6 +138,6 @@ impl Peers {
     }
 }
 
-fn is_dialled(of_nodes: &BTreeMap<u32, Peer>, node: u32) -> bool {
+fn is_dialled(of_nodes: &BTreeMap<u32, PeerState>, node: u32) -> bool {
     of_nodes.get(&node).is_some_and(|peer| peer.link_out().is_some())
 }

@@ -2,7 +2,7 @@
 //! them, and what each has said last.
 //!
 //! Rule R2: a version report is queued behind all batches that were drained before it, on the same
-//! connection ([`Peer::acknowledge`]).
+//! connection ([`PeerState::acknowledge`]).
 
 mod clock_offset;
 mod clocks;
@@ -16,11 +16,11 @@ mod rounds;
 
 pub use clock_offset::ClockOffset;
 pub use known_types::KnownTypes;
-pub use peer::{ArrivedReport, Peer};
+pub use peer::{ArrivedReport, PeerState};
 
 use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
-use super::wire::{Entry, SealedFrame, Vitals};
+use super::wire::{SealedFrame, ViewEntry, Vitals};
 use dial_scheduler::DialScheduler;
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
@@ -30,19 +30,19 @@ const SILENT: &str = "the peer is silent";
 
 /// All peers, by node id.
 #[derive(Debug, Default)]
-pub struct Peers {
-    of_nodes: BTreeMap<u32, Peer>,
+pub struct PeerTable {
+    of_nodes: BTreeMap<u32, PeerState>,
     /// The addresses to dial.
     dials: DialScheduler,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
     closings: Vec<(LinkId, String)>,
-    counts: Counts,
+    counts: PeerCounts,
     known_types: Arc<KnownTypes>,
 }
 
 /// Counts for INFO.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Counts {
+pub struct PeerCounts {
     /// Number of anti-entropy rounds that have begun.
     pub rounds: u64,
     /// Number of rounds that have pulled the whole state.
@@ -53,33 +53,33 @@ pub struct Counts {
     pub refused_stamps: u64,
 }
 
-impl Peers {
-    pub fn get(&self, node: &u32) -> Option<&Peer> {
+impl PeerTable {
+    pub fn get(&self, node: &u32) -> Option<&PeerState> {
         self.of_nodes.get(node)
     }
 
-    pub fn get_mut(&mut self, node: &u32) -> Option<&mut Peer> {
+    pub fn get_mut(&mut self, node: &u32) -> Option<&mut PeerState> {
         self.of_nodes.get_mut(node)
     }
 
     /// The peer with this node id, which is new if it was not known.
-    fn get_or_add(&mut self, node: u32, address: &str, now: Now) -> &mut Peer {
-        self.of_nodes.entry(node).or_insert_with(|| Peer::new(address, now))
+    fn get_or_add(&mut self, node: u32, address: &str, now: Now) -> &mut PeerState {
+        self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&u32, &Peer)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&u32, &PeerState)> {
         self.of_nodes.iter()
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut Peer)> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut PeerState)> {
         self.of_nodes.iter_mut()
     }
 
-    pub fn values(&self) -> impl Iterator<Item = &Peer> + Clone {
+    pub fn values(&self) -> impl Iterator<Item = &PeerState> + Clone {
         self.of_nodes.values()
     }
 
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut PeerState> {
         self.of_nodes.values_mut()
     }
 
@@ -96,15 +96,15 @@ impl Peers {
     /// The peers that have a connection to this node, each with the random mark of its run.
     pub fn met(&self) -> Vec<(u32, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
-        connected.map(|(node, peer)| (*node, peer.run().mark)).collect()
+        connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
     }
 
     /// The `members` that have no connection to this node.
-    pub fn parted<'a>(&self, members: impl Iterator<Item = &'a Entry>) -> Vec<Parted> {
+    pub fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
         let parted = members.filter_map(|entry| {
             let peer = self.get(&entry.node)?;
-            let connection = peer.connection_of(entry.run);
-            let parted = Parted { node: entry.node, mark: entry.run.mark, connection };
+            let connection = peer.connection_of(entry.boot_id);
+            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection };
             peer.link_in().is_none().then_some(parted)
         });
         parted.collect()
@@ -126,17 +126,18 @@ impl Peers {
         self.publish_types();
     }
 
-    /// Updates what [`Peers::known_types`] says.
+    /// Updates what [`PeerTable::known_types`] says.
     pub fn publish_types(&self) {
         // A peer that was not met yet counts as up to date.
-        let types = |(node, peer): (&u32, &Peer)| (*node, peer.types.unwrap_or(u8::MAX));
+        let types = |(node, peer): (&u32, &PeerState)| (*node, peer.types.unwrap_or(u8::MAX));
         self.known_types.publish(self.iter().map(types));
     }
 
     /// How the peers are that have lately said so.
-    pub fn vitals(&self, now: Now) -> BTreeMap<u32, Vitals> {
-        let vitals = |(node, peer): (&u32, &Peer)| Some((*node, peer.vitals(now)?.clone()));
-        self.iter().filter_map(vitals).collect()
+    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
+        let health_report =
+            |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
+        self.iter().filter_map(health_report).collect()
     }
 
     /// Whether an anti-entropy round with any peer is under way.
@@ -156,7 +157,7 @@ impl Peers {
 
     /// Makes an acknowledgement to every connected peer due.
     pub fn ack_all_soon(&mut self) {
-        self.values_mut().for_each(Peer::ack_soon);
+        self.values_mut().for_each(PeerState::ack_soon);
     }
 
     /// Makes an anti-entropy round with every peer due.
@@ -164,7 +165,7 @@ impl Peers {
         self.values_mut().for_each(|peer| peer.sync.request_round());
     }
 
-    pub fn counts(&self) -> Counts {
+    pub fn counts(&self) -> PeerCounts {
         self.counts
     }
 
@@ -181,7 +182,7 @@ impl Peers {
     /// Closes the connections with a node and discards its version report.
     pub fn hang_up(&mut self, node: u32, why: &str) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
-        peer.forget_report();
+        peer.discard_report();
         let links = peer.hang_up();
         self.close(links, why);
     }
@@ -198,7 +199,7 @@ impl Peers {
     }
 
     /// Closes all connections, and forgets what all peers have said, but not where they are.
-    pub fn start_anew(&mut self) {
+    pub fn start_from_scratch(&mut self) {
         for node in self.nodes() {
             let address = self.get(&node).map(|peer| peer.address().to_owned());
             self.remove(node, "is met again, by this node under a new identity");
@@ -207,8 +208,8 @@ impl Peers {
     }
 
     /// Has all peers begin with another stream of this node, of which none has anything.
-    pub fn note_new_stream(&mut self) {
-        self.values_mut().for_each(Peer::note_new_stream);
+    pub fn note_new_batch_log(&mut self) {
+        self.values_mut().for_each(PeerState::note_new_batch_log);
         self.hang_up_all("this node writes in a new epoch");
     }
 

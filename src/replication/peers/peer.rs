@@ -3,26 +3,26 @@
 mod status;
 
 use super::clocks::PeerClock;
-use super::connection::{Incoming, Outgoing};
-use super::position::StreamCopy;
-use crate::anti_entropy::{Found, Known, PeerSync};
+use super::connection::{IncomingLink, OutgoingLink};
+use super::position::PeerPosition;
+use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
 use crate::caller::{LinkId, Now};
-use crate::outbound::{Reader, Stream};
-use crate::wire::message::{Ack, Answer, Ask, Holds};
+use crate::outbound::{BatchAudience, BatchLog};
+use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    ClientAddress, Entry, FIRST_TYPES, Greeting, Marks, Notice, Refusal, Run, SealedFrame, Service,
-    Vitals,
+    BootId, ClientAddress, FIRST_TYPES, Greeting, Marks, Notice, PeerRefusal, SealedFrame, Service,
+    ViewEntry, Vitals,
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
 use std::ops::RangeInclusive;
 
 /// Age at which vitals say nothing any more. Nodes send them more often.
-const VITALS_MS: u64 = 20_000;
+const HEALTH_REPORT_MS: u64 = 20_000;
 
 /// Another node of the cluster.
 #[derive(Debug, Default)]
-pub struct Peer {
+pub struct PeerState {
     address: String,
     /// Where clients reach the peer, by its latest notice.
     clients: ClientAddress,
@@ -32,21 +32,21 @@ pub struct Peer {
     /// Number of data types that the peer knows; `None` until it has sent anything.
     pub types: Option<u8>,
     /// How the peer is, as it has said last, and when that arrived (monotonic ms).
-    vitals: Option<(Vitals, u64)>,
+    health_report: Option<(Vitals, u64)>,
     /// The replica that the peer writes as; `None` until the peer was met.
     replica: Option<Replica>,
     /// The run of the peer's program that was met.
-    run: Run,
+    boot_id: BootId,
     /// How many groups of journal records the peer has reported as durable.
     kept: u64,
-    out: Option<Outgoing>,
-    incoming: Option<Incoming>,
+    out: Option<OutgoingLink>,
+    incoming: Option<IncomingLink>,
     /// Number of the latest connection that the peer has dialled in its current run.
     connection: u64,
     /// The incarnations that the peer has met, from its greeting until its view arrives.
     pub met: Vec<(u32, u64)>,
     pub has_sent_view: bool,
-    copy: StreamCopy,
+    position: PeerPosition,
     version_report: Option<ArrivedReport>,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.
@@ -66,15 +66,15 @@ pub struct Peer {
 /// A peer's latest version report.
 #[derive(Debug)]
 pub struct ArrivedReport {
-    pub report: Holds,
+    pub report: VersionReport,
     /// When the report arrived (monotonic ms).
     pub at_ms: u64,
 }
 
 /// Identity and connections.
-impl Peer {
-    pub fn new(address: &str, now: Now) -> Peer {
-        Peer { address: address.to_owned(), known_ms: now.mono_ms, ..Peer::default() }
+impl PeerState {
+    pub fn new(address: &str, now: Now) -> PeerState {
+        PeerState { address: address.to_owned(), known_ms: now.mono_ms, ..PeerState::default() }
     }
 
     pub fn address(&self) -> &str {
@@ -87,18 +87,18 @@ impl Peer {
     }
 
     /// The run of the peer's program that was met.
-    pub fn run(&self) -> Run {
-        self.run
+    pub fn boot_id(&self) -> BootId {
+        self.boot_id
     }
 
     /// The connection that this node has dialled, and on which it sends.
     pub fn link_out(&self) -> Option<LinkId> {
-        self.out.as_ref().map(Outgoing::link)
+        self.out.as_ref().map(OutgoingLink::link)
     }
 
     /// The connection that the peer has dialled, and on which it sends.
     pub fn link_in(&self) -> Option<LinkId> {
-        self.incoming.as_ref().map(Incoming::link)
+        self.incoming.as_ref().map(IncomingLink::link)
     }
 
     /// Whether any connection with the peer stands.
@@ -113,13 +113,13 @@ impl Peer {
     }
 
     fn has_sent_frame(&self) -> bool {
-        self.incoming.as_ref().is_some_and(Incoming::is_used)
+        self.incoming.as_ref().is_some_and(IncomingLink::is_used)
     }
 
     /// Updates the peer from its entry in the membership view. The peer's own greeting takes
     /// precedence: older releases may spread the address of an earlier run.
-    pub fn note_entry(&mut self, entry: &Entry) {
-        if self.replica.is_none() || self.run != entry.run {
+    pub fn note_entry(&mut self, entry: &ViewEntry) {
+        if self.replica.is_none() || self.boot_id != entry.boot_id {
             self.address.clone_from(&entry.address);
         }
     }
@@ -127,7 +127,7 @@ impl Peer {
     /// Records that the peer has become a member. No other node had anything of this node's stream
     /// after batch `last` then.
     pub fn note_joined(&mut self, last: u64) {
-        self.copy.note_joined(last);
+        self.position.note_joined(last);
     }
 
     /// Records that the peer has lost its data, and with it the records that it had reported as
@@ -136,34 +136,34 @@ impl Peer {
         self.kept = 0;
     }
 
-    /// Whether the run that was met began with an older state of the peer's disk than `run`.
-    pub fn is_outdated_by(&self, run: Run) -> bool {
-        self.replica.is_some() && self.run.is_outdated_by(run)
+    /// Whether the run that was met began with an older state of the peer's disk than `boot_id`.
+    pub fn is_outdated_by(&self, boot_id: BootId) -> bool {
+        self.replica.is_some() && self.boot_id.is_outdated_by(boot_id)
     }
 
     /// Whether an earlier run of the peer had reported more durable records than the greeting's run
     /// began with.
     pub fn had_more_than(&self, greeting: &Greeting) -> bool {
-        self.run != greeting.run && self.kept > greeting.kept
+        self.boot_id != greeting.boot_id && self.kept > greeting.kept
     }
 
     /// Number of the latest connection that a run of the peer has dialled, 0 for none.
-    pub fn connection_of(&self, run: Run) -> u64 {
-        if self.run == run { self.connection } else { 0 }
+    pub fn connection_of(&self, boot_id: BootId) -> u64 {
+        if self.boot_id == boot_id { self.connection } else { 0 }
     }
 
     /// Whether the peer has dialled a later connection than the one of this greeting.
     pub fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
         self.replica == Some(greeting.replica())
-            && self.run == greeting.run
+            && self.boot_id == greeting.boot_id
             && self.connection >= greeting.connection
     }
 
     /// Refuses a process if another process of the same node is connected. The new one may have
     /// been started on a copy of the node's directory, and would take the node's place. A node that
     /// has restarted is admitted once the connection of its previous run is closed.
-    pub fn check_duplicate(&mut self, run: Run, now: Now) -> Result<(), Refusal> {
-        let other = self.incoming.as_mut().filter(|_| self.run != run);
+    pub fn check_duplicate(&mut self, boot_id: BootId, now: Now) -> Result<(), PeerRefusal> {
+        let other = self.incoming.as_mut().filter(|_| self.boot_id != boot_id);
         other.map_or(Ok(()), |incoming| Err(incoming.refuse_duplicate(self.heard_ms, now)))
     }
 
@@ -174,15 +174,15 @@ impl Peer {
         // The notice that follows has the port for TLS. Until then, it is assumed to be the same.
         let tls_port = self.clients.tls_port;
         self.clients = ClientAddress { tls_port, ..greeting.clients.clone() };
-        if self.replica == Some(greeting.replica()) && self.run == greeting.run {
+        if self.replica == Some(greeting.replica()) && self.boot_id == greeting.boot_id {
             return Vec::new();
         }
-        (self.replica, self.run) = (Some(greeting.replica()), greeting.run);
+        (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
         self.connection = 0;
         (self.version_report, self.service) = (None, None);
-        self.copy.note_restart();
+        self.position.note_restart();
         let links = self.hang_up();
-        self.sync.forget_misfits();
+        self.sync.clear_gap_keys();
         links
     }
 
@@ -195,8 +195,8 @@ impl Peer {
         delivered: u64,
         now: Now,
     ) -> Option<LinkId> {
-        let next_seq = self.copy.resume(delivered);
-        let old = self.out.replace(Outgoing::new(link, address, next_seq, now));
+        let next_seq = self.position.resume(delivered);
+        let old = self.out.replace(OutgoingLink::new(link, address, next_seq, now));
         // Questions on the old connection may not have arrived.
         self.sync.interrupt();
         self.sync.request_round();
@@ -205,7 +205,7 @@ impl Peer {
 
     /// Takes a connection that the peer has dialled, and returns the one that it replaces.
     pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) -> Option<LinkId> {
-        let old = self.incoming.replace(Incoming::new(link, greeting.replica(), now));
+        let old = self.incoming.replace(IncomingLink::new(link, greeting.replica(), now));
         self.connection = greeting.connection;
         self.met.clone_from(&greeting.met);
         self.heard_ms = Some(now.mono_ms);
@@ -222,7 +222,7 @@ impl Peer {
         if out.is_some() || incoming.is_some() {
             self.sync.interrupt();
         }
-        out.map(Outgoing::into_address)
+        out.map(OutgoingLink::into_address)
     }
 
     /// Takes the connections with the peer away, so that the caller closes them.
@@ -233,12 +233,12 @@ impl Peer {
     }
 
     /// Notes that this node begins another stream, of which no peer has anything.
-    pub fn note_new_stream(&mut self) {
-        self.copy = StreamCopy::default();
+    pub fn note_new_batch_log(&mut self) {
+        self.position = PeerPosition::default();
     }
 
     /// Discards the peer's version report, which no longer describes its state.
-    pub fn forget_report(&mut self) {
+    pub fn discard_report(&mut self) {
         (self.version_report, self.has_reported_collected) = (None, false);
     }
 
@@ -260,7 +260,7 @@ impl Peer {
 }
 
 /// What the peer sends.
-impl Peer {
+impl PeerState {
     /// Records that a whole frame has arrived on a connection, and returns the replica that has
     /// sent it; `None` if the connection is not the peer's present one.
     pub fn heard(&mut self, link: LinkId, now: Now) -> Option<Replica> {
@@ -290,12 +290,12 @@ impl Peer {
     /// epoch is `epoch`.
     pub fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
         self.clock.offset.note(ack, now);
-        ack.epoch == epoch && self.copy.acknowledged(ack)
+        ack.epoch == epoch && self.position.acknowledged(ack)
     }
 
     /// Takes a version report. Returns true if it is the first one under this node's membership
     /// view, which has the hash `view`.
-    pub fn reported(&mut self, report: Holds, view: u64, now: Now) -> bool {
+    pub fn reported(&mut self, report: VersionReport, view: u64, now: Now) -> bool {
         let is_first = !self.has_reported_collected && report.view == view;
         self.has_reported_collected |= is_first;
         self.kept = self.kept.max(report.kept);
@@ -320,14 +320,14 @@ impl Peer {
         self.types = Some(types);
     }
 
-    pub fn set_vitals(&mut self, vitals: Vitals, now: Now) {
-        self.vitals = Some((vitals, now.mono_ms));
+    pub fn set_health_report(&mut self, health_report: Vitals, now: Now) {
+        self.health_report = Some((health_report, now.mono_ms));
     }
 
     /// How the peer is; `None` if it has not lately said so.
-    pub fn vitals(&self, now: Now) -> Option<&Vitals> {
-        let (vitals, at_ms) = self.vitals.as_ref()?;
-        (now.mono_ms.saturating_sub(*at_ms) < VITALS_MS).then_some(vitals)
+    pub fn health_report(&self, now: Now) -> Option<&Vitals> {
+        let (health_report, at_ms) = self.health_report.as_ref()?;
+        (now.mono_ms.saturating_sub(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
     }
 
     /// Whether the peer has reported what it had collected before it needed this node's consent.
@@ -346,24 +346,28 @@ impl Peer {
     }
 
     /// Takes an answer without states, and asks the next questions.
-    pub fn answered(&mut self, answer: Answer, keyspace: &Keyspace, now: Now) {
+    pub fn answered(&mut self, answer: SyncResponse, keyspace: &Keyspace, now: Now) {
         let questions = self.sync.answered(answer, keyspace, now);
         questions.into_iter().for_each(|question| self.send(question));
     }
 
     /// Requests the whole states of keys of which a delta did not fit.
-    pub fn request_misfits(&mut self) {
+    pub fn request_gap_keys(&mut self) {
         if self.is_up()
-            && let Some(request) = self.sync.request_misfits()
+            && let Some(request) = self.sync.request_gap_keys()
         {
             self.send(request);
         }
     }
 
     /// Answers a question of the peer; `None` if it belongs to another round.
-    pub fn answer(&mut self, ask: &Ask, known: Known<'_>) -> Option<Found> {
+    pub fn answer(
+        &mut self,
+        ask: &SyncRequest,
+        known: AnswerContext<'_>,
+    ) -> Option<PreparedAnswer> {
         let client_holds = self.version_report.as_ref().map(|arrived| &arrived.report.holds);
-        self.sync.server().answer(ask, Known { client_holds, ..known })
+        self.sync.server().answer(ask, AnswerContext { client_holds, ..known })
     }
 
     /// How long the peer was not heard.
@@ -383,7 +387,7 @@ impl Peer {
 }
 
 /// What this node sends, and how much of its stream the peer has.
-impl Peer {
+impl PeerState {
     pub fn send(&mut self, frame: SealedFrame) {
         self.send_after(0, frame);
     }
@@ -404,33 +408,37 @@ impl Peer {
 
     /// Sends digests. If they are equal, the peer holds this node's stream up to batch `seq`.
     pub fn send_digests(&mut self, seq: u64, frame: SealedFrame) {
-        self.copy.note_sent(seq);
+        self.position.note_sent(seq);
         self.send(frame);
     }
 
     /// Sends states that contain writes up to batch `seq`, behind that batch.
     pub fn send_states(&mut self, seq: u64, frame: SealedFrame) {
-        self.copy.note_sent_states(seq);
+        self.position.note_sent_states(seq);
         self.send_after(seq, frame);
     }
 
     /// Takes the next frame to write to the connection that this node has dialled. No batch after
     /// `last` is sent.
-    pub fn next_frame(&mut self, from: (&Stream, Reader), last: u64) -> Option<SealedFrame> {
+    pub fn next_frame(
+        &mut self,
+        from: (&BatchLog, BatchAudience),
+        last: u64,
+    ) -> Option<SealedFrame> {
         let out = self.out.as_mut()?;
         let frame = out.next_frame(from, last);
-        self.copy.note_sent(out.sent());
+        self.position.note_sent(out.sent());
         frame
     }
 
     /// Number of the last batch that was sent on the present connection, 0 for none.
     pub fn last_sent(&self) -> u64 {
-        self.out.as_ref().map_or(0, Outgoing::sent)
+        self.out.as_ref().map_or(0, OutgoingLink::sent)
     }
 
     /// Makes an acknowledgement due.
     pub fn ack_soon(&mut self) {
-        self.out.iter_mut().for_each(Outgoing::ack_soon);
+        self.out.iter_mut().for_each(OutgoingLink::ack_soon);
     }
 
     pub fn is_ack_due(&self, now: Now) -> bool {
@@ -443,7 +451,7 @@ impl Peer {
     pub fn acknowledge(
         &mut self,
         arrived: impl Fn(Replica) -> (u64, u64),
-        report: &Holds,
+        report: &VersionReport,
         last: u64,
         now: Now,
     ) {
@@ -463,11 +471,11 @@ impl Peer {
 
     /// The batch up to which the peer has all of this node's stream `me`, at least in memory.
     pub fn has(&self, me: Replica) -> u64 {
-        self.copy.has(self.holds(me))
+        self.position.has(self.holds(me))
     }
 
     /// The ranges in which the peer's copy of this node's stream `me` may end.
     pub fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
-        self.copy.possible_ends(self.holds(me))
+        self.position.possible_ends(self.holds(me))
     }
 }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 /// A peer's copy of this node's stream, as far as this node knows it without version reports.
 #[derive(Debug, Default)]
-pub struct StreamCopy {
+pub struct PeerPosition {
     /// The last batch that the peer has merged, with or without gaps.
     delivered: u64,
     /// The batch up to which the peer has the whole stream, at least in memory.
@@ -20,7 +20,7 @@ pub struct StreamCopy {
     joined_after: u64,
 }
 
-impl StreamCopy {
+impl PeerPosition {
     /// Records that the peer has become a member. No other node had anything later than batch
     /// `last` then.
     pub fn note_joined(&mut self, last: u64) {

@@ -1,20 +1,20 @@
 //! Anti-entropy rounds with all peers: whose turn it is, and what follows from the answers.
 
-use super::Peers;
-use super::peer::Peer;
+use super::PeerTable;
+use super::peer::PeerState;
 use crate::caller::Now;
 use crate::wire::VersionVector;
-use crate::wire::batch::{Of, StatesHead};
+use crate::wire::batch::{AnswerKind, StatesHead};
 use headcount_store::Keyspace;
 
-impl Peers {
+impl PeerTable {
     /// Begins a round with the peer whose turn it is, if none is under way. Two rounds at once
     /// would pull the same states twice. `holds` is what this node has of each stream.
     pub fn begin_round(&mut self, holds: &VersionVector, interval_ms: u64, now: Now) {
         if self.are_syncing() {
             return;
         }
-        let turn = |peer: &Peer| peer.sync.turn(now).filter(|_| peer.is_up());
+        let turn = |peer: &PeerState| peer.sync.turn(now).filter(|_| peer.is_up());
         let due = self.of_nodes.values_mut().filter_map(|peer| Some((turn(peer)?, peer)));
         let Some((_, peer)) = due.min_by_key(|(turn, _)| *turn) else { return };
         self.counts.rounds += 1;
@@ -32,7 +32,7 @@ impl Peers {
         now: Now,
     ) -> Option<VersionVector> {
         let peer = self.of_nodes.get_mut(&node)?;
-        if !matches!(head.of, Of::Named { .. }) {
+        if !matches!(head.of, AnswerKind::Named { .. }) {
             self.counts.keys_pulled += u64::from(head.states);
         }
         let questions = peer.sync.merged(head, now);

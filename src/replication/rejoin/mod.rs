@@ -10,20 +10,20 @@ mod unreplicated;
 
 use super::caller::Now;
 use super::groups::Division;
-use super::members::View;
-use super::peers::Peers;
+use super::members::MembershipView;
+use super::peers::PeerTable;
 use super::versions::VersionReports;
 use super::wire::batch::Deltas;
-use super::wire::{Run, VersionVector};
+use super::wire::{BootId, VersionVector};
 use headcount_base::{Replica, key_slot};
 use headcount_crdt::{Key, Missing};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
 use unreplicated::UnreplicatedKey;
 
-pub use own_logs::OwnStreams;
+pub use own_logs::OwnBatchLogs;
 pub use refusal::check;
-pub use refused::Return;
+pub use refused::RejoinMode;
 pub use unreplicated::UnreplicatedKeys;
 
 /// Size at which a batch of undelivered writes is cut.
@@ -43,7 +43,7 @@ pub struct Rejoining {
     /// When the members first refused this incarnation (monotonic ms).
     refused_since_ms: Option<u64>,
     /// The members of other groups that were asked for keys, each with its run.
-    asked: BTreeMap<u32, Run>,
+    asked: BTreeMap<u32, BootId>,
 }
 
 /// How much of the members' data a rejoining node has fetched. It has finished a round with its own
@@ -53,7 +53,7 @@ pub struct Fetched<'a> {
     /// `None` if all nodes keep all keys.
     pub division: Option<&'a Division>,
     /// Whether all members of other groups have sent the keys that they were asked for.
-    pub has_all_abroad: bool,
+    pub has_all_remote: bool,
 }
 
 impl Rejoining {
@@ -61,7 +61,7 @@ impl Rejoining {
     pub fn restored(unreplicated: UnreplicatedKeys, node: u32, holds: &VersionVector) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
-        sent.retain(|stream, _| stream.node == node && waiting < unreplicated.all().len());
+        sent.retain(|batch_log, _| batch_log.node == node && waiting < unreplicated.all().len());
         Rejoining { unreplicated, waiting, sent, ..Rejoining::default() }
     }
 
@@ -88,9 +88,15 @@ impl Rejoining {
 
     /// Empties the store, which continues as the replica `new`. What the members may lack is kept
     /// for [`Rejoining::merge_due`].
-    pub fn set_aside(&mut self, keyspace: &Keyspace, old: OwnStreams<'_>, new: Replica, now: Now) {
-        let are_delivered = self.sent.iter().all(|(stream, seq)| {
-            old.known.iter().all(|known| known.epoch != stream.epoch || known.held >= *seq)
+    pub fn set_aside(
+        &mut self,
+        keyspace: &Keyspace,
+        old: OwnBatchLogs<'_>,
+        new: Replica,
+        now: Now,
+    ) {
+        let are_delivered = self.sent.iter().all(|(batch_log, seq)| {
+            old.known.iter().all(|known| known.epoch != batch_log.epoch || known.held >= *seq)
         });
         let mut unreplicated = std::mem::take(self).unreplicated;
         keyspace.change_replica_id(new, now.wall_ms, |keys| {
@@ -114,7 +120,7 @@ impl Rejoining {
     pub fn reset(
         &mut self,
         keyspace: &Keyspace,
-        old: OwnStreams<'_>,
+        old: OwnBatchLogs<'_>,
         new: Replica,
         now: Now,
     ) -> Deltas {
@@ -137,14 +143,19 @@ impl Rejoining {
 
     /// Asks the members of other groups for the waiting keys that have moved or are moving, and
     /// returns whether all have answered. Rounds bring only the keys that this node keeps.
-    pub fn fetch_abroad(&mut self, view: &View, division: &Division, peers: &mut Peers) -> bool {
+    pub fn fetch_remote(
+        &mut self,
+        view: &MembershipView,
+        division: &Division,
+        peers: &mut PeerTable,
+    ) -> bool {
         let mut has_all = true;
         for entry in view.others().filter(|entry| !view.is_in_my_group(entry.node)) {
             let Some(peer) = peers.get_mut(&entry.node) else { return false };
-            if self.asked.insert(entry.node, peer.run()) != Some(peer.run()) {
-                let abroad = self.unreplicated.waiting().filter(|key| is_abroad(key, division));
-                peer.sync.fetch(abroad.map(|key| (key.db, key.name.to_vec())));
-                peer.request_misfits();
+            if self.asked.insert(entry.node, peer.boot_id()) != Some(peer.boot_id()) {
+                let remote = self.unreplicated.waiting().filter(|key| is_remote(key, division));
+                peer.sync.fetch(remote.map(|key| (key.db, key.name.to_vec())));
+                peer.request_gap_keys();
             }
             has_all &= !peer.sync.is_fetching();
         }
@@ -205,18 +216,18 @@ impl Fetched<'_> {
     /// the key may arrive.
     fn missing(&self, key: &UnreplicatedKey) -> Option<Missing> {
         let VersionReports { versions, view, .. } = self.reports;
-        if self.division.is_some_and(|division| is_abroad(key, division)) {
-            if !self.has_all_abroad {
+        if self.division.is_some_and(|division| is_remote(key, division)) {
+            if !self.has_all_remote {
                 return None;
             }
             let (slot_map, slot) = (view.slot_map(), key_slot(&key.name));
-            let owner = slot_map.home(slot).owner();
+            let owner = slot_map.assignment(slot).owner();
             // A group that was removed as a whole may come back with its keys.
             if !view.members().any(|entry| slot_map.group_of(entry.node) == owner) {
                 return Some(Missing::Unknown);
             }
         }
-        if versions.held(key.stream) >= key.held {
+        if versions.held(key.batch_log) >= key.held {
             return Some(Missing::Deleted);
         }
         // The members that had the stream have lost their data since.
@@ -225,6 +236,6 @@ impl Fetched<'_> {
 }
 
 /// Whether another group may have more of a key than this node's group.
-fn is_abroad(key: &UnreplicatedKey, division: &Division) -> bool {
-    !is_hidden(key.db) && division.is_abroad(key.db, &key.name)
+fn is_remote(key: &UnreplicatedKey, division: &Division) -> bool {
+    !is_hidden(key.db) && division.is_remote(key.db, &key.name)
 }

@@ -1,10 +1,10 @@
 //! Finds the keys to which a node has written since the last batches that the members had.
 
 use super::unreplicated::UnreplicatedKey;
-use crate::identity::Identity;
-use crate::outbound::Stream;
+use crate::identity::ReplicaIdentity;
+use crate::outbound::BatchLog;
 use crate::versions::Versions;
-use crate::wire::KnownStream;
+use crate::wire::KnownBatchLog;
 use crate::wire::batch::DbKey;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::LocalContribution;
@@ -13,37 +13,37 @@ use std::collections::BTreeMap;
 
 /// The streams that this node has written, which it gives up.
 #[derive(Clone, Copy)]
-pub struct OwnStreams<'a> {
-    pub identity: &'a Identity,
+pub struct OwnBatchLogs<'a> {
+    pub identity: &'a ReplicaIdentity,
     pub versions: &'a Versions,
     /// The stream of the present run.
-    pub present: &'a Stream,
+    pub present: &'a BatchLog,
     /// What other nodes have of the streams.
-    pub known: &'a [KnownStream],
+    pub known: &'a [KnownBatchLog],
 }
 
-impl OwnStreams<'_> {
+impl OwnBatchLogs<'_> {
     /// The batch up to which the members had all of one of the streams.
-    pub(super) fn held(&self, stream: Replica) -> u64 {
-        let known = self.known.iter().find(|known| known.epoch == stream.epoch);
+    pub(super) fn held(&self, batch_log: Replica) -> u64 {
+        let known = self.known.iter().find(|known| known.epoch == batch_log.epoch);
         known.map_or(0, |known| known.held)
     }
 
     /// What the members may lack of the stream of the present run, and of the writes that were not
     /// drained yet. The scope must hold all shards.
     pub(super) fn take_present(&self, keys: &mut Keys<'_>) -> Vec<UnreplicatedKey> {
-        let (me, stream) = (self.identity.replica(), self.present);
-        let (held, shared) = (self.held(me), stream.shared());
+        let (me, batch_log) = (self.identity.replica(), self.present);
+        let (held, confirmed) = (self.held(me), batch_log.confirmed());
         // The baselines do not reach back to `held` if the stream began before this run, or if the
         // nodes that have confirmed later batches are of other groups or no members.
-        let reach_back = held >= stream.before() && shared.is_within(held);
-        let missing_from = if reach_back { stream.incomplete_from(held) } else { Some(0) };
-        let noted = stream.baselines_after(held).into_iter();
+        let reach_back = held >= batch_log.before() && confirmed.is_within(held);
+        let missing_from = if reach_back { batch_log.incomplete_from(held) } else { Some(0) };
+        let noted = batch_log.baselines_after(held).into_iter();
         let noted = noted.filter(|(_, (seq, _))| missing_from.is_none_or(|from| *seq < from));
         let mut baselines: BTreeMap<DbKey, Baseline> =
             noted.map(|(key, (_, before))| (key, before)).collect();
         if missing_from.is_some() {
-            for (key, before) in all_keys(keys, shared.upto(held)) {
+            for (key, before) in all_keys(keys, confirmed.upto(held)) {
                 baselines.entry(key).or_insert(before);
             }
         }
@@ -60,11 +60,11 @@ impl OwnStreams<'_> {
     pub(super) fn earlier(&self, keys: &Keys<'_>) -> Vec<UnreplicatedKey> {
         let (me, epochs) = (self.identity.replica(), self.identity.epochs());
         let mut unreplicated = Vec::new();
-        for stream in epochs.others_than(me.epoch).map(|epoch| Replica { epoch, ..me }) {
-            let held = self.held(stream);
-            if self.versions.last_of(stream) > held {
-                let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (stream, held));
-                let since = epochs.shared(stream.epoch).upto(held);
+        for batch_log in epochs.others_than(me.epoch).map(|epoch| Replica { epoch, ..me }) {
+            let held = self.held(batch_log);
+            if self.versions.last_of(batch_log) > held {
+                let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (batch_log, held));
+                let since = epochs.confirmed(batch_log.epoch).upto(held);
                 unreplicated.extend(all_keys(keys, since).filter_map(of));
             }
         }

@@ -5,9 +5,11 @@
 //! data: neither the old incarnation itself, nor a node that met it on the other side of a network
 //! partition and that the members which forgot it had never heard of.
 
-use crate::peers::{Peer, Peers};
+use crate::peers::{PeerState, PeerTable};
 use crate::versions::VersionReports;
-use crate::wire::{Awaiting, Away, Forgotten, Greeting, KnownStream, Refusal, Standing};
+use crate::wire::{
+    Awaiting, Away, Greeting, KnownBatchLog, MemberState, PeerRefusal, RemovalNotice,
+};
 use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted;
@@ -21,33 +23,37 @@ const BRIEF_MAX: usize = 1_000;
 ///
 /// # Errors
 /// Returns what to answer to the node.
-pub fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), Refusal> {
+pub fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
     let VersionReports { identity, view, peers, .. } = reports;
     if peer.node == identity.settings().node {
         // A process on a copy of this node's directory has the same id, but another run.
-        return Err(if peer.run == identity.run() { Refusal::Myself } else { Refusal::SameId });
+        return Err(if peer.boot_id == identity.boot_id() {
+            PeerRefusal::Myself
+        } else {
+            PeerRefusal::SameId
+        });
     }
     let Some(known) = view.get(peer.node) else {
         return check_newcomer(reports, peer);
     };
     match known.incarnation.cmp(&peer.incarnation) {
         Ordering::Less => check_newcomer(reports, peer),
-        Ordering::Equal if known.standing == Standing::Member => match peer.is_outdated {
-            true => Err(forgotten(reports, peer)),
-            false if peer.run.is_outdated_by(known.run) => Err(Refusal::Outdated),
-            false if had_more(peers, peer) => Err(Refusal::Outdated),
+        Ordering::Equal if known.state == MemberState::Member => match peer.is_outdated {
+            true => Err(removed(reports, peer)),
+            false if peer.boot_id.is_outdated_by(known.boot_id) => Err(PeerRefusal::Outdated),
+            false if had_more(peers, peer) => Err(PeerRefusal::Outdated),
             false => Ok(()),
         },
-        Ordering::Equal => Err(forgotten(reports, peer)),
+        Ordering::Equal => Err(removed(reports, peer)),
         Ordering::Greater => {
-            let is_there = peers.get(&peer.node).is_some_and(Peer::is_connected);
-            Err(if is_there { Refusal::Superseded } else { forgotten(reports, peer) })
+            let is_connected = peers.get(&peer.node).is_some_and(PeerState::is_connected);
+            Err(if is_connected { PeerRefusal::Superseded } else { removed(reports, peer) })
         }
     }
 }
 
 /// Whether an earlier run of the peer had reported more durable records than this run began with.
-fn had_more(peers: &Peers, peer: &Greeting) -> bool {
+fn had_more(peers: &PeerTable, peer: &Greeting) -> bool {
     #[cfg(debug_assertions)]
     if planted::is(planted::Bug::RunNotAsked) {
         return false;
@@ -56,24 +62,24 @@ fn had_more(peers: &Peers, peer: &Greeting) -> bool {
 }
 
 /// Refuses an unknown incarnation of a node if it has met one that was forgotten.
-fn check_newcomer(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), Refusal> {
-    let is_forgotten = |(node, incarnation): &(u32, u64)| {
-        reports.view.get(*node).is_some_and(|entry| entry.forgotten >= *incarnation)
+fn check_newcomer(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
+    let is_removed = |(node, incarnation): &(u32, u64)| {
+        reports.view.get(*node).is_some_and(|entry| entry.removed >= *incarnation)
     };
-    match peer.met.iter().any(is_forgotten) {
-        true => Err(forgotten(reports, peer)),
+    match peer.met.iter().any(is_removed) {
+        true => Err(removed(reports, peer)),
         false => Ok(()),
     }
 }
 
 /// Builds the refusal of an incarnation that is not a member, with what the members have of its
 /// streams.
-fn forgotten(reports: VersionReports<'_>, peer: &Greeting) -> Refusal {
+fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
     let VersionReports { identity, versions, view, .. } = reports;
     let known = view.get(peer.node);
     let epochs = peer.epochs.iter().copied().chain([peer.epoch]);
-    let streams: Vec<Replica> = epochs.map(|epoch| Replica { node: peer.node, epoch }).collect();
-    let has_all = |stream: &Replica| versions.held(*stream) >= reports.furthest(*stream);
+    let batch_logs: Vec<Replica> = epochs.map(|epoch| Replica { node: peer.node, epoch }).collect();
+    let has_all = |batch_log: &Replica| versions.held(*batch_log) >= reports.furthest(*batch_log);
     let knows = |(node, incarnation): &(u32, u64)| {
         view.get(*node).is_some_and(|entry| entry.incarnation >= *incarnation)
     };
@@ -83,31 +89,38 @@ fn forgotten(reports: VersionReports<'_>, peer: &Greeting) -> Refusal {
     let is_out = latest > peer.incarnation || known.is_some_and(|entry| !entry.is_member());
     let away = reports.away_without(peer.node);
     let settled =
-        is_out && away.is_some() && streams.iter().all(has_all) && peer.met.iter().all(knows);
-    let refusal = Forgotten {
+        is_out && away.is_some() && batch_logs.iter().all(has_all) && peer.met.iter().all(knows);
+    let refusal = RemovalNotice {
         by: identity.settings().node,
         incarnation: peer.incarnation,
         latest,
         settled,
-        streams: streams.into_iter().map(|stream| known_stream(reports, stream)).collect(),
+        batch_logs: batch_logs
+            .into_iter()
+            .map(|batch_log| known_batch_log(reports, batch_log))
+            .collect(),
         members: view.brief(BRIEF_MAX),
     };
     let away = away.into_iter().flatten();
     let away: Vec<Away> = away.map(|node| describe_away(reports, node, peer)).collect();
     match away.is_empty() {
-        true => Refusal::Forgotten(Box::new(refusal)),
-        false => Refusal::Awaiting(Box::new(Awaiting { refusal, away })),
+        true => PeerRefusal::Removed(Box::new(refusal)),
+        false => PeerRefusal::Awaiting(Box::new(Awaiting { refusal, away })),
     }
 }
 
 /// Describes a member that is away. Only earlier releases read more than its id.
 fn describe_away(reports: VersionReports<'_>, node: u32, refused: &Greeting) -> Away {
-    let run = reports.peers.get(&node).map(Peer::run).unwrap_or_default();
-    Away { node, run, last_connection: reports.last_connection(refused.node, refused.run, node) }
+    let boot_id = reports.peers.get(&node).map(PeerState::boot_id).unwrap_or_default();
+    Away {
+        node,
+        boot_id,
+        last_connection: reports.last_connection(refused.node, refused.boot_id, node),
+    }
 }
 
-fn known_stream(reports: VersionReports<'_>, stream: Replica) -> KnownStream {
-    let upto = reports.furthest(stream);
-    let held = reports.held_at_end(stream).map_or(upto, |held| held.min(upto));
-    KnownStream { epoch: stream.epoch, held, upto }
+fn known_batch_log(reports: VersionReports<'_>, batch_log: Replica) -> KnownBatchLog {
+    let upto = reports.furthest(batch_log);
+    let held = reports.held_at_end(batch_log).map_or(upto, |held| held.min(upto));
+    KnownBatchLog { epoch: batch_log.epoch, held, upto }
 }

@@ -2,19 +2,19 @@
 
 use super::Rejoining;
 use crate::caller::Now;
-use crate::members::View;
+use crate::members::MembershipView;
 use crate::versions::VersionReports;
-use crate::wire::{Away, Entry, Forgotten};
+use crate::wire::{Away, RemovalNotice, ViewEntry};
 use std::cmp::Reverse;
 
 /// How long a removed node waits for the members to meet the nodes that only it knows.
-const STRANGERS_WITHIN_MS: u64 = 10_000;
+const UNKNOWN_NODES_WAIT_MS: u64 = 10_000;
 
 /// How a node that was forgotten becomes a member again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Return {
+pub enum RejoinMode {
     /// It fetches the members' data, and merges its undelivered writes.
-    Anew,
+    FromScratch,
     /// It keeps its data, because no member is known to have it: its group may have no other node,
     /// the data comes from nodes that the members have never met, or they run on old copies.
     WithData,
@@ -27,28 +27,30 @@ impl Rejoining {
         &mut self,
         VersionReports { identity, view, .. }: VersionReports<'_>,
         address: &str,
-        refusal: &Forgotten,
+        refusal: &RemovalNotice,
         away: &[Away],
         now: Now,
-    ) -> Option<Return> {
+    ) -> Option<RejoinMode> {
         let how = match refusal.settled {
-            true => Some(Return::Anew),
-            false => self.despite_strangers(view, address, refusal, now),
+            true => Some(RejoinMode::FromScratch),
+            false => self.despite_unknown_nodes(view, address, refusal, now),
         };
-        let (keepers, is_divided) = (keepers(view, refusal), view.slot_map().is_divided());
+        let (in_sync_replicas, is_divided) =
+            (in_sync_replicas(view, refusal), view.slot_map().is_divided());
         let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
         // Keepers that are away may yet be forgotten, and then nobody else has this node's keys.
-        let are_all_away = is_divided && !keepers.is_empty() && keepers.iter().all(is_away);
+        let are_all_away =
+            is_divided && !in_sync_replicas.is_empty() && in_sync_replicas.iter().all(is_away);
         if how.is_none() || are_all_away {
             self.wait_for(away);
             return None;
         }
-        if !identity.is_witness(address) && !gives_way(view, address, refusal) {
+        if !identity.is_witness(address) && !should_yield(view, address, refusal) {
             return None;
         }
         (self.awaited, self.refused_since_ms) = (Vec::new(), None);
-        match is_divided && keepers.is_empty() || has_gone_back(view, refusal) {
-            true => Some(Return::WithData),
+        match is_divided && in_sync_replicas.is_empty() || has_gone_back(view, refusal) {
+            true => Some(RejoinMode::WithData),
             false => how,
         }
     }
@@ -58,25 +60,25 @@ impl Rejoining {
     ///
     /// It drops its data only if the refusing node knows all members that had last agreed with this
     /// one. Otherwise the data may be that of another cluster, which nobody else has.
-    fn despite_strangers(
+    fn despite_unknown_nodes(
         &mut self,
-        view: &View,
+        view: &MembershipView,
         address: &str,
-        refusal: &Forgotten,
+        refusal: &RemovalNotice,
         now: Now,
-    ) -> Option<Return> {
+    ) -> Option<RejoinMode> {
         let knows = |(node, incarnation): (u32, u64)| {
             refusal.members.iter().any(|it| it.node == node && it.incarnation >= incarnation)
         };
         let since_ms = *self.refused_since_ms.get_or_insert(now.mono_ms);
-        if now.mono_ms < since_ms + STRANGERS_WITHIN_MS || view.met().all(knows) {
+        if now.mono_ms < since_ms + UNKNOWN_NODES_WAIT_MS || view.met().all(knows) {
             return None;
         }
         if view.quorum().len() > 1 && view.quorum().iter().all(|node| knows((*node, 0))) {
-            return Some(Return::Anew);
+            return Some(RejoinMode::FromScratch);
         }
         if view.others().all(|entry| knows((entry.node, entry.incarnation))) {
-            return Some(Return::WithData);
+            return Some(RejoinMode::WithData);
         }
         tracing::error!(
             "This node cannot rejoin, because it has met nodes that the one at {address} does not \
@@ -111,13 +113,13 @@ impl Rejoining {
 /// Two sides that were one cluster stay apart, because an operator has divided them. Two sides that
 /// never were have refused each other for a forgotten node that both had met. Then the smaller side
 /// rejoins or, of equal ones, that without the lowest node id.
-fn gives_way(view: &View, address: &str, refusal: &Forgotten) -> bool {
+fn should_yield(view: &MembershipView, address: &str, refusal: &RemovalNotice) -> bool {
     let theirs = |node: u32| refusal.members.iter().find(|entry| entry.node == node);
     let (Some(by), Some(known)) = (theirs(refusal.by), view.get(refusal.by)) else { return true };
     if known.incarnation != by.incarnation || known.is_member() {
         return true;
     }
-    if known.was_connected() && theirs(view.me()).is_none_or(Entry::was_connected) {
+    if known.was_connected() && theirs(view.me()).is_none_or(ViewEntry::was_connected) {
         tracing::error!(
             "This node and the one at {address} have forgotten each other, and stay apart. Choose one \
              to give up, and run FLUSHALL and CLUSTER RESET there"
@@ -129,14 +131,14 @@ fn gives_way(view: &View, address: &str, refusal: &Forgotten) -> bool {
 
 /// Whether the refusing side runs on old copies: it has never met this node, although one of its
 /// members has agreed with this node on the view.
-fn has_gone_back(view: &View, refusal: &Forgotten) -> bool {
-    let has_agreed = |entry: &Entry| {
+fn has_gone_back(view: &MembershipView, refusal: &RemovalNotice) -> bool {
+    let has_agreed = |entry: &ViewEntry| {
         view.quorum().contains(&entry.node)
             && view.get(entry.node).is_some_and(|known| known.incarnation == entry.incarnation)
     };
     let mine = refusal.members.iter().find(|entry| entry.node == view.me());
     // If they know a later incarnation, it is this node that has gone back.
-    let is_met = |entry: &Entry| {
+    let is_met = |entry: &ViewEntry| {
         entry.incarnation > refusal.incarnation
             || entry.incarnation == refusal.incarnation && entry.was_connected()
     };
@@ -144,13 +146,13 @@ fn has_gone_back(view: &View, refusal: &Forgotten) -> bool {
 }
 
 /// Orders the sides of a cluster by their members. The greater side keeps its data.
-fn rank<'a>(members: impl Iterator<Item = &'a Entry>) -> (usize, Reverse<Option<u32>>) {
+fn rank<'a>(members: impl Iterator<Item = &'a ViewEntry>) -> (usize, Reverse<Option<u32>>) {
     let nodes: Vec<u32> = members.map(|entry| entry.node).collect();
     (nodes.len(), Reverse(nodes.into_iter().min()))
 }
 
 /// The members that are known to have this node's keys, in a cluster with several groups.
-fn keepers(view: &View, refusal: &Forgotten) -> Vec<u32> {
+fn in_sync_replicas(view: &MembershipView, refusal: &RemovalNotice) -> Vec<u32> {
     let members = refusal.members.iter().filter(|entry| entry.is_member());
-    members.filter(|entry| view.is_keeper(entry)).map(|entry| entry.node).collect()
+    members.filter(|entry| view.is_in_sync_replica(entry)).map(|entry| entry.node).collect()
 }

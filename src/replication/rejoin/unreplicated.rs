@@ -15,12 +15,12 @@ pub struct UnreplicatedKey {
     #[serde(with = "saved::name")]
     pub(super) name: Name,
     state: EncodedKey,
-    /// What `stream` had contributed to the key by batch `held`.
+    /// What `batch_log` had contributed to the key by batch `held`.
     before: Baseline,
-    pub(super) stream: Replica,
-    /// The members had all of `stream` up to this batch.
+    pub(super) batch_log: Replica,
+    /// The members had all of `batch_log` up to this batch.
     pub(super) held: u64,
-    /// The same as `stream`, unless an earlier release has recorded the key. That release may have
+    /// The same as `batch_log`, unless an earlier release has recorded the key. That release may have
     /// repeated the writes as this replica.
     renamed: Replica,
     /// The batch in which the writes were sent; `None` while they wait.
@@ -28,26 +28,27 @@ pub struct UnreplicatedKey {
 }
 
 impl UnreplicatedKey {
-    /// What `stream` has written to a key after its batch `held`; `None` if the key has neither
+    /// What `batch_log` has written to a key after its batch `held`; `None` if the key has neither
     /// such writes nor tombstones.
     pub(super) fn of(
         keys: &Keys<'_>,
         (db, name): (u16, Name),
         before: Baseline,
-        (stream, held): (Replica, u64),
+        (batch_log, held): (Replica, u64),
     ) -> Option<UnreplicatedKey> {
         // This node drops the counts of other nodes, so it must not cancel a count in favour of one
         // of them. Members that have both counts cancel the earlier one themselves.
         if once_tokens::is_derived(db, &name) {
             return None;
         }
-        let (state, renamed) = (EncodedKey::default(), stream);
-        UnreplicatedKey { db, name, state, before, stream, held, renamed, sent_in: None }.read(keys)
+        let (state, renamed) = (EncodedKey::default(), batch_log);
+        UnreplicatedKey { db, name, state, before, batch_log, held, renamed, sent_in: None }
+            .read(keys)
     }
 
     /// Takes the writes from the present state of the key, and has them wait.
     pub(super) fn read(self, keys: &Keys<'_>) -> Option<UnreplicatedKey> {
-        let state = keys.unsealed_state(KeyRef::new(self.db, &self.name))?;
+        let state = keys.replicated_state(KeyRef::new(self.db, &self.name))?;
         let delivered = self.delivered(Missing::Unknown);
         let state = state.undelivered(&delivered, &Key::default(), keys.now_ms());
         (state != Key::default()).then(|| UnreplicatedKey {
@@ -60,7 +61,7 @@ impl UnreplicatedKey {
     /// The state to merge into `theirs`, which is all that the members have of the key.
     pub(super) fn part(&self, theirs: &Key, missing: Missing, now_ms: u64) -> Key {
         // Nothing was counted in an empty key, so it is behind if `theirs` has such counts.
-        if self.renamed != self.stream && Key::default().is_behind_on(self.renamed, theirs) {
+        if self.renamed != self.batch_log && Key::default().is_behind_on(self.renamed, theirs) {
             return Key::default();
         }
         let state = self.state.decode().unwrap_or_default();
@@ -69,7 +70,7 @@ impl UnreplicatedKey {
 
     fn delivered(&self, missing: Missing) -> Delivery<'_> {
         let Baseline { own, since } = &self.before;
-        Delivery { writer: self.stream, upto: *since, counts: Some(own), missing }
+        Delivery { writer: self.batch_log, upto: *since, counts: Some(own), missing }
     }
 }
 
@@ -118,10 +119,10 @@ mod tests {
     /// The fields are those that an earlier release has written, in their order.
     #[test]
     fn what_an_earlier_release_has_repeated_is_not_merged_too() {
-        let [stream, again] = [1, 2].map(|epoch| Replica { node: 1, epoch });
+        let [batch_log, again] = [1, 2].map(|epoch| Replica { node: 1, epoch });
         let before = Baseline { own: LocalContribution::default(), since: Stamp::NEVER };
         let (state, unsent) = (EncodedKey::of(&counted(1)), None::<u64>);
-        let fields = vec![(0_u16, b"k".to_vec(), state, before, stream, 3_u64, again, unsent)];
+        let fields = vec![(0_u16, b"k".to_vec(), state, before, batch_log, 3_u64, again, unsent)];
         let bytes = postcard::to_stdvec(&fields).expect("encoded");
         let keys: UnreplicatedKeys = postcard::from_bytes(&bytes).expect("decoded");
         let key = keys.waiting().next().expect("a key");

@@ -3,5 +3,5 @@
 mod notices;
 mod readiness;
 
-pub use notices::Notices;
+pub use notices::ServiceNotices;
 pub use readiness::{Gate, Readiness};

@@ -5,12 +5,12 @@ use crate::wire::{ClientAddress, Notice, SealedFrame, Service};
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
-pub struct Notices {
+pub struct ServiceNotices {
     notice: Notice,
     is_due: bool,
 }
 
-impl Notices {
+impl ServiceNotices {
     /// The present notice.
     pub fn latest(&self) -> &Notice {
         &self.notice
@@ -18,8 +18,8 @@ impl Notices {
 
     /// The same notice, for an engine that has no connections yet. Each new connection begins with
     /// the notice in any case.
-    pub fn unconnected(self) -> Notices {
-        Notices { is_due: false, ..self }
+    pub fn unconnected(self) -> ServiceNotices {
+        ServiceNotices { is_due: false, ..self }
     }
 
     /// Records that clients reach this node at `address`.
@@ -45,6 +45,6 @@ impl Notices {
         };
         self.is_due |= self.notice.service != service;
         self.notice.service = service;
-        std::mem::take(&mut self.is_due).then(|| self.notice.seal())
+        std::mem::take(&mut self.is_due).then(|| self.notice.to_frame())
     }
 }

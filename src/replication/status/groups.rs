@@ -1,7 +1,7 @@
 //! The groups of nodes, and how many key slots each of them has.
 
 use super::Status;
-use crate::groups::Home;
+use crate::groups::SlotAssignment;
 use crate::wire::Service;
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ impl Status {
     /// All groups: those with slots in the order of their first one, then the others by name.
     pub fn groups(&self) -> Vec<GroupStatus<'_>> {
         let nodes = || self.peers.iter().map(|peer| &*peer.group).chain([&*self.group]);
-        let owners = self.slot_map.runs().map(|run| run.home.owner());
+        let owners = self.slot_map.ranges().map(|range| range.assignment.owner());
         let (mut names, all): (Vec<&str>, BTreeSet<&str>) = (Vec::new(), nodes().collect());
         for name in owners.chain(all) {
             if !names.contains(&name) {
@@ -32,9 +32,10 @@ impl Status {
         let group = |name| GroupStatus {
             name,
             nodes: nodes().filter(|group| *group == name).count(),
-            ranges: self.ranges(|home| home.owner() == name),
-            slots: self.count_slots(|home| home.owner() == name),
-            arriving: self.count_slots(|home| home.owner() != name && home.to() == name),
+            ranges: self.ranges(|assignment| assignment.owner() == name),
+            slots: self.count_slots(|assignment| assignment.owner() == name),
+            arriving: self
+                .count_slots(|assignment| assignment.owner() != name && assignment.to() == name),
         };
         names.into_iter().map(group).collect()
     }
@@ -65,21 +66,21 @@ impl Status {
 
     /// Number of slots that are moving to another group.
     pub fn slots_moving(&self) -> usize {
-        self.count_slots(Home::is_moving)
+        self.count_slots(SlotAssignment::is_moving)
     }
 
-    fn count_slots(&self, is_met: impl Fn(&Home) -> bool) -> usize {
+    fn count_slots(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> usize {
         let ranges = self.ranges(is_met);
         ranges.iter().map(|(first, last)| usize::from(last - first) + 1).sum()
     }
 
     /// The slots whose homes meet a condition, as the first and the last one of each range.
-    fn ranges(&self, is_met: impl Fn(&Home) -> bool) -> Vec<(u16, u16)> {
+    fn ranges(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> Vec<(u16, u16)> {
         let mut ranges: Vec<(u16, u16)> = Vec::new();
-        for run in self.slot_map.runs().filter(|run| is_met(run.home)) {
+        for range in self.slot_map.ranges().filter(|range| is_met(range.assignment)) {
             match ranges.last_mut() {
-                Some((_, last)) if *last + 1 == run.first => *last = run.last,
-                _ => ranges.push((run.first, run.last)),
+                Some((_, last)) if *last + 1 == range.first => *last = range.last,
+                _ => ranges.push((range.first, range.last)),
             }
         }
         ranges

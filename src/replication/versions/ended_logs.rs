@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 /// A gap: this node does not hold an ended stream as far as some member may have it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Gap {
+struct BatchLogGap {
     /// The last batch of which any member may have something.
     upto: u64,
     /// Monotonic time since which the gap is known. Rounds that begin later see all that is left of
@@ -24,34 +24,34 @@ struct Gap {
 
 /// The known gaps in streams that have ended.
 #[derive(Debug, Default)]
-pub struct DeadStreams {
-    gaps: BTreeMap<Replica, Gap>,
+pub struct EndedBatchLogs {
+    gaps: BTreeMap<Replica, BatchLogGap>,
 }
 
-impl DeadStreams {
+impl EndedBatchLogs {
     /// Looks for gaps. Returns the streams of which this node has all that is left, each with its
     /// last batch, and whether there are new gaps, so that a round with every peer is due.
     pub fn check(&mut self, reports: &VersionReports<'_>, now: Now) -> (Vec<(Replica, u64)>, bool) {
         let gaps = self.present(reports, now);
         let (closed, open): (Vec<_>, Vec<_>) =
             gaps.iter().partition(|(_, gap)| reports.has_compared_since(gap.since_ms));
-        let has_new = open.iter().any(|(stream, _)| !self.gaps.contains_key(stream));
-        let closed = closed.into_iter().map(|(stream, gap)| (*stream, gap.upto)).collect();
+        let has_new = open.iter().any(|(batch_log, _)| !self.gaps.contains_key(batch_log));
+        let closed = closed.into_iter().map(|(batch_log, gap)| (*batch_log, gap.upto)).collect();
         self.gaps = gaps;
         (closed, has_new)
     }
 
     /// Returns the present gaps, each with the time since which it has not changed.
-    fn present(&self, reports: &VersionReports<'_>, now: Now) -> BTreeMap<Replica, Gap> {
+    fn present(&self, reports: &VersionReports<'_>, now: Now) -> BTreeMap<Replica, BatchLogGap> {
         if !reports.settled() {
             return BTreeMap::new();
         }
-        let is_gap = |(stream, upto): &(Replica, u64)| {
-            *upto > reports.versions.held(*stream) && reports.has_ended(*stream)
+        let is_gap = |(batch_log, upto): &(Replica, u64)| {
+            *upto > reports.versions.held(*batch_log) && reports.has_ended(*batch_log)
         };
-        let gap = |(stream, upto): (Replica, u64)| {
-            let known = self.gaps.get(&stream).filter(|known| known.upto == upto);
-            (stream, known.copied().unwrap_or(Gap { upto, since_ms: now.mono_ms }))
+        let gap = |(batch_log, upto): (Replica, u64)| {
+            let known = self.gaps.get(&batch_log).filter(|known| known.upto == upto);
+            (batch_log, known.copied().unwrap_or(BatchLogGap { upto, since_ms: now.mono_ms }))
         };
         reports.upper_bound().into_iter().filter(is_gap).map(gap).collect()
     }

@@ -8,12 +8,12 @@ pub struct Inbound {
     /// The last batch that was merged.
     delivered: u64,
     /// The first batch of the latest sequence without a gap.
-    run_from: u64,
+    contiguous_from: u64,
 }
 
 impl Default for Inbound {
     fn default() -> Self {
-        Inbound { delivered: 0, run_from: 1 }
+        Inbound { delivered: 0, contiguous_from: 1 }
     }
 }
 
@@ -23,7 +23,7 @@ impl Inbound {
     }
 
     /// Whether batch `seq` was not merged before.
-    pub fn is_news(&self, seq: u64) -> bool {
+    pub fn is_new(&self, seq: u64) -> bool {
         seq > self.delivered
     }
 
@@ -32,10 +32,10 @@ impl Inbound {
     pub fn merged(&mut self, seq: u64, incomplete: bool) -> bool {
         let gap = seq != self.delivered.saturating_add(1);
         if gap {
-            self.run_from = seq;
+            self.contiguous_from = seq;
         }
         if incomplete {
-            self.run_from = seq.saturating_add(1);
+            self.contiguous_from = seq.saturating_add(1);
         }
         self.delivered = seq;
         gap || incomplete
@@ -44,7 +44,7 @@ impl Inbound {
     /// The batch up to which the whole stream is here. `held` is the batch up to which that was
     /// known before.
     pub fn held(&self, held: u64) -> u64 {
-        if held.saturating_add(1) >= self.run_from { held.max(self.delivered) } else { held }
+        if held.saturating_add(1) >= self.contiguous_from { held.max(self.delivered) } else { held }
     }
 }
 
@@ -61,7 +61,7 @@ mod tests {
         assert!(inbound.merged(5, false), "3 and 4 are missing");
         assert_eq!(inbound.held(2), 2);
         assert_eq!(inbound.held(4), 5);
-        assert!(!inbound.is_news(5));
+        assert!(!inbound.is_new(5));
     }
 
     #[test]

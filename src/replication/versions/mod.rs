@@ -5,7 +5,7 @@ mod ended_logs;
 mod inbound;
 mod reports;
 
-pub use ended_logs::DeadStreams;
+pub use ended_logs::EndedBatchLogs;
 pub use inbound::Inbound;
 pub use reports::VersionReports;
 
@@ -45,8 +45,8 @@ impl Versions {
     }
 
     /// The batch up to which this node has all of a stream in memory.
-    pub fn held(&self, stream: Replica) -> u64 {
-        self.holds.get(&stream).copied().unwrap_or(0)
+    pub fn held(&self, batch_log: Replica) -> u64 {
+        self.holds.get(&batch_log).copied().unwrap_or(0)
     }
 
     /// What this node holds, and would still hold after a crash if its state `survives` one.
@@ -60,8 +60,8 @@ impl Versions {
     }
 
     /// The last batch of a stream of which this node may have something.
-    pub fn last_of(&self, stream: Replica) -> u64 {
-        self.may.get(&stream).max(self.holds.get(&stream)).copied().unwrap_or(0)
+    pub fn last_of(&self, batch_log: Replica) -> u64 {
+        self.may.get(&batch_log).max(self.holds.get(&batch_log)).copied().unwrap_or(0)
     }
 
     /// How the streams of the peers have arrived.
@@ -70,8 +70,8 @@ impl Versions {
     }
 
     /// The last batch of a peer's stream that was merged.
-    pub fn delivered(&self, stream: Replica) -> u64 {
-        self.inbound.get(&stream).map_or(0, Inbound::delivered)
+    pub fn delivered(&self, batch_log: Replica) -> u64 {
+        self.inbound.get(&batch_log).map_or(0, Inbound::delivered)
     }
 
     /// How far this node held the streams of former members when they ended.
@@ -86,26 +86,26 @@ impl Versions {
     }
 
     /// Whether a batch of a peer's stream was not merged before.
-    pub fn is_news(&mut self, stream: Replica, seq: u64) -> bool {
-        self.inbound.entry(stream).or_default().is_news(seq)
+    pub fn is_new(&mut self, batch_log: Replica, seq: u64) -> bool {
+        self.inbound.entry(batch_log).or_default().is_new(seq)
     }
 
     /// Whether this node has all that `node` has of its own streams, by its version report. The
     /// report follows the batches that it covers, so otherwise some of these were dropped from the
     /// window of `node` and do not come any more.
     pub fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
-        let mut own = reported.iter().filter(|(stream, _)| stream.node == node);
-        own.all(|(stream, seq)| self.held(*stream) >= *seq)
+        let mut own = reported.iter().filter(|(batch_log, _)| batch_log.node == node);
+        own.all(|(batch_log, seq)| self.held(*batch_log) >= *seq)
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that some of its states did not
     /// fit. Returns true if something is missing now.
-    pub fn received(&mut self, stream: Replica, seq: u64, incomplete: bool) -> bool {
-        let inbound = self.inbound.entry(stream).or_default();
+    pub fn received(&mut self, batch_log: Replica, seq: u64, incomplete: bool) -> bool {
+        let inbound = self.inbound.entry(batch_log).or_default();
         let gap = inbound.merged(seq, incomplete);
-        let held = self.holds.entry(stream).or_default();
+        let held = self.holds.entry(batch_log).or_default();
         *held = inbound.held(*held);
-        vector::raise(&mut self.may, stream, seq);
+        vector::raise(&mut self.may, batch_log, seq);
         gap
     }
 
@@ -117,16 +117,16 @@ impl Versions {
     /// Records that this node has everything that a peer held, which may have closed gaps.
     pub fn joined(&mut self, held: &VersionVector) {
         vector::join(&mut self.holds, held);
-        for (stream, inbound) in &self.inbound {
-            let held = self.holds.entry(*stream).or_default();
+        for (batch_log, inbound) in &self.inbound {
+            let held = self.holds.entry(*batch_log).or_default();
             *held = inbound.held(*held);
         }
     }
 
     /// Records that this node has all that is left of an ended stream, whose last batch is
     /// `upto`.
-    pub fn close_gap(&mut self, stream: Replica, upto: u64) {
-        vector::raise(&mut self.holds, stream, upto);
+    pub fn close_gap(&mut self, batch_log: Replica, upto: u64) {
+        vector::raise(&mut self.holds, batch_log, upto);
     }
 
     /// Records what would survive a crash.
@@ -136,25 +136,28 @@ impl Versions {
 
     /// Records how much of a node's streams is here, when the node ceases to be a member.
     pub fn note_ends_of(&mut self, node: u32) {
-        let streams = self.may.keys().copied().filter(|stream| stream.node == node);
-        streams.collect::<Vec<_>>().into_iter().for_each(|stream| self.note_end_of(stream));
+        let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node == node);
+        batch_logs
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|batch_log| self.note_end_of(batch_log));
     }
 
     /// Records how much of a former member's stream is here, unless that is known already. The
     /// former member brings the rest if it rejoins.
-    pub fn note_end_of(&mut self, stream: Replica) {
-        let held = self.held(stream);
-        self.ends.entry(stream).or_insert(held);
+    pub fn note_end_of(&mut self, batch_log: Replica) {
+        let held = self.held(batch_log);
+        self.ends.entry(batch_log).or_insert(held);
     }
 
     /// Takes over how much another node had of a stream when it ended.
-    pub fn learn_end(&mut self, stream: Replica, held: u64) {
-        vector::raise(&mut self.ends, stream, held);
+    pub fn learn_end(&mut self, batch_log: Replica, held: u64) {
+        vector::raise(&mut self.ends, batch_log, held);
     }
 
     /// Forgets the ends of a node's streams when the node is a member again. It has rejoined as
     /// another incarnation, so nobody will ask for them.
-    pub fn forget_ends(&mut self, node: u32) {
-        self.ends.retain(|stream, _| stream.node != node);
+    pub fn discard_ends(&mut self, node: u32) {
+        self.ends.retain(|batch_log, _| batch_log.node != node);
     }
 }

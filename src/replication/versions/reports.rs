@@ -1,22 +1,22 @@
 //! What the members confirm to have of all streams, by their latest version reports.
 
 use super::Versions;
-use crate::garbage::Members;
-use crate::identity::Identity;
-use crate::members::View;
-use crate::peers::{ArrivedReport, Peer, Peers};
-use crate::wire::message::{Holds, MoveProgress};
+use crate::garbage::Confirmations;
+use crate::identity::ReplicaIdentity;
+use crate::members::MembershipView;
+use crate::peers::{ArrivedReport, PeerState, PeerTable};
+use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};
-use crate::wire::{Run, VersionVector};
+use crate::wire::{BootId, VersionVector};
 use headcount_base::Replica;
 
 /// The latest version reports of the other members, beside what this node has itself.
 #[derive(Clone, Copy)]
 pub struct VersionReports<'a> {
-    pub identity: &'a Identity,
+    pub identity: &'a ReplicaIdentity,
     pub versions: &'a Versions,
-    pub view: &'a View,
-    pub peers: &'a Peers,
+    pub view: &'a MembershipView,
+    pub peers: &'a PeerTable,
 }
 
 impl<'a> VersionReports<'a> {
@@ -27,7 +27,7 @@ impl<'a> VersionReports<'a> {
     }
 
     /// Iterates over the latest reports that have arrived of the other members.
-    pub fn arrived(&self) -> impl Iterator<Item = &Holds> {
+    pub fn arrived(&self) -> impl Iterator<Item = &VersionReport> {
         self.members().flatten().map(|arrived| &arrived.report)
     }
 
@@ -46,7 +46,8 @@ impl<'a> VersionReports<'a> {
     /// Whether all members agree on the view, and each is connected with the present run of every
     /// other one. Nothing that an earlier run had sent can then still be under way.
     pub fn settled(&self) -> bool {
-        self.agreed() && self.others().all(|node| self.has_met(node, |other| self.run_of(other)))
+        self.agreed()
+            && self.others().all(|node| self.has_met(node, |other| self.boot_mark_of(other)))
     }
 
     /// Whether all other members have come this far with the present step of all moves of slots.
@@ -66,24 +67,24 @@ impl<'a> VersionReports<'a> {
     /// settled.
     pub fn away_without(&self, node: u32) -> Option<Vec<u32>> {
         let view = self.view.hash();
-        let is_here = |other: &u32| self.peers.get(other).is_some_and(Peer::is_connected);
+        let is_here = |other: &u32| self.peers.get(other).is_some_and(PeerState::is_connected);
         let others = self.others().filter(|other| *other != node);
         let (here, away): (Vec<u32>, Vec<u32>) = others.partition(is_here);
-        let run_of = |other| match other == node || away.contains(&other) {
+        let boot_mark_of = |other| match other == node || away.contains(&other) {
             true => None,
-            false => self.run_of(other),
+            false => self.boot_mark_of(other),
         };
         let is_over = self.peers.get(&node).is_none_or(|peer| peer.link_in().is_none());
         let agrees = |other| self.of(other).is_some_and(|report| report.view == view);
-        let is_settled =
-            is_over && here.iter().all(|other| agrees(*other) && self.has_met(*other, run_of));
+        let is_settled = is_over
+            && here.iter().all(|other| agrees(*other) && self.has_met(*other, boot_mark_of));
         is_settled.then_some(away)
     }
 
     /// What is known of the last connection from a run of `node` to the member `to`.
-    pub fn last_connection(&self, node: u32, run: Run, to: u32) -> Option<u64> {
+    pub fn last_connection(&self, node: u32, boot_id: BootId, to: u32) -> Option<u64> {
         let parted = &self.of(to)?.parted.0;
-        let known = parted.iter().find(|parted| parted.node == node && parted.mark == run.mark);
+        let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
         known.map(|parted| parted.connection)
     }
 
@@ -101,13 +102,13 @@ impl<'a> VersionReports<'a> {
     }
 
     /// Whether this node durably has as much of a stream as any member reports to have.
-    pub fn has_all_of(&self, stream: Replica) -> bool {
-        self.certain().get(&stream).copied().unwrap_or(0) >= self.furthest(stream)
+    pub fn has_all_of(&self, batch_log: Replica) -> bool {
+        self.certain().get(&batch_log).copied().unwrap_or(0) >= self.furthest(batch_log)
     }
 
     /// Returns the last batch of a stream of which any member may have something.
-    pub fn furthest(&self, stream: Replica) -> u64 {
-        let of = |vector: &VersionVector| vector.get(&stream).copied().unwrap_or(0);
+    pub fn furthest(&self, batch_log: Replica) -> u64 {
+        let of = |vector: &VersionVector| vector.get(&batch_log).copied().unwrap_or(0);
         let reported = self.arrived().map(|report| of(&report.may).max(of(&report.holds)));
         reported.fold(of(self.versions.may()), u64::max)
     }
@@ -115,7 +116,7 @@ impl<'a> VersionReports<'a> {
     /// Returns the last batch of each stream of which any member may have something.
     pub fn upper_bound(&self) -> VersionVector {
         let mut upto = self.versions.may().clone();
-        for Holds { holds, may, .. } in self.arrived() {
+        for VersionReport { holds, may, .. } in self.arrived() {
             join(&mut upto, holds);
             join(&mut upto, may);
         }
@@ -126,26 +127,26 @@ impl<'a> VersionReports<'a> {
     /// closed. Returns `None` if that is no longer known, because the stream's node has rejoined
     /// since. Members of other groups count as holding nothing: they get batches without the keys.
     /// Only what is durable counts (R7). No tombstone of the rest can have been collected.
-    pub fn held_at_end(&self, stream: Replica) -> Option<u64> {
+    pub fn held_at_end(&self, batch_log: Replica) -> Option<u64> {
         let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
         let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
         let own = (self.identity.settings().node, self.versions.ends(), self.certain());
         let held = |(node, ends, durable): (u32, &VersionVector, &VersionVector)| {
-            let held = *ends.get(&stream)?.min(durable.get(&stream).unwrap_or(&0));
-            Some(if self.view.are_in_one_group(node, stream.node) { held } else { 0 })
+            let held = *ends.get(&batch_log)?.min(durable.get(&batch_log).unwrap_or(&0));
+            Some(if self.view.are_in_one_group(node, batch_log.node) { held } else { 0 })
         };
         reported.chain([own]).filter_map(held).max()
     }
 
     /// Whether a stream has ended, because its node is no member or writes in another epoch. Only
     /// members that have batches of an ended stream can still forward them.
-    pub fn has_ended(&self, stream: Replica) -> bool {
-        if self.is_me(stream.node) {
-            return stream != self.identity.replica();
+    pub fn has_ended(&self, batch_log: Replica) -> bool {
+        if self.is_me(batch_log.node) {
+            return batch_log != self.identity.replica();
         }
-        let writes = self.peers.get(&stream.node).and_then(Peer::replica);
-        !self.view.is_member(stream.node)
-            || writes.is_some_and(|replica| replica.epoch != stream.epoch)
+        let writes = self.peers.get(&batch_log.node).and_then(PeerState::replica);
+        !self.view.is_member(batch_log.node)
+            || writes.is_some_and(|replica| replica.epoch != batch_log.epoch)
     }
 
     /// Whether a round with each other member has finished that began after `since_ms`.
@@ -160,23 +161,23 @@ impl<'a> VersionReports<'a> {
     }
 
     /// The latest report of a node.
-    fn of(&self, node: u32) -> Option<&Holds> {
+    fn of(&self, node: u32) -> Option<&VersionReport> {
         Some(&self.peers.get(&node)?.version_report()?.report)
     }
 
-    fn run_of(&self, node: u32) -> Option<u64> {
+    fn boot_mark_of(&self, node: u32) -> Option<u64> {
         match self.is_me(node) {
-            true => Some(self.identity.run().mark),
-            false => self.peers.get(&node).map(|peer| peer.run().mark),
+            true => Some(self.identity.boot_id().mark),
+            false => self.peers.get(&node).map(|peer| peer.boot_id().mark),
         }
     }
 
     /// Whether the connections of a member are with exactly these runs of the other members.
-    fn has_met(&self, of: u32, run_of: impl Fn(u32) -> Option<u64>) -> bool {
+    fn has_met(&self, of: u32, boot_mark_of: impl Fn(u32) -> Option<u64>) -> bool {
         let Some(report) = self.of(of) else { return false };
         let met = |node| report.met.iter().find(|met| met.0 == node).map(|met| met.1);
         let mut members = self.view.members().map(|entry| entry.node).filter(|node| *node != of);
-        members.all(|node| met(node) == run_of(node))
+        members.all(|node| met(node) == boot_mark_of(node))
     }
 
     /// Whether this node has all that each member had sent before its latest version report. A
@@ -188,10 +189,10 @@ impl<'a> VersionReports<'a> {
             return true;
         }
         let has_all = |node| {
-            let Some(Holds { holds, .. }) = self.of(node) else { return false };
-            let mut ended = holds.iter().filter(|(stream, _)| self.has_ended(**stream));
+            let Some(VersionReport { holds, .. }) = self.of(node) else { return false };
+            let mut ended = holds.iter().filter(|(batch_log, _)| self.has_ended(**batch_log));
             self.versions.has_all_from(node, holds)
-                && ended.all(|(stream, seq)| self.versions.held(*stream) >= *seq)
+                && ended.all(|(batch_log, seq)| self.versions.held(*batch_log) >= *seq)
         };
         self.others().all(has_all)
     }
@@ -212,16 +213,16 @@ impl<'a> VersionReports<'a> {
     }
 }
 
-impl Members for VersionReports<'_> {
+impl Confirmations for VersionReports<'_> {
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool {
         covers(self.certain(), may)
             && self.all(|member| member.at_ms >= since_ms && covers(&member.report.holds, may))
             && self.has_heard()
     }
 
-    fn sealed(&self, may: &VersionVector, swept_ms: u64) -> bool {
+    fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
         self.all(|ArrivedReport { report, .. }| {
-            report.swept_ms >= swept_ms && covers(&report.sealed, may)
+            report.swept_ms >= swept_ms && covers(&report.stable, may)
         })
     }
 }

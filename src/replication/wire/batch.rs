@@ -2,7 +2,7 @@
 
 use super::frame::SealedFrame;
 use super::vector::VersionVector;
-use crate::caller::Fault;
+use crate::caller::InputFault;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
@@ -31,7 +31,7 @@ pub struct BatchHead {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatesHead {
     pub round: u64,
-    pub of: Of,
+    pub of: AnswerKind,
     /// Upper bound of the states: they contain nothing of later batches of any stream.
     pub may: VersionVector,
     pub states: u32,
@@ -39,7 +39,7 @@ pub struct StatesHead {
 
 /// The kind of question that a frame of states answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Of {
+pub enum AnswerKind {
     /// Number of requested positions that are answered, counted from the first one.
     Page { answered: u32 },
     /// Position from which to ask for the next tombstones; `None` after the last ones.
@@ -50,13 +50,13 @@ pub enum Of {
 
 /// The state of a key as received from a peer.
 #[derive(Debug)]
-pub struct Received {
+pub struct ReceivedState {
     pub db: u16,
     pub name: Name,
     pub state: Key,
 }
 
-impl Received {
+impl ReceivedState {
     /// The database, and the name of the key.
     pub fn key(&self) -> DbKey {
         (self.db, self.name.clone())
@@ -64,9 +64,9 @@ impl Received {
 
     /// Takes the state out, and leaves the name.
     #[must_use]
-    pub fn take_state(&mut self) -> Received {
+    pub fn take_state(&mut self) -> ReceivedState {
         let (name, state) = (self.name.clone(), std::mem::take(&mut self.state));
-        Received { db: self.db, name, state }
+        ReceivedState { db: self.db, name, state }
     }
 }
 
@@ -161,7 +161,7 @@ impl BatchBuffers {
     }
 
     /// Encodes the frame with `head` and the states.
-    pub fn seal(&mut self, kind: u8, deltas: Deltas, head: &impl Serialize) -> SealedFrame {
+    pub fn encode(&mut self, kind: u8, deltas: Deltas, head: &impl Serialize) -> SealedFrame {
         self.states = deltas.finish(head);
         SealedFrame::copied(kind, &self.states, &mut self.compressed)
     }
@@ -178,7 +178,7 @@ impl BatchBuffers {
 
 /// Encoded states of keys, as they follow the header of a frame.
 #[derive(Clone, Copy, Debug)]
-pub struct States<'a> {
+pub struct EncodedStates<'a> {
     pub bytes: &'a [u8],
     pub count: u32,
 }
@@ -188,7 +188,10 @@ pub struct States<'a> {
 ///
 /// # Errors
 /// The payload is not a valid batch.
-pub fn read_batch(payload: &[u8], received: &mut Vec<Received>) -> Result<BatchHead, Fault> {
+pub fn read_batch(
+    payload: &[u8],
+    received: &mut Vec<ReceivedState>,
+) -> Result<BatchHead, InputFault> {
     let (head, states) = split_batch(payload)?;
     states.read(received)?;
     Ok(head)
@@ -198,16 +201,19 @@ pub fn read_batch(payload: &[u8], received: &mut Vec<Received>) -> Result<BatchH
 ///
 /// # Errors
 /// The payload has no valid header.
-pub fn split_batch(payload: &[u8]) -> Result<(BatchHead, States<'_>), Fault> {
+pub fn split_batch(payload: &[u8]) -> Result<(BatchHead, EncodedStates<'_>), InputFault> {
     let (head, bytes) = take_head::<BatchHead>(payload)?;
-    Ok((head, States { bytes, count: head.deltas }))
+    Ok((head, EncodedStates { bytes, count: head.deltas }))
 }
 
 /// Decodes the states that a peer has sent as an answer, and appends them to `received`.
 ///
 /// # Errors
 /// The payload is not a valid frame of states.
-pub fn read_answer(payload: &[u8], received: &mut Vec<Received>) -> Result<StatesHead, Fault> {
+pub fn read_answer(
+    payload: &[u8],
+    received: &mut Vec<ReceivedState>,
+) -> Result<StatesHead, InputFault> {
     let (head, states) = split_answer(payload)?;
     states.read(received)?;
     Ok(head)
@@ -217,21 +223,26 @@ pub fn read_answer(payload: &[u8], received: &mut Vec<Received>) -> Result<State
 ///
 /// # Errors
 /// The payload has no valid header.
-pub fn split_answer(payload: &[u8]) -> Result<(StatesHead, States<'_>), Fault> {
+pub fn split_answer(payload: &[u8]) -> Result<(StatesHead, EncodedStates<'_>), InputFault> {
     let (head, bytes) = take_head::<StatesHead>(payload)?;
     let count = head.states;
-    Ok((head, States { bytes, count }))
+    Ok((head, EncodedStates { bytes, count }))
 }
 
-fn take_head<'a, H: Deserialize<'a>>(payload: &'a [u8]) -> Result<(H, &'a [u8]), Fault> {
-    postcard::take_from_bytes(payload).map_err(|_| Fault::Malformed("a frame without a header"))
+fn take_head<'a, H: Deserialize<'a>>(payload: &'a [u8]) -> Result<(H, &'a [u8]), InputFault> {
+    postcard::take_from_bytes(payload)
+        .map_err(|_| InputFault::Malformed("a frame without a header"))
 }
 
-impl<'a> States<'a> {
+impl<'a> EncodedStates<'a> {
     /// Decodes all states and appends them to `received`.
-    fn read(self, received: &mut Vec<Received>) -> Result<(), Fault> {
+    fn read(self, received: &mut Vec<ReceivedState>) -> Result<(), InputFault> {
         self.each(|db, name, decoder| {
-            received.push(Received { db, name: Name::from_slice(name), state: decoder.key()? });
+            received.push(ReceivedState {
+                db,
+                name: Name::from_slice(name),
+                state: decoder.key()?,
+            });
             Ok(())
         })
     }
@@ -244,25 +255,25 @@ impl<'a> States<'a> {
     pub fn each(
         self,
         mut read: impl FnMut(u16, &'a [u8], &mut Decoder<'a>) -> Result<(), Malformed>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputFault> {
         let mut decoder = Decoder::new(self.bytes)?;
         for _ in 0..self.count {
             let db = decoder.varint()?;
             let db = u16::try_from(db)
-                .map_err(|_| Fault::Malformed("a database number that is too large"))?;
+                .map_err(|_| InputFault::Malformed("a database number that is too large"))?;
             let name = decoder.bytes()?;
             read(db, name, &mut decoder)?;
         }
         if !decoder.is_empty() {
-            return Err(Fault::Malformed("bytes after the last state"));
+            return Err(InputFault::Malformed("bytes after the last state"));
         }
         Ok(())
     }
 }
 
-impl From<Malformed> for Fault {
-    fn from(malformed: Malformed) -> Fault {
-        Fault::Malformed(malformed.0)
+impl From<Malformed> for InputFault {
+    fn from(malformed: Malformed) -> InputFault {
+        InputFault::Malformed(malformed.0)
     }
 }
 
@@ -295,7 +306,7 @@ mod tests {
         assert_eq!((pushed, deltas.count()), ([true, false, true], 2));
         let mut read = Vec::new();
         let bytes = deltas.finish(&());
-        States { bytes: &bytes, count: 2 }.read(&mut read).expect("states");
+        EncodedStates { bytes: &bytes, count: 2 }.read(&mut read).expect("states");
         assert_eq!((&read[0].state, &read[1].state), (&states[0], &states[2]));
     }
 }

@@ -45,8 +45,10 @@ impl SealedFrame {
     /// be shorter than 4 GiB and within the reader's limit, or the reader closes the connection.
     pub fn new(kind: u8, payload: Vec<u8>) -> SealedFrame {
         match compress(&payload, &mut Vec::new()) {
-            Some(compressed) => SealedFrame::seal(kind, LZ4, Bytes::copy_from_slice(compressed)),
-            None => SealedFrame::seal(kind, 0, payload.into()),
+            Some(compressed) => {
+                SealedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
+            }
+            None => SealedFrame::with_checksum(kind, 0, payload.into()),
         }
     }
 
@@ -54,12 +56,14 @@ impl SealedFrame {
     #[must_use]
     pub fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> SealedFrame {
         match compress(payload, buffer) {
-            Some(compressed) => SealedFrame::seal(kind, LZ4, Bytes::copy_from_slice(compressed)),
-            None => SealedFrame::seal(kind, 0, Bytes::copy_from_slice(payload)),
+            Some(compressed) => {
+                SealedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
+            }
+            None => SealedFrame::with_checksum(kind, 0, Bytes::copy_from_slice(payload)),
         }
     }
 
-    fn seal(kind: u8, flags: u8, payload: Bytes) -> SealedFrame {
+    fn with_checksum(kind: u8, flags: u8, payload: Bytes) -> SealedFrame {
         let head = head(kind, flags, 0, payload.len());
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&head), &payload);
         SealedFrame { kind, flags, payload, checksum }
@@ -133,7 +137,7 @@ fn compress<'b>(payload: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b [u8]> {
 
 /// A received message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frame {
+pub struct PeerFrame {
     pub kind: u8,
     pub payload: Bytes,
 }
@@ -166,7 +170,7 @@ pub struct FrameReader {
 }
 
 /// The fields of a header, without those whose values are fixed.
-struct Header {
+struct FrameHeader {
     kind: u8,
     flags: u8,
     number: u32,
@@ -201,7 +205,7 @@ impl FrameReader {
     /// # Errors
     /// The stream is not valid, and the caller has to close the connection. Further calls return
     /// the same error.
-    pub fn next_frame(&mut self) -> Result<Option<Frame>, FrameError> {
+    pub fn next_frame(&mut self) -> Result<Option<PeerFrame>, FrameError> {
         if let Some(error) = self.error {
             return Err(error);
         }
@@ -210,7 +214,7 @@ impl FrameReader {
         read
     }
 
-    fn read(&mut self) -> Result<Option<Frame>, FrameError> {
+    fn read(&mut self) -> Result<Option<PeerFrame>, FrameError> {
         while let Some(header) = self.header()? {
             if self.buffer.len() - HEADER_BYTES < header.len {
                 return Ok(None);
@@ -227,7 +231,7 @@ impl FrameReader {
     }
 
     /// Decodes the header at the start of the buffer once it is complete.
-    fn header(&self) -> Result<Option<Header>, FrameError> {
+    fn header(&self) -> Result<Option<FrameHeader>, FrameError> {
         match self.buffer.first() {
             None => return Ok(None),
             Some(first) if first & 0xF0 != MAGIC => return Err(FrameError::Foreign),
@@ -245,7 +249,7 @@ impl FrameReader {
             return Err(FrameError::Damaged);
         }
         self.check_len(len)?;
-        Ok(Some(Header { kind, flags, number, len, checksum: bytes.get_u32_le() }))
+        Ok(Some(FrameHeader { kind, flags, number, len, checksum: bytes.get_u32_le() }))
     }
 
     /// Removes the first frame from the buffer and returns its payload.
@@ -273,12 +277,12 @@ impl FrameReader {
         }
     }
 
-    fn open(&self, header: &Header, payload: Bytes) -> Result<Frame, FrameError> {
+    fn open(&self, header: &FrameHeader, payload: Bytes) -> Result<PeerFrame, FrameError> {
         let kind = header.kind;
         if header.flags & LZ4 == 0 {
-            return Ok(Frame { kind, payload });
+            return Ok(PeerFrame { kind, payload });
         }
-        Ok(Frame { kind, payload: decompress(&payload, self.limit_bytes)?.into() })
+        Ok(PeerFrame { kind, payload: decompress(&payload, self.limit_bytes)?.into() })
     }
 
     fn check_len(&self, bytes: usize) -> Result<(), FrameError> {
@@ -311,7 +315,7 @@ fn check_len(bytes: usize, limit_bytes: usize) -> Result<(), FrameError> {
     Ok(())
 }
 
-fn checksum(header: &Header, payload: &[u8]) -> u32 {
+fn checksum(header: &FrameHeader, payload: &[u8]) -> u32 {
     let head = head(header.kind, header.flags, 0, header.len);
     let of_frame = crc32c::crc32c_append(crc32c::crc32c(&head), payload);
     of_frame ^ number_checksum(header.number)

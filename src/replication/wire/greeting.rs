@@ -1,6 +1,6 @@
 //! The handshake messages: the identity of a node, and the reason for refusing a connection.
 
-use super::member::{Entry, Run};
+use super::member::{BootId, ViewEntry};
 use headcount_base::Replica;
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +16,7 @@ pub struct Greeting {
     /// Identifies the node's state. A node that has lost its state gets a later incarnation.
     pub incarnation: u64,
     /// The run of the node's program.
-    pub run: Run,
+    pub boot_id: BootId,
     /// How many groups of journal records were durable when that run began. This number only rises.
     pub kept: u64,
     /// Whether the node knows that its disk holds an older state than peers have met. It then has
@@ -69,7 +69,7 @@ pub struct Resume {
 
 /// Why a node refuses another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum PeerRefusal {
     #[error("the nodes have different values of cluster-secret")]
     Secret,
     #[error("it is this node itself")]
@@ -87,7 +87,7 @@ pub enum Refusal {
     #[error("there is a newer connection of the same node")]
     Superseded,
     #[error("it was forgotten (node-forget-after, CLUSTER FORGET)")]
-    Forgotten(Box<Forgotten>),
+    Removed(Box<RemovalNotice>),
     #[error("the node that was dialled is still starting")]
     NotReady,
     #[error(
@@ -105,7 +105,7 @@ pub enum Refusal {
 /// exist. The node waits if it needs the data of one of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Awaiting {
-    pub refusal: Forgotten,
+    pub refusal: RemovalNotice,
     pub away: Vec<Away>,
 }
 
@@ -123,7 +123,7 @@ impl Awaiting {
 pub struct Away {
     pub node: u32,
     /// The member's latest run.
-    pub run: Run,
+    pub boot_id: BootId,
     /// Number of the last connection that the refused node had dialled to the member when the
     /// member sent its last version report. That connection had ended. `None` if it is not known.
     pub last_connection: Option<u64>,
@@ -131,7 +131,7 @@ pub struct Away {
 
 /// What the members have of a stream whose incarnation was forgotten.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KnownStream {
+pub struct KnownBatchLog {
     pub epoch: u32,
     /// The batch up to which some member had the whole stream when the incarnation was forgotten.
     pub held: u64,
@@ -142,7 +142,7 @@ pub struct KnownStream {
 /// The answer to a node whose incarnation is no longer a member, or must not become one. The node
 /// may rejoin as a new incarnation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Forgotten {
+pub struct RemovalNotice {
     /// The node that refuses.
     pub by: u32,
     /// The incarnation that was refused.
@@ -153,7 +153,7 @@ pub struct Forgotten {
     /// everything that they had of its streams.
     pub settled: bool,
     /// What the members have of the streams of the refused node.
-    pub streams: Vec<KnownStream>,
+    pub batch_logs: Vec<KnownBatchLog>,
     /// The membership view of the refusing node.
-    pub members: Vec<Entry>,
+    pub members: Vec<ViewEntry>,
 }

@@ -28,8 +28,8 @@
 //! has to be long (see [`is_short`]). The handshake does not encrypt the connection, and does not
 //! protect it from an attacker who can change the traffic.
 
-use super::frame::{Frame, SealedFrame};
-use super::greeting::{Greeting, Refusal, Resume};
+use super::frame::{PeerFrame, SealedFrame};
+use super::greeting::{Greeting, PeerRefusal, Resume};
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
@@ -69,7 +69,7 @@ pub enum HandshakeError {
     #[error("the nodes have different values of cluster-secret")]
     Secret,
     #[error("it refuses this node: {0}")]
-    Refused(Refusal),
+    Refused(PeerRefusal),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -79,13 +79,13 @@ struct Welcome {
 }
 
 /// What a dialler wants, authenticated by its proof.
-pub trait Purpose: Serialize {
+pub trait DialPurpose: Serialize {
     /// The kind of the frame with the proof.
     fn kind(&self) -> u8;
 }
 
 /// The dialler sends its stream, as a peer.
-impl Purpose for Greeting {
+impl DialPurpose for Greeting {
     fn kind(&self) -> u8 {
         kind::PROOF
     }
@@ -101,7 +101,7 @@ pub struct Forwarder {
     pub is_link: bool,
 }
 
-impl Purpose for Forwarder {
+impl DialPurpose for Forwarder {
     fn kind(&self) -> u8 {
         if self.is_link { kind::LINK } else { kind::SESSION }
     }
@@ -115,24 +115,24 @@ pub struct HandshakeClient<P = Greeting> {
 }
 
 /// The dialling side after it has proven that it knows the secret.
-pub struct Challenged(Exchange);
+pub struct Challenged(Authenticator);
 
 /// The accepting side before it has received anything.
-pub struct Acceptor {
+pub struct HandshakeServer {
     secret: Vec<u8>,
     nonce: Nonce,
 }
 
 /// The accepting side after it has sent its challenge.
-pub struct Greeted(Exchange);
+pub struct Greeted(Authenticator);
 
 /// The accepting side after the dialler has proven that it knows the secret, so it may be welcomed.
 pub struct Proven {
-    exchange: Exchange,
+    exchange: Authenticator,
     peer: Greeting,
 }
 
-impl<P: Purpose> HandshakeClient<P> {
+impl<P: DialPurpose> HandshakeClient<P> {
     /// Starts a handshake as the dialler. `nonce` has to be random and used for nothing else.
     pub fn new(secret: &[u8], nonce: Nonce, purpose: P) -> HandshakeClient<P> {
         HandshakeClient { secret: secret.to_vec(), nonce, purpose }
@@ -148,9 +148,12 @@ impl<P: Purpose> HandshakeClient<P> {
     /// # Errors
     /// The challenge cannot be read or has another protocol version. The caller closes the
     /// connection and logs the error.
-    pub fn challenged(self, frame: &Frame) -> Result<(Challenged, SealedFrame), HandshakeError> {
+    pub fn challenged(
+        self,
+        frame: &PeerFrame,
+    ) -> Result<(Challenged, SealedFrame), HandshakeError> {
         let acceptor = read_opening(kind::CHALLENGE, frame)?;
-        let exchange = Exchange { secret: self.secret, dialler: self.nonce, acceptor };
+        let exchange = Authenticator { secret: self.secret, dialler: self.nonce, acceptor };
         let proof = exchange.prove(self.purpose.kind(), &self.purpose);
         Ok((Challenged(exchange), proof))
     }
@@ -161,7 +164,7 @@ impl Challenged {
     ///
     /// # Errors
     /// As for [`Challenged::answered`].
-    pub fn admitted(self, frame: &Frame) -> Result<(), HandshakeError> {
+    pub fn admitted(self, frame: &PeerFrame) -> Result<(), HandshakeError> {
         match frame.kind {
             kind::REFUSAL => self.answered(frame).map(drop),
             _ => self.0.verify(kind::ADMITTED, frame),
@@ -173,7 +176,7 @@ impl Challenged {
     /// # Errors
     /// The caller closes the connection and logs the error. A refusal is authentic, except that
     /// anybody can claim that the secrets differ.
-    pub fn answered(self, frame: &Frame) -> Result<(Greeting, Resume), HandshakeError> {
+    pub fn answered(self, frame: &PeerFrame) -> Result<(Greeting, Resume), HandshakeError> {
         if frame.kind == kind::REFUSAL {
             return Err(match self.0.verify(kind::REFUSAL, frame) {
                 Ok(refusal) => HandshakeError::Refused(refusal),
@@ -185,21 +188,21 @@ impl Challenged {
     }
 }
 
-impl Acceptor {
+impl HandshakeServer {
     /// Starts a handshake as the acceptor. `nonce` has to be random and used for nothing else.
-    pub fn new(secret: &[u8], nonce: Nonce) -> Acceptor {
-        Acceptor { secret: secret.to_vec(), nonce }
+    pub fn new(secret: &[u8], nonce: Nonce) -> HandshakeServer {
+        HandshakeServer { secret: secret.to_vec(), nonce }
     }
 
     /// Answers the dialler's hello with a challenge.
     ///
     /// # Errors
     /// The caller sends the reply, if there is one, closes the connection and logs the error.
-    pub fn greeted(self, frame: &Frame) -> Result<(Greeted, SealedFrame), Rejected> {
+    pub fn greeted(self, frame: &PeerFrame) -> Result<(Greeted, SealedFrame), Rejected> {
         let challenge = opening(kind::CHALLENGE, self.nonce);
         match read_opening(kind::HELLO, frame) {
             Ok(dialler) => {
-                let exchange = Exchange { secret: self.secret, dialler, acceptor: self.nonce };
+                let exchange = Authenticator { secret: self.secret, dialler, acceptor: self.nonce };
                 Ok((Greeted(exchange), challenge))
             }
             // The dialler learns from the challenge which version of the protocol this node uses.
@@ -213,7 +216,7 @@ impl Acceptor {
 
 impl Greeted {
     /// Whether the dialler wants to forward commands.
-    pub fn is_forwarder(frame: &Frame) -> bool {
+    pub fn is_forwarder(frame: &PeerFrame) -> bool {
         matches!(frame.kind, kind::LINK | kind::SESSION)
     }
 
@@ -221,16 +224,16 @@ impl Greeted {
     ///
     /// # Errors
     /// As for [`Greeted::proven`].
-    pub fn forwarder(self, frame: &Frame) -> Result<(Forwarder, SealedFrame), Rejected> {
+    pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, SealedFrame), Rejected> {
         let is_link = frame.kind == kind::LINK;
         let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
         Ok((Forwarder { node, is_link }, self.0.prove(kind::ADMITTED, &())))
     }
 
-    fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &Frame) -> Result<T, Rejected> {
+    fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &PeerFrame) -> Result<T, Rejected> {
         self.0.verify(kind, frame).map_err(|error| {
             let is_secret = error == HandshakeError::Secret;
-            let reply = is_secret.then(|| unproven(kind::REFUSAL, &Refusal::Secret));
+            let reply = is_secret.then(|| unproven(kind::REFUSAL, &PeerRefusal::Secret));
             Rejected { error, reply }
         })
     }
@@ -239,7 +242,7 @@ impl Greeted {
     ///
     /// # Errors
     /// The caller sends the reply, if there is one, closes the connection and logs the error.
-    pub fn proven(self, frame: &Frame) -> Result<Proven, Rejected> {
+    pub fn proven(self, frame: &PeerFrame) -> Result<Proven, Rejected> {
         let peer = self.verify(kind::PROOF, frame)?;
         Ok(Proven { exchange: self.0, peer })
     }
@@ -257,7 +260,7 @@ impl Proven {
     }
 
     /// Refuses the dialler.
-    pub fn refusal(&self, refusal: &Refusal) -> SealedFrame {
+    pub fn refusal(&self, refusal: &PeerRefusal) -> SealedFrame {
         self.exchange.prove(kind::REFUSAL, refusal)
     }
 }
@@ -276,13 +279,13 @@ impl From<HandshakeError> for Rejected {
 }
 
 /// The secret and the nonces that authenticate the messages of one connection.
-struct Exchange {
+struct Authenticator {
     secret: Vec<u8>,
     dialler: Nonce,
     acceptor: Nonce,
 }
 
-impl Exchange {
+impl Authenticator {
     /// Builds an authenticated frame: the HMAC, then the message.
     fn prove(&self, kind: u8, message: &impl Serialize) -> SealedFrame {
         let message = to_bytes(message);
@@ -290,8 +293,12 @@ impl Exchange {
         SealedFrame::new(kind, [&proof[..], &message].concat())
     }
 
-    /// Reads a frame that the other side has built by [`Exchange::prove`].
-    fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &Frame) -> Result<T, HandshakeError> {
+    /// Reads a frame that the other side has built by [`Authenticator::prove`].
+    fn verify<T: DeserializeOwned>(
+        &self,
+        kind: u8,
+        frame: &PeerFrame,
+    ) -> Result<T, HandshakeError> {
         if frame.kind != kind {
             return Err(HandshakeError::Malformed);
         }
@@ -335,7 +342,7 @@ fn opening(kind: u8, nonce: Nonce) -> SealedFrame {
     SealedFrame::new(kind, to_bytes(&(VERSION, nonce)))
 }
 
-fn read_opening(kind: u8, frame: &Frame) -> Result<Nonce, HandshakeError> {
+fn read_opening(kind: u8, frame: &PeerFrame) -> Result<Nonce, HandshakeError> {
     if frame.kind != kind {
         return Err(HandshakeError::Malformed);
     }

@@ -4,7 +4,7 @@
 //! do not know them drop a packet that they cannot read.
 
 use super::frame::SealedFrame;
-use super::message::Message;
+use super::message::ControlMessage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -20,15 +20,15 @@ pub struct Vitals {
     pub memory_max_bytes: u64,
     pub clients: u64,
     /// The worst problem that the other nodes cannot see themselves, if there is one.
-    pub problem: Option<Worst>,
+    pub problem: Option<WorstProblem>,
     /// What follows the other fields in a packet. Earlier releases neither send nor read it.
     #[serde(skip)]
-    pub details: Option<Details>,
+    pub details: Option<NodeStatistics>,
 }
 
 /// The further statistics of a node. Later releases may append fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Details {
+pub struct NodeStatistics {
     pub version: String,
     pub keys: KeyCounts,
     /// Number of keys that were pulled in anti-entropy rounds. It rises while a move advances.
@@ -70,7 +70,7 @@ pub struct Remedy {
 
 /// The worst problem of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Worst {
+pub struct WorstProblem {
     pub is_critical: bool,
     pub title: String,
     /// When it began, in Unix milliseconds by the clock of its node.
@@ -79,18 +79,18 @@ pub struct Worst {
 
 impl Vitals {
     /// Encodes the vitals as a frame.
-    pub fn seal(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
-        let vitals = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
-        Message::Gossip([&MARK[..], &vitals].concat()).seal()
+        let health_report = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
+        ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
     }
 
     /// Reads vitals; `None` if the packet is another one. Later releases may append fields.
     pub fn read(packet: &[u8]) -> Option<Vitals> {
-        let vitals = packet.strip_prefix(&MARK)?;
-        let (vitals, appended) = postcard::take_from_bytes(vitals).ok()?;
+        let health_report = packet.strip_prefix(&MARK)?;
+        let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
         let details = postcard::take_from_bytes(appended).map_or(None, |(details, _)| details);
-        Some(Vitals { details, ..vitals })
+        Some(Vitals { details, ..health_report })
     }
 }
 
@@ -102,29 +102,41 @@ mod tests {
     #[test]
     fn details_are_appended_to_what_earlier_releases_send() {
         let earlier = [&MARK[..], &[1, 2, 3, 4, 0]].concat();
-        let vitals = Vitals::read(&earlier).expect("vitals");
-        assert_eq!((vitals.commands_per_second, vitals.clients, &vitals.details), (1, 4, &None));
-        let details = Details { version: "1.2.3".to_owned(), ..Details::default() };
-        let vitals = Vitals { details: Some(details), ..vitals };
-        let Some(Message::Gossip(packet)) = Message::read(vitals.seal().payload()) else {
+        let health_report = Vitals::read(&earlier).expect("vitals");
+        assert_eq!(
+            (health_report.commands_per_second, health_report.clients, &health_report.details),
+            (1, 4, &None)
+        );
+        let details = NodeStatistics { version: "1.2.3".to_owned(), ..NodeStatistics::default() };
+        let health_report = Vitals { details: Some(details), ..health_report };
+        let Some(ControlMessage::Gossip(packet)) =
+            ControlMessage::read(health_report.to_frame().payload())
+        else {
             panic!("vitals are gossip")
         };
         assert!(packet.starts_with(&earlier), "earlier releases read the beginning");
-        assert_eq!(Vitals::read(&packet), Some(vitals));
+        assert_eq!(Vitals::read(&packet), Some(health_report));
     }
 
     #[test]
-    fn vitals_are_no_notice() {
-        let worst = Worst { is_critical: true, title: "memory is full".to_owned(), since_ms: 7 };
-        let vitals = Vitals { clients: 3, problem: Some(worst), ..Vitals::default() };
-        let Some(Message::Gossip(packet)) = Message::read(vitals.seal().payload()) else {
+    fn a_health_report_is_no_notice() {
+        let worst =
+            WorstProblem { is_critical: true, title: "memory is full".to_owned(), since_ms: 7 };
+        let health_report = Vitals { clients: 3, problem: Some(worst), ..Vitals::default() };
+        let Some(ControlMessage::Gossip(packet)) =
+            ControlMessage::read(health_report.to_frame().payload())
+        else {
             panic!("older releases close the connection")
         };
         assert_eq!(Notice::read(&packet), None);
-        assert_eq!(Vitals::read(&packet), Some(vitals.clone()));
-        assert_eq!(Vitals::read(&[&packet[..], b"more"].concat()), Some(vitals), "later fields");
-        let notice = Notice::default().seal();
-        let Some(Message::Gossip(notice)) = Message::read(notice.payload()) else {
+        assert_eq!(Vitals::read(&packet), Some(health_report.clone()));
+        assert_eq!(
+            Vitals::read(&[&packet[..], b"more"].concat()),
+            Some(health_report),
+            "later fields"
+        );
+        let notice = Notice::default().to_frame();
+        let Some(ControlMessage::Gossip(notice)) = ControlMessage::read(notice.payload()) else {
             panic!("a notice is gossip")
         };
         assert_eq!(Vitals::read(&notice), None);

@@ -1,12 +1,12 @@
 //! Names the keys of a batch that commands on several keys have changed, so that receivers can keep
-//! them together (see `together`).
+//! them together (see `atomic_writes`).
 //!
 //! Marks travel as packets of the failure detector, as notices do (see `notice`): releases that do
 //! not know marks ignore them.
 
-use super::batch::Received;
+use super::batch::ReceivedState;
 use super::frame::SealedFrame;
-use super::message::Message;
+use super::message::ControlMessage;
 use super::vector::VersionVector;
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub struct Marks {
 /// A state that belongs together with others.
 #[derive(Debug)]
 pub struct Marked {
-    pub delta: Received,
+    pub delta: ReceivedState,
     /// How many nodes have forwarded it since it was written or pulled.
     pub hops: u8,
 }
@@ -48,7 +48,7 @@ impl Marks {
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
-    pub fn seal(mut self, seq: u64) -> Option<SealedFrame> {
+    pub fn into_frame(mut self, seq: u64) -> Option<SealedFrame> {
         if !(2..=MARKED_MAX).contains(&self.positions.len()) {
             return None;
         }
@@ -59,7 +59,7 @@ impl Marks {
             true => Vec::new(),
             false => postcard::to_stdvec(&self.hops).unwrap_or_default(),
         };
-        Some(Message::Gossip([&MARK[..], &marks, &hops].concat()).seal())
+        Some(ControlMessage::Gossip([&MARK[..], &marks, &hops].concat()).to_frame())
     }
 
     /// Reads marks; `None` if the packet has none. Later releases may append fields.
@@ -75,7 +75,7 @@ impl Marks {
     }
 
     /// Takes the marked deltas out of the batch, but leaves their names.
-    pub fn take_from(&self, batch: &mut [Received]) -> Vec<Marked> {
+    pub fn take_from(&self, batch: &mut [ReceivedState]) -> Vec<Marked> {
         let taken = self.positions.iter().enumerate().filter_map(|(at, position)| {
             let delta = batch.get_mut(usize::try_from(*position).ok()?)?.take_state();
             Some(Marked { delta, hops: self.hops.get(at).copied().unwrap_or(0) })

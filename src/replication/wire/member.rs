@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Run {
+pub struct BootId {
     /// How often this node incarnation was started, this run included. Two runs have the same
     /// number only if one of them started from an outdated copy of the other's disk.
     pub start: u64,
@@ -16,10 +16,10 @@ pub struct Run {
     pub mark: u64,
 }
 
-impl Run {
+impl BootId {
     /// Whether this run started from an older state of the disk than `known`, a run of the same
     /// incarnation, has left there.
-    pub fn is_outdated_by(&self, known: Run) -> bool {
+    pub fn is_outdated_by(&self, known: BootId) -> bool {
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::RunNotAsked) {
             return false;
@@ -30,51 +30,51 @@ impl Run {
 
 /// The standing of a node. When views are merged, the later variant wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Standing {
+pub enum MemberState {
     Member,
     /// The node has left the cluster by itself.
     Left,
     /// The node was away for too long, or an operator has removed it.
-    Forgotten,
+    Removed,
 }
 
 /// One node in the view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct ViewEntry {
     pub node: u32,
     pub incarnation: u64,
-    pub standing: Standing,
+    pub state: MemberState,
     /// The latest incarnation of the node that was forgotten, 0 for none. The node may have written
     /// again what that incarnation had contributed.
-    pub forgotten: u64,
+    pub removed: u64,
     /// The latest run of the node's program that was met.
-    pub run: Run,
+    pub boot_id: BootId,
     pub address: String,
 }
 
-impl Entry {
-    pub fn member(node: u32, incarnation: u64, address: &str) -> Entry {
-        Entry {
+impl ViewEntry {
+    pub fn member(node: u32, incarnation: u64, address: &str) -> ViewEntry {
+        ViewEntry {
             node,
             incarnation,
-            standing: Standing::Member,
-            forgotten: 0,
-            run: Run::default(),
+            state: MemberState::Member,
+            removed: 0,
+            boot_id: BootId::default(),
             address: address.to_owned(),
         }
     }
 
     pub fn is_member(&self) -> bool {
-        self.standing == Standing::Member
+        self.state == MemberState::Member
     }
 
     /// Whether a member has had a connection with this incarnation, rather than only refused it.
     pub fn was_connected(&self) -> bool {
-        self.run != Run::default()
+        self.boot_id != BootId::default()
     }
 
     /// The entry with its present incarnation forgotten.
-    pub fn forgotten(self) -> Entry {
-        Entry { standing: Standing::Forgotten, forgotten: self.incarnation, ..self }
+    pub fn removed(self) -> ViewEntry {
+        ViewEntry { state: MemberState::Removed, removed: self.incarnation, ..self }
     }
 }

@@ -4,12 +4,12 @@
 //! pulled states are encoded by hand (`batch`), because there are many of them.
 
 use super::frame::SealedFrame;
-use super::member::Entry;
+use super::member::ViewEntry;
 use super::vector::VersionVector;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
-/// Frame kind: a control [`Message`]. The handshake has kinds of its own (`handshake`).
+/// Frame kind: a control [`ControlMessage`]. The handshake has kinds of its own (`handshake`).
 pub const KIND_CONTROL: u8 = 1;
 /// Frame kind: a batch of a stream.
 pub const KIND_BATCH: u8 = 2;
@@ -23,14 +23,14 @@ pub const KIND_ENVELOPES: u8 = 5;
 
 /// A control message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Message {
+pub enum ControlMessage {
     Ack(Ack),
-    Holds(Holds),
-    View(Vec<Entry>),
+    VersionReport(VersionReport),
+    View(Vec<ViewEntry>),
     /// A packet of the failure detector, or what travels as one (`notice`).
     Gossip(Vec<u8>),
-    Ask(Ask),
-    Answer(Answer),
+    Ask(SyncRequest),
+    Answer(SyncResponse),
     /// The sender is about to leave the cluster, and will not rejoin.
     Leaving,
 }
@@ -56,7 +56,7 @@ pub struct Ack {
 /// when the report does, and everything that it sends afterwards is from a state that includes the
 /// report. Causal stability rests on both (docs/design/replication.md).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Holds {
+pub struct VersionReport {
     /// The hash of the membership view under which the report was made.
     pub view: u64,
     /// The batches up to which the sender durably has all of each stream.
@@ -67,7 +67,7 @@ pub struct Holds {
     /// that.
     pub ends: VersionVector,
     /// Every expired incarnation within this vector was sealed (see `collector`), as of `swept_ms`.
-    pub sealed: VersionVector,
+    pub stable: VersionVector,
     /// The sender's wall clock at its last search for expired incarnations whose results are all
     /// sealed.
     pub swept_ms: u64,
@@ -78,12 +78,12 @@ pub struct Holds {
     /// The peers that have a connection to the sender, each with the random mark of its run.
     pub met: Vec<(u32, u64)>,
     /// The members that have no connection to the sender.
-    pub parted: Appended<Vec<Parted>>,
+    pub parted: TrailingField<Vec<Parted>>,
     /// How far the sender has come with the present step of all moves of slots, under the same
     /// view.
-    pub move_progress: Appended<MoveProgress>,
+    pub move_progress: TrailingField<MoveProgress>,
     /// When the sender's group started from nothing; `None` if the group may have earlier data.
-    pub empty_start: Appended<Option<EmptyStart>>,
+    pub empty_start: TrailingField<Option<EmptyStart>>,
 }
 
 /// The start of a group's first node that had no data, and has got none from its group.
@@ -142,24 +142,24 @@ pub struct Parted {
 /// A field at the end of a message, which older releases do not send. They ignore what follows the
 /// fields that they know.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Appended<T>(pub T);
+pub struct TrailingField<T>(pub T);
 
-impl<'de, T: Deserialize<'de> + Default> Deserialize<'de> for Appended<T> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Appended<T>, D::Error> {
-        Ok(Appended(T::deserialize(from).unwrap_or_default()))
+impl<'de, T: Deserialize<'de> + Default> Deserialize<'de> for TrailingField<T> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<TrailingField<T>, D::Error> {
+        Ok(TrailingField(T::deserialize(from).unwrap_or_default()))
     }
 }
 
 /// A question in an anti-entropy round, asked by the node that pulls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ask {
+pub struct SyncRequest {
     pub round: u64,
-    pub what: Question,
+    pub what: SyncQuestion,
 }
 
 /// What a node asks another one in order to pull from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Question {
+pub enum SyncQuestion {
     /// Begins a round: asks for digests of all databases. `holds` is what the asking node holds.
     Roots { holds: VersionVector },
     /// Asks for digests of all key slots of a database.
@@ -175,16 +175,16 @@ pub enum Question {
     Named { keys: Vec<(u16, Vec<u8>)> },
 }
 
-/// An answer to an [`Ask`]. States are sent in frames of [`KIND_STATES`] instead.
+/// An answer to an [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct SyncResponse {
     pub round: u64,
-    pub what: Reply,
+    pub what: SyncReply,
 }
 
-/// What a node answers to a [`Question`].
+/// What a node answers to a [`SyncQuestion`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reply {
+pub enum SyncReply {
     /// Digests of the databases that are in use, and what the answering node held when it read
     /// them.
     Roots { roots: Vec<(u16, u64)>, holds: VersionVector },
@@ -194,15 +194,15 @@ pub enum Reply {
     Keys { fingerprints: Vec<u64>, next: Option<u64> },
 }
 
-impl Message {
+impl ControlMessage {
     /// Encodes the message as a frame.
-    pub fn seal(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> SealedFrame {
         // Serialising a message into memory cannot fail: it contains no map whose keys could.
         SealedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
     }
 
     /// Decodes a message; `None` if the payload is not one.
-    pub fn read(payload: &[u8]) -> Option<Message> {
+    pub fn read(payload: &[u8]) -> Option<ControlMessage> {
         postcard::from_bytes(payload).ok()
     }
 }

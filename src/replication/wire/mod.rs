@@ -13,14 +13,14 @@ mod payload;
 mod post;
 pub mod vector;
 
-pub use frame::{Frame, FrameError, FrameReader, HEADER_BYTES, SealedFrame, decompress};
+pub use frame::{FrameError, FrameReader, HEADER_BYTES, PeerFrame, SealedFrame, decompress};
 pub use greeting::{
-    Awaiting, Away, ClientAddress, Forgotten, Greeting, KnownStream, Refusal, Resume,
+    Awaiting, Away, ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume,
 };
-pub use health_report::{Details, KeyCounts, MovingKeys, Remedy, Vitals, Worst};
+pub use health_report::{KeyCounts, MovingKeys, NodeStatistics, Remedy, Vitals, WorstProblem};
 pub use marks::{Marked, Marks};
-pub use member::{Entry, Run, Standing};
+pub use member::{BootId, MemberState, ViewEntry};
 pub use notice::{FIRST_TYPES, Notice, Service};
-pub use payload::{Origin, Payload, PayloadError};
+pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
 pub use vector::VersionVector;

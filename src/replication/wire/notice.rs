@@ -8,7 +8,7 @@
 
 use super::frame::SealedFrame;
 use super::greeting::ClientAddress;
-use super::message::Message;
+use super::message::ControlMessage;
 use headcount_crdt::Kind;
 use serde::{Deserialize, Serialize};
 
@@ -41,11 +41,11 @@ pub struct Notice {
 }
 
 impl Notice {
-    pub fn seal(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
         let notice = (self, self.clients.tls_port, TYPES);
         let notice = postcard::to_stdvec(&notice).unwrap_or_default();
-        Message::Gossip([&MARK[..], &notice].concat()).seal()
+        ControlMessage::Gossip([&MARK[..], &notice].concat()).to_frame()
     }
 
     /// Reads a notice; `None` if the packet is one of the failure detector. The first releases do

@@ -18,14 +18,14 @@ const CHECKSUM_BYTES: usize = 4;
 pub struct Payload {
     /// The wall clock when the state was read, in Unix milliseconds.
     pub read_ms: u64,
-    pub origin: Origin,
+    pub origin: PayloadOrigin,
     pub state: Key,
 }
 
 /// What has to be known about a state that does not come from a peer. It is empty if the state is
 /// from a node without peers and disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Origin {
+pub struct PayloadOrigin {
     /// The batches up to which the state has all of each stream, as far as the stream concerns the
     /// key.
     pub holds: VersionVector,
@@ -49,12 +49,12 @@ pub enum PayloadError {
 
 impl Payload {
     /// Encodes the payload.
-    pub fn seal(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut encoder = Encoder::new(Stamp::at_ms(self.read_ms));
-        for streams in [&self.origin.holds, &self.origin.may] {
-            encoder.varint(streams.len() as u64);
-            for (stream, seq) in streams {
-                encoder.replica(*stream);
+        for batch_logs in [&self.origin.holds, &self.origin.may] {
+            encoder.varint(batch_logs.len() as u64);
+            for (batch_log, seq) in batch_logs {
+                encoder.replica(*batch_log);
                 encoder.varint(*seq);
             }
         }
@@ -71,18 +71,18 @@ impl Payload {
         bytes
     }
 
-    /// Decodes what [`Payload::seal`] has encoded.
+    /// Decodes what [`Payload::encode`] has encoded.
     ///
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
-    pub fn open(bytes: &[u8]) -> Result<Payload, PayloadError> {
+    pub fn decode(bytes: &[u8]) -> Result<Payload, PayloadError> {
         let (checked, checksum) =
             bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(PayloadError::NotOurs)?;
-        let behind_magic = checked.strip_prefix(MAGIC).ok_or(PayloadError::NotOurs)?;
+        let after_magic = checked.strip_prefix(MAGIC).ok_or(PayloadError::NotOurs)?;
         if crc32c::crc32c(checked) != u32::from_le_bytes(*checksum) {
             return Err(PayloadError::NotOurs);
         }
-        match behind_magic {
+        match after_magic {
             [VERSION, body @ ..] => Ok(Payload::read(body)?),
             [version, ..] if *version > VERSION => Err(PayloadError::Newer { version: *version }),
             _ => Err(PayloadError::NotOurs),
@@ -100,7 +100,7 @@ impl Payload {
         }
         let state = decoder.key()?;
         match decoder.is_empty() {
-            true => Ok(Payload { read_ms, origin: Origin { holds, may, met }, state }),
+            true => Ok(Payload { read_ms, origin: PayloadOrigin { holds, may, met }, state }),
             false => Err(Malformed("bytes after the key")),
         }
     }
@@ -109,8 +109,8 @@ impl Payload {
 fn read_vector(decoder: &mut Decoder<'_>) -> Result<VersionVector, Malformed> {
     let mut vector = VersionVector::new();
     for _ in 0..decoder.varint()? {
-        let stream = decoder.replica()?;
-        vector.insert(stream, decoder.varint()?);
+        let batch_log = decoder.replica()?;
+        vector.insert(batch_log, decoder.varint()?);
     }
     Ok(vector)
 }

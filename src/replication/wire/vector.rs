@@ -8,25 +8,27 @@ pub type VersionVector = BTreeMap<Replica, u64>;
 
 /// Whether `have` is at or past `need` in every stream.
 pub fn covers(have: &VersionVector, need: &VersionVector) -> bool {
-    need.iter().all(|(stream, seq)| *seq == 0 || have.get(stream).is_some_and(|had| had >= seq))
+    need.iter()
+        .all(|(batch_log, seq)| *seq == 0 || have.get(batch_log).is_some_and(|had| had >= seq))
 }
 
 /// Raises `into` to at least `other` in every stream.
 pub fn join(into: &mut VersionVector, other: &VersionVector) {
-    for (stream, seq) in other {
-        raise(into, *stream, *seq);
+    for (batch_log, seq) in other {
+        raise(into, *batch_log, *seq);
     }
 }
 
 /// The entries of `vector` that are beyond `held`.
 pub fn beyond(vector: &VersionVector, held: &VersionVector) -> VersionVector {
-    let lacks = |(stream, seq): &(&Replica, &u64)| held.get(stream).is_none_or(|had| had < seq);
-    vector.iter().filter(lacks).map(|(stream, seq)| (*stream, *seq)).collect()
+    let lacks =
+        |(batch_log, seq): &(&Replica, &u64)| held.get(batch_log).is_none_or(|had| had < seq);
+    vector.iter().filter(lacks).map(|(batch_log, seq)| (*batch_log, *seq)).collect()
 }
 
 /// Raises the number of one stream to at least `seq`.
-pub fn raise(vector: &mut VersionVector, stream: Replica, seq: u64) {
-    let known = vector.entry(stream).or_default();
+pub fn raise(vector: &mut VersionVector, batch_log: Replica, seq: u64) {
+    let known = vector.entry(batch_log).or_default();
     *known = seq.max(*known);
 }
 

@@ -29,7 +29,7 @@ impl Keyspace {
         now_ms: u64,
         keep: impl FnOnce(&mut Keys<'_>) -> Vec<(u16, Name, Key)>,
     ) {
-        let none_under_way = self.locks.block_multi_key();
+        let no_multi_key = self.locks.block_multi_key();
         let (mut scope, none_created) = self.hold_all(now_ms);
         let kept = keep(&mut scope);
         scope.drop_all();
@@ -38,7 +38,7 @@ impl Keyspace {
             scope.issue(KeyRef::new(*db, name), state);
         }
         // The scope is dropped last: it frees the old data after all locks are released.
-        drop((none_created, none_under_way));
+        drop((none_created, no_multi_key));
     }
 
     /// Continues as replica `me` with the same data. Entries do not name their writer if it is the
@@ -69,7 +69,7 @@ impl Keyspace {
         if self.keeps_history() {
             return;
         }
-        let _none_under_way = self.hold_all(now_ms);
+        let _all_locked = self.hold_all(now_ms);
         self.begin_history();
     }
 

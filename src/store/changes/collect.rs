@@ -20,32 +20,32 @@ pub struct KeyTombstones {
     pub db: u16,
     pub name: Name,
     /// The deadlines of its expired incarnations.
-    ended: SmallVec<[Tag; 1]>,
+    expired: SmallVec<[Tag; 1]>,
 }
 
 impl KeyTombstones {
     /// A record of a key and the deadlines of its expired incarnations.
-    pub fn new(db: u16, name: Name, ended: impl IntoIterator<Item = Tag>) -> KeyTombstones {
-        KeyTombstones { db, name, ended: ended.into_iter().collect() }
+    pub fn new(db: u16, name: Name, expired: impl IntoIterator<Item = Tag>) -> KeyTombstones {
+        KeyTombstones { db, name, expired: expired.into_iter().collect() }
     }
 
     /// The deadlines of the key's expired incarnations.
-    pub fn ended(&self) -> &[Tag] {
-        &self.ended
+    pub fn expired(&self) -> &[Tag] {
+        &self.expired
     }
 
     /// Merges two lists: each key appears once, with the expired incarnations of both.
     pub fn join(older: &[KeyTombstones], newer: &[KeyTombstones]) -> Vec<KeyTombstones> {
         let mut all: BTreeMap<(u16, &Name), SmallVec<[Tag; 1]>> = BTreeMap::new();
-        for KeyTombstones { db, name, ended } in older.iter().chain(newer) {
+        for KeyTombstones { db, name, expired } in older.iter().chain(newer) {
             let known = all.entry((*db, name)).or_default();
-            let news = ended.iter().filter(|tag| !known.contains(tag));
-            let news: SmallVec<[Tag; 1]> = news.copied().collect();
-            known.extend(news);
+            let added = expired.iter().filter(|tag| !known.contains(tag));
+            let added: SmallVec<[Tag; 1]> = added.copied().collect();
+            known.extend(added);
         }
         let key_tombstones = all.into_iter();
         key_tombstones
-            .map(|((db, name), ended)| KeyTombstones { db, name: name.clone(), ended })
+            .map(|((db, name), expired)| KeyTombstones { db, name: name.clone(), expired })
             .collect()
     }
 }
@@ -63,10 +63,10 @@ impl Keyspace {
         let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms;
         let key_tombstones = keys.into_iter().map(|(db, name)| {
             let key = KeyRef::new(db, &name);
-            let ended = self.ended_of(key, now_ms);
-            if noted_ms > now_ms && self.ended_of(key, noted_ms) != ended {
+            let expired = self.expired_of(key, now_ms);
+            if noted_ms > now_ms && self.expired_of(key, noted_ms) != expired {
                 match is_set_back {
-                    true => self.note_ends_again(key, now_ms),
+                    true => self.requeue_expiry(key, now_ms),
                     // It expired after the caller had read the clock, and so in the next epoch.
                     false => {
                         self.noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
@@ -74,20 +74,20 @@ impl Keyspace {
                     }
                 }
             }
-            KeyTombstones { db, name, ended }
+            KeyTombstones { db, name, expired }
         });
         (gc_epoch, key_tombstones.collect())
     }
 
     /// The deadlines of a key's incarnations that have expired by `now_ms`.
-    fn ended_of(&self, key: KeyRef<'_>, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    fn expired_of(&self, key: KeyRef<'_>, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let shard = self.shard(self.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name);
-        entry.map(|entry| entry.ended(self.me(), now_ms)).unwrap_or_default()
+        entry.map(|entry| entry.expired_deadlines(self.me(), now_ms)).unwrap_or_default()
     }
 
     /// Queues an entry for expiry again that had expired by the clock before it was set back.
-    fn note_ends_again(&self, key: KeyRef<'_>, now_ms: u64) {
+    fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
         let mut shard = self.shard(self.lock_of(key)).write();
         let Some(entry) = shard.find_mut(key.hash, key.name) else { return };
         let before = Account::of(entry);
@@ -115,32 +115,32 @@ impl Keyspace {
         for key_tombstones in keys {
             self.collect_key(key_tombstones, upto, &[], now_ms);
         }
-        keys.iter().filter(|key_tombstones| !key_tombstones.ended.is_empty()).cloned().collect()
+        keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
     }
 
     /// Notes that all members know these incarnations to have expired. They are no longer reported
     /// to peers, and a peer that reports one with another deadline has begun it anew. `gc_epoch` is
     /// the epoch in which they expired; 0 if they were sealed before this start.
-    pub fn seal(&self, keys: &[KeyTombstones], gc_epoch: GcEpoch, now_ms: u64) {
-        for KeyTombstones { db, name, ended } in keys {
+    pub fn mark_stable(&self, keys: &[KeyTombstones], gc_epoch: GcEpoch, now_ms: u64) {
+        for KeyTombstones { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
             let mut shard = self.shard(self.lock_of(key)).write();
             let Some(entry) = shard.find(key.hash, name) else { continue };
-            let held = entry.ended(self.me(), now_ms);
+            let held = entry.expired_deadlines(self.me(), now_ms);
             shard.collected = shard.collected.max(gc_epoch);
-            let sealed = shard.sealed.entry(key.hash).or_default();
-            let news = ended.iter().filter(|tag| held.contains(tag));
-            let news: SmallVec<[Tag; 1]> =
-                news.filter(|tag| !sealed.contains(tag)).copied().collect();
-            sealed.extend(news);
+            let stable = shard.sealed.entry(key.hash).or_default();
+            let added = expired.iter().filter(|tag| held.contains(tag));
+            let added: SmallVec<[Tag; 1]> =
+                added.filter(|tag| !stable.contains(tag)).copied().collect();
+            stable.extend(added);
             shard.keep_sealed(key.hash, &held);
         }
     }
 
     /// Drops the incarnations that all members have sealed.
-    pub fn drop_sealed(&self, keys: &[KeyTombstones], now_ms: u64) {
+    pub fn drop_stable(&self, keys: &[KeyTombstones], now_ms: u64) {
         for key_tombstones in keys {
-            self.collect_key(key_tombstones, GcEpoch(0), &key_tombstones.ended, now_ms);
+            self.collect_key(key_tombstones, GcEpoch(0), &key_tombstones.expired, now_ms);
         }
     }
 
@@ -148,7 +148,7 @@ impl Keyspace {
         &self,
         key_tombstones: &KeyTombstones,
         upto: GcEpoch,
-        ended: &[Tag],
+        expired: &[Tag],
         now_ms: u64,
     ) {
         let key = KeyRef::new(key_tombstones.db, &key_tombstones.name);
@@ -162,10 +162,10 @@ impl Keyspace {
         let Some(entry) = shard.at_mut(position) else { return };
         let before = Account::of(entry);
         let mut state = entry.take_key(self.me());
-        let mut forgets = state.forget_expired(now_ms, upto, self.gc_epoch());
+        let mut resets = state.forget_expired(now_ms, upto, self.gc_epoch());
         let is_confirmed = entry.renewed() <= upto.0;
         let had_member_tombstones = state.has_member_tombstones();
-        state.collect(now_ms, upto, is_confirmed, ended);
+        state.collect(now_ms, upto, is_confirmed, expired);
         let is_unused =
             is_confirmed && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
         // No batch says that a member has expired, so peers may still have been writing to the key
@@ -174,7 +174,7 @@ impl Keyspace {
         if is_unused && !waits {
             state.forget_unused_deadlines(now_ms);
         }
-        forgets |= is_unused;
+        resets |= is_unused;
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
         entry.set_key(state, self.me(), now_ms);
@@ -186,7 +186,7 @@ impl Keyspace {
         } else if waits {
             self.note_tombstones(key.db, entry, true);
         }
-        let held = entry.ended(self.me(), now_ms);
+        let held = entry.expired_deadlines(self.me(), now_ms);
         let after = Account::of(entry);
         if is_gone {
             self.put_fingerprint(key.db, shard, position, 0);
@@ -197,7 +197,7 @@ impl Keyspace {
         if is_gone {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());
-        } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| forgets) {
+        } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| resets) {
             self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
             self.gc_changes.fetch_add(self.has_peers().into(), Ordering::Relaxed);
         }
@@ -212,7 +212,7 @@ impl Keyspace {
 
 impl Entry {
     /// The deadlines of expired incarnations.
-    pub fn ended(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    pub fn expired_deadlines(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
         match self.key() {
             Some(key) => {
                 let past =

@@ -8,7 +8,7 @@
 //! delaying everybody's writes, a partial drain skips the shards that the script holds. The script
 //! releases its shards only between two partial drains.
 
-use super::merge::is_ended;
+use super::merge::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, State};
 use crate::locks::sync::leave_to_others;
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
@@ -207,7 +207,7 @@ impl Drain<'_> {
 
     fn entry_for_peers(&mut self, db: u16, shard: &mut Shard, dirty: Dirty, now_ms: u64) {
         let (keyspace, me) = (self.keyspace, self.keyspace.me());
-        let sealed = shard.sealed_of(dirty.hash);
+        let stable = shard.sealed_of(dirty.hash);
         let Some(position) = shard.dirty_position(dirty.hash) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
@@ -220,7 +220,7 @@ impl Drain<'_> {
             let fingerprint = entry.fingerprint_of(&state, me, now_ms);
             keyspace.put_fingerprint(db, shard, position, fingerprint);
         }
-        state.drop_incarnations(|incarnation| is_ended(&sealed, incarnation));
+        state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
         if let Some(entry) = shard.at_mut(position).filter(|_| !state.incarnations().is_empty()) {
             let (delta, baseline) = (&Delta::Key(&state), Some(baseline));
             (self.sink)(Drained { db, name: &entry.name, delta, baseline, is_multi_key });
@@ -234,26 +234,26 @@ impl Drain<'_> {
         let mut sink = |name: &[u8], delta: &Delta<'_>| {
             (self.sink)(Drained::for_log(db, name, delta));
         };
-        let sealed = shard.sealed_of(dirty.hash);
+        let stable = shard.sealed_of(dirty.hash);
         let position = shard.dirty_position(dirty.hash);
         let Some(entry) = position.and_then(|position| shard.at_mut(position)) else { return true };
-        if sealed.is_empty()
+        if stable.is_empty()
             && let Some(part) = entry.take_part(me, max)
         {
             sink(&entry.name, &Delta::Key(&part));
             return false;
         }
         entry.flags.lower(DIRTY | GROUPED);
-        if let Some((name, patches)) = entry.take_patches(me).filter(|_| sealed.is_empty()) {
+        if let Some((name, patches)) = entry.take_patches(me).filter(|_| stable.is_empty()) {
             patches.into_iter().for_each(|patch| sink(name, &Delta::Patch(patch)));
             return true;
         }
-        if let Some(plain) = entry.plain(me).filter(|_| sealed.is_empty()) {
+        if let Some(plain) = entry.plain(me).filter(|_| stable.is_empty()) {
             sink(&entry.name, &Delta::Plain(plain));
             return true;
         }
         let ends = entry.ends(me);
-        if let Some(members) = entry.state.members_mut().filter(|_| sealed.is_empty())
+        if let Some(members) = entry.state.members_mut().filter(|_| stable.is_empty())
             && members.begin_delta(me)
         {
             // The log has removed members by name, so removals alone leave nothing to report.
@@ -268,7 +268,7 @@ impl Drain<'_> {
             members.shrink();
         }
         state.drop_incarnations(|incarnation| {
-            is_ended(&sealed, incarnation) || incarnation.reports_nothing()
+            is_stable(&stable, incarnation) || incarnation.reports_nothing()
         });
         if !state.incarnations().is_empty() {
             sink(&entry.name, &Delta::Key(&state));

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The state of a key that was read from disk.
 #[derive(Clone, Debug)]
-pub struct Loaded<'a> {
+pub struct LoadedState<'a> {
     pub key: KeyRef<'a>,
     pub delta: KeyDelta<'a>,
 }
@@ -22,18 +22,18 @@ pub struct Loaded<'a> {
 ///
 /// Parts share no shards, so threads that load one part each never wait for each other.
 #[derive(Clone, Copy, Debug)]
-pub struct Part {
+pub struct LoadPartition {
     pub nth: u32,
     pub of: u32,
 }
 
-impl Part {
-    pub const WHOLE: Part = Part { nth: 0, of: 1 };
+impl LoadPartition {
+    pub const WHOLE: LoadPartition = LoadPartition { nth: 0, of: 1 };
 }
 
 impl Keyspace {
     /// Whether a key belongs to this part.
-    pub fn is_in(&self, part: Part, key: KeyRef<'_>) -> bool {
+    pub fn is_in(&self, part: LoadPartition, key: KeyRef<'_>) -> bool {
         part.of <= 1 || self.lock_of(key) % part.of == part.nth
     }
 
@@ -54,16 +54,16 @@ impl Keyspace {
 
     /// Merges states; those of one key are merged in the given order. Returns true if a part of a
     /// key did not fit, because earlier changes are missing.
-    pub fn load(&self, states: &[Loaded<'_>], now_ms: u64) -> bool {
+    pub fn load(&self, states: &[LoadedState<'_>], now_ms: u64) -> bool {
         let latest = states.iter().map(|loaded| loaded.delta.max_stamp()).max();
         self.clock.observe(latest.unwrap_or(Stamp::NEVER));
-        let mut places: Vec<(u32, u32)> =
+        let mut positions: Vec<(u32, u32)> =
             (0..).zip(states).map(|(at, loaded)| (self.lock_of(loaded.key), at)).collect();
-        places.sort_unstable();
+        positions.sort_unstable();
         let mut fits = true;
-        for run in places.chunk_by(|(one, _), (other, _)| one == other) {
-            let states = run.iter().filter_map(|(_, at)| states.get(*at as usize));
-            let lock = run.first().map_or(0, |(lock, _)| *lock);
+        for shard_positions in positions.chunk_by(|(one, _), (other, _)| one == other) {
+            let states = shard_positions.iter().filter_map(|(_, at)| states.get(*at as usize));
+            let lock = shard_positions.first().map_or(0, |(lock, _)| *lock);
             if self.shard(lock).read().next_due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
                 states.clone().for_each(|loaded| self.purge_in_steps(loaded.key, now_ms));
             }
@@ -76,9 +76,9 @@ impl Keyspace {
     }
 
     /// Merges one state; returns false if it is a part that does not fit.
-    fn load_one(&self, shard: &mut Shard, loaded: &Loaded<'_>, now_ms: u64) -> bool {
+    fn load_one(&self, shard: &mut Shard, loaded: &LoadedState<'_>, now_ms: u64) -> bool {
         let key = loaded.key;
-        self.note_guest(&loaded.delta);
+        self.note_external_writer(&loaded.delta);
         match &loaded.delta {
             KeyDelta::Plain(plain) => {
                 if !self.load_plain(shard, key, plain, now_ms) {
@@ -98,7 +98,7 @@ impl Keyspace {
                 true
             }
             KeyDelta::RemovedMember(member) => {
-                self.forget_member(shard, key, member, now_ms);
+                self.drop_member(shard, key, member, now_ms);
                 true
             }
         }
@@ -106,7 +106,7 @@ impl Keyspace {
 
     /// Notes that the data has writes of a guest, if the text or count of another node shows that.
     /// `headcount follow` always writes such a text: its position.
-    fn note_guest(&self, delta: &KeyDelta<'_>) {
+    fn note_external_writer(&self, delta: &KeyDelta<'_>) {
         let node = self.me().node;
         let is_of_other = match delta {
             _ if self.has_guests.load(Relaxed) => return,
@@ -142,7 +142,7 @@ impl Keyspace {
 
     /// Drops a member of a key's only collection. If it was the only one, the collection stays: the
     /// changes that follow continue from what was known of it.
-    fn forget_member(&self, shard: &mut Shard, key: KeyRef<'_>, member: &[u8], now_ms: u64) {
+    fn drop_member(&self, shard: &mut Shard, key: KeyRef<'_>, member: &[u8], now_ms: u64) {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let before = Account::of(entry);

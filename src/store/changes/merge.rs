@@ -16,23 +16,28 @@ const MEMBERS_AT_ONCE: usize = 4096;
 
 /// The result of a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Merged {
+pub struct MergeOutcome {
     /// False if earlier changes of the key are missing, so that the whole key has to be pulled.
     pub whole: bool,
     /// Whether the key has live values of two types.
     pub conflict: bool,
     /// Whether the live state has changed.
-    pub news: bool,
+    pub has_changed: bool,
     /// Whether anything that had expired lives again, because its deadline was replaced.
     pub revived: bool,
     /// Whether this node has removed repeated entries of a stream, which it has to report.
     pub has_removed: bool,
 }
 
-impl Merged {
+impl MergeOutcome {
     /// The result of a merge in which nothing unusual has happened.
-    const USUAL: Merged =
-        Merged { whole: true, conflict: false, news: false, revived: false, has_removed: false };
+    const USUAL: MergeOutcome = MergeOutcome {
+        whole: true,
+        conflict: false,
+        has_changed: false,
+        revived: false,
+        has_removed: false,
+    };
 }
 
 /// Whether clients may have read a key on this node before a merge.
@@ -60,7 +65,7 @@ impl Keyspace {
 
     /// Merges another replica's state of a key, or a part of it. The state does not enter this
     /// node's own stream, because the replica that wrote it sends it to all peers.
-    pub fn merge_delta(&self, db: u16, name: &[u8], theirs: &Key, now_ms: u64) -> Merged {
+    pub fn merge_delta(&self, db: u16, name: &[u8], theirs: &Key, now_ms: u64) -> MergeOutcome {
         self.merge_state(KeyRef::new(db, name), theirs, Readers::Possible, now_ms)
     }
 
@@ -71,7 +76,7 @@ impl Keyspace {
         theirs: &Key,
         readers: Readers,
         now_ms: u64,
-    ) -> Merged {
+    ) -> MergeOutcome {
         self.clock.observe(theirs.max_stamp());
         self.purge_in_steps(key, now_ms);
         let mut shard = self.shard(self.lock_of(key)).write();
@@ -102,29 +107,30 @@ impl Keyspace {
         theirs: &Key,
         readers: Readers,
         now_ms: u64,
-    ) -> Merged {
+    ) -> MergeOutcome {
         let KeyRef { db, name, .. } = key;
         self.purge_expired(shard, key, now_ms);
         let is_new = shard.find(key.hash, name).is_none();
         if is_new {
             shard.insert(key.hash, self.new_entry(name, State::whole(Key::default())));
         }
-        let sealed = shard.sealed_of(key.hash);
-        let Some(position) = shard.position(key.hash, name) else { return Merged::USUAL };
+        let stable = shard.sealed_of(key.hash);
+        let Some(position) = shard.position(key.hash, name) else { return MergeOutcome::USUAL };
         let fingerprint = shard.fingerprints.get(position);
-        let Some(entry) = shard.at_mut(position) else { return Merged::USUAL };
+        let Some(entry) = shard.at_mut(position) else { return MergeOutcome::USUAL };
         let before = Account::of(entry);
-        let (mut merged, after_merge) = self.merge_entry(entry, theirs, &sealed, readers, now_ms);
+        let (mut merged, after_merge) = self.merge_entry(entry, theirs, &stable, readers, now_ms);
         self.account(db, entry, &before, now_ms);
         let (after, gone) = (Account::of(entry), self.is_gone(entry, now_ms));
-        let ended = if sealed.is_empty() { sealed } else { entry.ended(self.me(), now_ms) };
+        let expired =
+            if stable.is_empty() { stable } else { entry.expired_deadlines(self.me(), now_ms) };
         if self.has_peers() {
             self.put_fingerprint(db, shard, position, after_merge);
         }
-        merged.news = shard.fingerprints.get(position) != fingerprint;
+        merged.has_changed = shard.fingerprints.get(position) != fingerprint;
         shard.note_change(key.hash, before, after, now_ms);
-        shard.keep_sealed(key.hash, &ended);
-        if merged.news {
+        shard.keep_sealed(key.hash, &expired);
+        if merged.has_changed {
             if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
             }
@@ -144,30 +150,30 @@ impl Keyspace {
         &self,
         entry: &mut Entry,
         theirs: &Key,
-        sealed: &[Tag],
+        stable: &[Tag],
         readers: Readers,
         now_ms: u64,
-    ) -> (Merged, u64) {
+    ) -> (MergeOutcome, u64) {
         let (me, tombstones) = (self.me(), self.tombstones());
         if self.has_peers()
-            && sealed.is_empty()
+            && stable.is_empty()
             && let Some(fingerprint) = entry.merge_count(theirs, me, now_ms)
         {
-            return (Merged::USUAL, fingerprint);
+            return (MergeOutcome::USUAL, fingerprint);
         }
         if !self.has_peers()
-            && sealed.is_empty()
+            && stable.is_empty()
             && let Some(whole) = entry.merge_list(theirs, me, tombstones, now_ms)
         {
-            return (Merged { whole, ..Merged::USUAL }, 0);
+            return (MergeOutcome { whole, ..MergeOutcome::USUAL }, 0);
         }
         let removable = entry.state.removable();
         let mut key = entry.take_key(me);
         let is_new = key.incarnations().is_empty();
         let expired = key.expired(now_ms);
         key.drop_incarnations(|incarnation| {
-            is_ended(sealed, incarnation)
-                && theirs.incarnations().iter().any(|l| is_anew(l, incarnation))
+            is_stable(stable, incarnation)
+                && theirs.incarnations().iter().any(|l| is_recreated(l, incarnation))
         });
         let whole = key.merge(theirs, tombstones);
         let has_removed = self.has_peers() && key.remove_repeated_entries(theirs, tombstones);
@@ -189,7 +195,7 @@ impl Keyspace {
             entry.state.compact_list();
         }
         entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });
-        (Merged { whole, conflict, news: false, revived, has_removed }, fingerprint)
+        (MergeOutcome { whole, conflict, has_changed: false, revived, has_removed }, fingerprint)
     }
 
     /// The whole state of a key, including changes not drained yet; `None` if nothing is known of
@@ -205,23 +211,23 @@ impl Keyspace {
     pub fn read_state(&self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
         let key = KeyRef::new(db, name);
         // Where the next members are; `None` for what says which changes are known.
-        let mut place = Some(0);
+        let mut cursor = Some(0);
         loop {
             let (state, next) = {
                 let shard = self.shard(self.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, name) else { return };
                 let part = match shard.sealed_of(key.hash).is_empty() {
-                    true => entry.part_from(place, MEMBERS_AT_ONCE, self.me()),
+                    true => entry.part_from(cursor, MEMBERS_AT_ONCE, self.me()),
                     false => None,
                 };
                 match part {
-                    Some((members, next)) => (Some(members), place.map(|_| next)),
-                    None => (without_sealed(&shard, key, |entry| entry.to_key(self.me())), None),
+                    Some((members, next)) => (Some(members), cursor.map(|_| next)),
+                    None => (without_stable(&shard, key, |entry| entry.to_key(self.me())), None),
                 }
             };
             state.iter().for_each(&mut sink);
             let Some(next) = next else { return };
-            place = Some(next).filter(|next| *next > 0);
+            cursor = Some(next).filter(|next| *next > 0);
         }
     }
 
@@ -245,28 +251,28 @@ impl Keyspace {
     ) -> Option<Key> {
         let key = KeyRef::new(db, name);
         let shard = self.shard(self.lock_of(key)).read();
-        without_sealed(&shard, key, |entry| state_of(entry, self.me()))
+        without_stable(&shard, key, |entry| state_of(entry, self.me()))
     }
 }
 
 /// Returns what `state_of` takes from an entry, without the sealed incarnations.
-fn without_sealed(
+fn without_stable(
     shard: &Shard,
     key: KeyRef<'_>,
     state_of: impl FnOnce(&Entry) -> Key,
 ) -> Option<Key> {
     let mut state = state_of(shard.find(key.hash, key.name)?);
-    let sealed = shard.sealed_of(key.hash);
-    state.drop_incarnations(|incarnation| is_ended(&sealed, incarnation));
+    let stable = shard.sealed_of(key.hash);
+    state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
     (!state.incarnations().is_empty()).then_some(state)
 }
 
 impl Keys<'_> {
     /// As [`Keyspace::state`], for a key that the scope holds.
-    pub fn unsealed_state(&self, key: KeyRef<'_>) -> Option<Key> {
+    pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         let state_of = |entry: &Entry| entry.to_key(me);
-        self.with_shard(self.keyspace.lock_of(key), |shard| without_sealed(shard, key, state_of))
+        self.with_shard(self.keyspace.lock_of(key), |shard| without_stable(shard, key, state_of))
     }
 
     /// The whole state of a key, sealed incarnations included, for COUNTER.INFO; `None` if nothing
@@ -285,8 +291,11 @@ impl Entry {
     /// several replicas.
     fn merge_count(&mut self, theirs: &Key, me: Replica, now_ms: u64) -> Option<u64> {
         let (theirs, ends) = (theirs.only_first_incarnation()?, self.ends(me));
-        let has_news = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
-        if has_news || self.is_past(now_ms) || *theirs.collections() != Collections::default() {
+        let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
+        if has_new_deadline
+            || self.is_past(now_ms)
+            || *theirs.collections() != Collections::default()
+        {
             return None;
         }
         let State::Merged { count, created } = &mut *self.state else { return None };
@@ -308,8 +317,8 @@ impl Entry {
         now_ms: u64,
     ) -> Option<bool> {
         let (theirs, ends) = (theirs.only_first_incarnation()?, self.ends(me));
-        let has_news = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
-        if has_news || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
+        let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
+        if has_new_deadline || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
             return None;
         }
         let elements = theirs.collections().only().and(theirs.members::<Item>())?;
@@ -324,13 +333,13 @@ impl Entry {
 }
 
 /// Whether all members know that the incarnation has expired.
-pub fn is_ended(sealed: &[Tag], incarnation: &Incarnation) -> bool {
-    sealed.contains(&incarnation.deadline().tag())
+pub fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
+    stable.contains(&incarnation.deadline().tag())
 }
 
-/// Whether `theirs` continues an incarnation that is known here to have `ended`. Either the peer
+/// Whether `theirs` continues an incarnation that is known here to have `expired`. Either the peer
 /// has collected that one and begun it anew, or it extended the deadline before the end had come by
 /// its clock. In both cases the peer has the whole incarnation.
-fn is_anew(theirs: &Incarnation, ended: &Incarnation) -> bool {
-    theirs.id() == ended.id() && theirs.deadline().tag() != ended.deadline().tag()
+fn is_recreated(theirs: &Incarnation, expired: &Incarnation) -> bool {
+    theirs.id() == expired.id() && theirs.deadline().tag() != expired.deadline().tag()
 }

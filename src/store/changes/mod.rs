@@ -13,6 +13,6 @@ mod saving;
 pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
 pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};
-pub use load::{Loaded, Part};
-pub use merge::{Merged, MultiKeyBlocked, Readers};
+pub use load::{LoadPartition, LoadedState};
+pub use merge::{MergeOutcome, MultiKeyBlocked, Readers};
 pub use restore::NotMerged;

@@ -11,7 +11,7 @@ use headcount_crdt::{GcEpoch, Key, Tombstones};
 pub enum NotMerged<E> {
     /// The node retains no tombstones, so it cannot tell whether the state would restore deleted
     /// data.
-    Forgetful,
+    NoTombstones,
     /// The state has counts of this replica that this node does not know, and the replica is still
     /// counting. Counts merge by maximum, so what the replica counts next would be lost.
     Ahead(Replica),
@@ -37,7 +37,7 @@ impl Keys<'_> {
     ) -> Result<(), NotMerged<E>> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         if !keyspace.keeps_history() {
-            return Err(NotMerged::Forgetful);
+            return Err(NotMerged::NoTombstones);
         }
         // Expired incarnations are invisible. Since then, other nodes may have begun new ones with
         // the same ids, which merging the old ones would end.
@@ -54,7 +54,7 @@ impl Keys<'_> {
                 Ok(())
             }
             (Ok(()), Some(writer)) => Err(NotMerged::Ahead(writer)),
-            (Err(why), _) => match brings_news(key.name, mine, &theirs, now_ms) {
+            (Err(why), _) => match changes_live_state(key.name, mine, &theirs, now_ms) {
                 true => Err(NotMerged::NotAdmitted(why)),
                 false => Ok(()),
             },
@@ -71,22 +71,23 @@ impl Keys<'_> {
         }
         keyspace.observe(theirs.max_stamp());
         keyspace.note_merged(now_ms);
-        let sealed = self.shard_mut(key).sealed_of(key.hash);
+        let stable = self.shard_mut(key).sealed_of(key.hash);
         self.change(key, |entry, write| {
-            keyspace.merge_entry(entry, theirs, &sealed, super::Readers::Possible, now_ms);
+            keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
         });
         let shard = self.shard_mut(key);
         let entry = shard.find(key.hash, key.name);
-        let ended = entry.map(|entry| entry.ended(keyspace.me(), now_ms)).unwrap_or_default();
-        shard.keep_sealed(key.hash, &ended);
+        let expired =
+            entry.map(|entry| entry.expired_deadlines(keyspace.me(), now_ms)).unwrap_or_default();
+        shard.keep_sealed(key.hash, &expired);
     }
 }
 
 /// Whether a merge would change the live state.
-fn brings_news(name: &[u8], mut mine: Key, theirs: &Key, now_ms: u64) -> bool {
+fn changes_live_state(name: &[u8], mut mine: Key, theirs: &Key, now_ms: u64) -> bool {
     mine.purge_expired(now_ms, Tombstones::KEEP);
     let before = mine.fingerprint(name, now_ms);
     mine.merge(theirs, Tombstones::KEEP);

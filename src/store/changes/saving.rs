@@ -45,8 +45,8 @@ impl Keyspace {
                     states.push((name, state, shard.sealed_of(key.hash), next));
                 }
             }
-            for (name, state, sealed, next) in states.drain(..) {
-                sink(name, &state, &sealed)?;
+            for (name, state, stable, next) in states.drain(..) {
+                sink(name, &state, &stable)?;
                 if let Some(next) = next {
                     self.save_members(KeyRef::new(db, name), next, &mut |state| {
                         sink(name, state, &[])
@@ -57,13 +57,13 @@ impl Keyspace {
         Ok(())
     }
 
-    /// Reads the members of a large collection from `place` on. Others can change the key between
+    /// Reads the members of a large collection from `cursor` on. Others can change the key between
     /// two steps, even to another type. The log has these changes, so a mixture of old and new
     /// members does no harm.
     fn save_members<E>(
         &self,
         key: KeyRef<'_>,
-        mut place: u64,
+        mut cursor: u64,
         sink: &mut dyn FnMut(&Key) -> Result<(), E>,
     ) -> Result<(), E> {
         loop {
@@ -71,14 +71,14 @@ impl Keyspace {
                 let shard = self.shard(self.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, key.name) else { return Ok(()) };
                 entry
-                    .part_from(Some(place), MEMBERS_AT_ONCE, self.me())
+                    .part_from(Some(cursor), MEMBERS_AT_ONCE, self.me())
                     .unwrap_or_else(|| (entry.to_key(self.me()), 0))
             };
             sink(&state)?;
             if next == 0 {
                 return Ok(());
             }
-            place = next;
+            cursor = next;
         }
     }
 }

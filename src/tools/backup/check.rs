@@ -17,7 +17,7 @@ pub fn check(path: &Path) -> Result<String, BackupError> {
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let mut unreadable = String::new();
     let totals = reader.each(|key, _| {
-        if let Err(error) = Payload::open(key.payload) {
+        if let Err(error) = Payload::decode(key.payload) {
             unreadable += &format!("  {} of database {}: {error}\n", shown(key.name), key.db);
         }
         Ok::<(), BackupError>(())

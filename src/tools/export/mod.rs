@@ -184,7 +184,7 @@ impl<W: Write> Export<W> {
         const STREAM: u8 = 19;
         let Some((encoded, state)) = value_and_state(payload) else {
             // Only what Redis does not have stands alone. Older servers do so with all types.
-            let state = Payload::open(payload).map_err(|_| MigrateError::OldServer)?;
+            let state = Payload::decode(payload).map_err(|_| MigrateError::OldServer)?;
             return match state.state.kind(state.read_ms) {
                 Some(Kind::Limit) | None => {
                     self.limits += 1;
@@ -216,7 +216,7 @@ impl<W: Write> Export<W> {
         if let Some(&TEXT | &LIST) = encoded.first() {
             return None;
         }
-        let Payload { state, read_ms, .. } = Payload::open(state).ok()?;
+        let Payload { state, read_ms, .. } = Payload::decode(state).ok()?;
         let value = Value::of_state(name, state, read_ms)?;
         let lost = match &value {
             Value::Hash(fields) => fields.iter().filter(|field| field.2.is_some()).count(),

@@ -166,7 +166,7 @@ impl Restore {
     /// deadline in the payload in this case, so it is passed as an argument.
     fn write_anew(&mut self, key: Saved<'_>) {
         let now_ms = unix_ms();
-        let payload = match Payload::open(key.payload) {
+        let payload = match Payload::decode(key.payload) {
             Ok(payload) => payload,
             Err(error) => return self.summary.refuse(key.name, &error.to_string()),
         };
@@ -332,7 +332,7 @@ impl Batch {
     /// Returns whether the key's deadline has passed.
     fn has_expired(&self, sent: &Sent) -> bool {
         let payload = self.bytes.get(sent.payload.clone()).unwrap_or_default();
-        let payload = Payload::open(payload).ok();
+        let payload = Payload::decode(payload).ok();
         let ends_ms = payload.and_then(|payload| payload.state.deadline_ms(payload.read_ms));
         ends_ms.is_some_and(|ends_ms| ends_ms <= unix_ms())
     }

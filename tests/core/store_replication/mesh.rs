@@ -77,13 +77,13 @@ impl Mesh {
         let closed: Vec<_> =
             self.nodes.iter().map(|node| node.close_gc_epoch(self.now_ms)).collect();
         for (node, (gc_epoch, keys)) in self.nodes.iter().zip(&closed) {
-            node.seal(keys, *gc_epoch, self.now_ms);
+            node.mark_stable(keys, *gc_epoch, self.now_ms);
         }
         for ((node, (gc_epoch, keys)), _) in
             self.nodes.iter().zip(&closed).zip(collecting).filter(|(_, collects)| **collects)
         {
             let ended = node.collect(keys, *gc_epoch, self.now_ms);
-            node.drop_sealed(&ended, self.now_ms);
+            node.drop_stable(&ended, self.now_ms);
         }
     }
 

@@ -1,10 +1,10 @@
 //! Describes frames in words. Acknowledgements, packets of the failure detector and version reports
-//! without news are left out.
+//! without changes are left out.
 
 use headcount_crdt::Key;
-use headcount_replication::batch::{Of, Received, read_answer, read_batch};
+use headcount_replication::batch::{AnswerKind, ReceivedState, read_answer, read_batch};
 use headcount_replication::message::{
-    Holds, KIND_BATCH, KIND_STATES, Message, MoveProgress, Question, Reply,
+    ControlMessage, KIND_BATCH, KIND_STATES, MoveProgress, SyncQuestion, SyncReply, VersionReport,
 };
 use headcount_replication::{FrameReader, LinkId, SealedFrame, SlotMap};
 use std::collections::BTreeMap;
@@ -27,30 +27,33 @@ impl Describer {
         }
         if frame.kind == KIND_STATES {
             let head = read_answer(&frame.payload, &mut received).expect("states");
-            let what =
-                if matches!(head.of, Of::Tombstones { .. }) { "tombstones" } else { "states" };
+            let what = if matches!(head.of, AnswerKind::Tombstones { .. }) {
+                "tombstones"
+            } else {
+                "states"
+            };
             return Some(format!("  {what}: {}", states(&received)));
         }
-        match Message::read(&frame.payload).expect("a message") {
-            Message::Ack(_) => None,
-            Message::Holds(holds) => {
+        match ControlMessage::read(&frame.payload).expect("a message") {
+            ControlMessage::Ack(_) => None,
+            ControlMessage::VersionReport(holds) => {
                 let text = report(&holds);
                 (self.reports.insert(link, text.clone()).as_ref() != Some(&text)).then_some(text)
             }
-            Message::View(entries) => {
-                let each = entries.iter().map(|it| format!("n{} {:?}", it.node, it.standing));
+            ControlMessage::View(entries) => {
+                let each = entries.iter().map(|it| format!("n{} {:?}", it.node, it.state));
                 Some(format!("view: {}", list(each)))
             }
-            Message::Gossip(packet) => SlotMap::of_packet(&packet).map(|map| slot_map(&map)),
-            Message::Ask(ask) => Some(format!("  asks for {}", question(&ask.what))),
-            Message::Answer(answer) => Some(match answer.what {
-                Reply::Roots { roots, .. } => format!("  digests of {} databases", roots.len()),
-                Reply::Slots { slots } => format!("  digests of {} slots", slots.len()),
-                Reply::Keys { fingerprints, .. } => {
+            ControlMessage::Gossip(packet) => SlotMap::of_packet(&packet).map(|map| slot_map(&map)),
+            ControlMessage::Ask(ask) => Some(format!("  asks for {}", question(&ask.what))),
+            ControlMessage::Answer(answer) => Some(match answer.what {
+                SyncReply::Roots { roots, .. } => format!("  digests of {} databases", roots.len()),
+                SyncReply::Slots { slots } => format!("  digests of {} slots", slots.len()),
+                SyncReply::Keys { fingerprints, .. } => {
                     format!("  {} fingerprints", fingerprints.len())
                 }
             }),
-            Message::Leaving => Some("leaves".to_owned()),
+            ControlMessage::Leaving => Some("leaves".to_owned()),
         }
     }
 }
@@ -61,24 +64,24 @@ fn list(items: impl Iterator<Item = String>) -> String {
     if items.is_empty() { "nothing".to_owned() } else { items.join(", ") }
 }
 
-/// The slots of a counter: for each replica what it has counted, and how much of that is forgotten.
+/// The cells of a counter: for each replica what it has counted, and how much of that is reset.
 pub fn state(key: &Key) -> String {
     let slots = key.incarnations().iter().flat_map(|life| life.counter().slots());
     let slots = slots.map(|(replica, slot)| match slot.sums() {
         [added, _, 0, _] => format!("n{} +{added}", replica.node),
-        [added, _, forgotten, _] => {
-            format!("n{} +{added} with {forgotten} forgotten", replica.node)
+        [added, _, reset, _] => {
+            format!("n{} +{added} with {reset} reset", replica.node)
         }
     });
     format!("[{}]", list(slots))
 }
 
-fn states(received: &[Received]) -> String {
+fn states(received: &[ReceivedState]) -> String {
     list(received.iter().map(|it| format!("{} {}", it.name.escape_ascii(), state(&it.state))))
 }
 
-fn report(holds: &Holds) -> String {
-    // All nodes begin in epoch 1. A prime marks the stream of a later incarnation.
+fn report(holds: &VersionReport) -> String {
+    // All nodes begin in epoch 1. A prime marks the batch log of a later incarnation.
     let streams = holds.holds.iter().map(|(stream, seq)| {
         format!("n{}{} to {seq}", stream.node, if stream.epoch == 1 { "" } else { "'" })
     });
@@ -89,19 +92,27 @@ fn report(holds: &Holds) -> String {
 }
 
 fn slot_map(map: &SlotMap) -> String {
-    let moved = map.runs().filter(|run| run.home.from() != run.home.to()).map(|run| {
-        let home = run.home;
-        format!("slot {} from {} to {}: {:?}", run.first, home.from(), home.to(), home.phase())
-    });
+    let moved = map.ranges().filter(|range| range.assignment.from() != range.assignment.to()).map(
+        |range| {
+            let assignment = range.assignment;
+            format!(
+                "slot {} from {} to {}: {:?}",
+                range.first,
+                assignment.from(),
+                assignment.to(),
+                assignment.phase()
+            )
+        },
+    );
     format!("slot map: {}", list(moved))
 }
 
-fn question(question: &Question) -> &'static str {
+fn question(question: &SyncQuestion) -> &'static str {
     match question {
-        Question::Roots { .. } => "digests of databases",
-        Question::Slots { .. } => "digests of slots",
-        Question::Keys { .. } => "fingerprints",
-        Question::States { .. } | Question::Named { .. } => "states",
-        Question::Tombstones { .. } => "tombstones",
+        SyncQuestion::Roots { .. } => "digests of databases",
+        SyncQuestion::Slots { .. } => "digests of slots",
+        SyncQuestion::Keys { .. } => "fingerprints",
+        SyncQuestion::States { .. } | SyncQuestion::Named { .. } => "states",
+        SyncQuestion::Tombstones { .. } => "tombstones",
     }
 }

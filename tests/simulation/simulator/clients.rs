@@ -1,7 +1,7 @@
 //! Simulated clients. They run commands on a node's store as the server does, check what they see,
 //! and record the commands in the history.
 
-use super::keys::{FIELD, PAIR_PLACES, PLACES, Place, Use, key_of, places_in, show, use_of};
+use super::keys::{FIELD, KEY_IDS, KeyId, PAIR_KEY_IDS, Use, key_ids_in, key_of, show, use_of};
 use super::oracle::{Author, FirstIncarnation, History, Intent, KeyContents, View, record};
 use super::pairs::pair;
 use super::plan::{Command, MemberTtl};
@@ -21,7 +21,7 @@ pub struct Client<'a> {
     pub history: &'a mut History,
     /// The author of the commands. Its `first` is computed for each key by `first_incarnation`.
     pub author: Author,
-    pub first_incarnation: &'a dyn Fn(&History, Place) -> FirstIncarnation,
+    pub first_incarnation: &'a dyn Fn(&History, KeyId) -> FirstIncarnation,
     /// The latest stamp that the node has given.
     pub last_stamp: &'a mut u64,
     /// Whether a node that has one batch of a process also has all earlier ones.
@@ -31,24 +31,25 @@ pub struct Client<'a> {
 }
 
 /// The changes that a command should make to each key.
-pub type Intents = Vec<(Place, Vec<Intent>)>;
+pub type Intents = Vec<(KeyId, Vec<Intent>)>;
 
 /// The value that clients of the node see in each key that a command names.
-type Views = BTreeMap<Place, View>;
+type Views = BTreeMap<KeyId, View>;
 
 impl Client<'_> {
     /// Runs a command and records it. An error describes a violated guarantee.
     pub fn run(&mut self, command: &Command) -> Result<(), String> {
         match *command {
-            Command::Typed { place, dice, ttl_max_ms } => {
-                return self.run_typed(place, dice, ttl_max_ms);
+            Command::Typed { key_id, dice, ttl_max_ms } => {
+                return self.run_typed(key_id, dice, ttl_max_ms);
             }
-            Command::TouchPair { place } => return self.touch_pair(place),
+            Command::TouchPair { key_id } => return self.touch_pair(key_id),
             _ => {}
         }
         let flushed = self.seen_by_flush(command)?;
-        let places = places_of(command).into_iter();
-        let before: BTreeMap<Place, Key> = places.map(|place| (place, self.state(place))).collect();
+        let key_ids = key_ids_of(command).into_iter();
+        let before: BTreeMap<KeyId, Key> =
+            key_ids.map(|key_id| (key_id, self.state(key_id))).collect();
         let views = self.views(&before)?;
         let intents = self.intents(command, &views);
         if intents.is_empty() && flushed.is_empty() {
@@ -57,21 +58,21 @@ impl Client<'_> {
         self.execute(command, &views, &intents)?;
         self.write_flush_down(flushed)?;
         let last_stamp = *self.last_stamp;
-        for (place, intents) in &intents {
-            let after = self.state(*place);
-            self.check_stamp(*place, &before[place], &after, last_stamp)?;
-            let first = (self.first_incarnation)(self.history, *place);
+        for (key_id, intents) in &intents {
+            let after = self.state(*key_id);
+            self.check_stamp(*key_id, &before[key_id], &after, last_stamp)?;
+            let first = (self.first_incarnation)(self.history, *key_id);
             let author = Author { first, ..self.author };
-            record(self.history, author, *place, intents, &before[place], &after)?;
-            self.check_view(*place, &after)?;
+            record(self.history, author, *key_id, intents, &before[key_id], &after)?;
+            self.check_view(*key_id, &after)?;
         }
         Ok(())
     }
 
-    fn views(&self, states: &BTreeMap<Place, Key>) -> Result<Views, String> {
-        let view = |(place, key): (&Place, &Key)| {
-            let contents = KeyContents::of(self.history, *place, key)?;
-            Ok((*place, contents.view(self.history, self.author.now_ms)))
+    fn views(&self, states: &BTreeMap<KeyId, Key>) -> Result<Views, String> {
+        let view = |(key_id, key): (&KeyId, &Key)| {
+            let contents = KeyContents::of(self.history, *key_id, key)?;
+            Ok((*key_id, contents.view(self.history, self.author.now_ms)))
         };
         states.iter().map(view).collect()
     }
@@ -80,45 +81,45 @@ impl Client<'_> {
     /// command is refused.
     fn intents(&self, command: &Command, views: &Views) -> Intents {
         let now_ms = self.author.now_ms;
-        let one = |place: Place, intent: Option<Intent>| -> Intents {
-            intent.map(|intent| (place, vec![intent])).into_iter().collect()
+        let one = |key_id: KeyId, intent: Option<Intent>| -> Intents {
+            intent.map(|intent| (key_id, vec![intent])).into_iter().collect()
         };
         match *command {
-            Command::Count { place, down } | Command::CountFloat { place, down } => {
-                one(place, self.count(place, down, &views[&place]))
+            Command::Count { key_id, down } | Command::CountFloat { key_id, down } => {
+                one(key_id, self.count(key_id, down, &views[&key_id]))
             }
-            Command::CountZero { place } => {
-                one(place, (views[&place] == View::Nothing).then_some(Intent::Zero))
+            Command::CountZero { key_id } => {
+                one(key_id, (views[&key_id] == View::Nothing).then_some(Intent::Zero))
             }
-            Command::Set { place, text, ends } => {
-                one(place, Some(Intent::Base(text.into(), absolute(ends, now_ms))))
+            Command::Set { key_id, text, ends } => {
+                one(key_id, Some(Intent::Base(text.into(), absolute(ends, now_ms))))
             }
-            Command::Append { place } => one(place, append(&views[&place])),
-            Command::Insert { place, members, ends } => {
+            Command::Append { key_id } => one(key_id, append(&views[&key_id])),
+            Command::Insert { key_id, members, ends } => {
                 let ends = member_ends(ends, now_ms);
                 let members = members_of(members).map(|member| (member, ends)).collect();
-                let is_open = !matches!(views[&place], View::Text(..));
-                one(place, is_open.then_some(Intent::Insert(members)))
+                let is_open = !matches!(views[&key_id], View::Text(..));
+                one(key_id, is_open.then_some(Intent::Insert(members)))
             }
-            Command::Remove { place, .. } if use_of(place) == Use::Hash => {
-                one(place, (views[&place] != View::Nothing).then_some(Intent::Unset))
+            Command::Remove { key_id, .. } if use_of(key_id) == Use::Hash => {
+                one(key_id, (views[&key_id] != View::Nothing).then_some(Intent::Unset))
             }
-            Command::Remove { place, member } => {
-                one(place, member_in(&views[&place], member).map(|_| Intent::Remove(member)))
+            Command::Remove { key_id, member } => {
+                one(key_id, member_in(&views[&key_id], member).map(|_| Intent::Remove(member)))
             }
-            Command::Pop { place, pick } => {
-                one(place, nth_member(&views[&place], pick).map(Intent::Remove))
+            Command::Pop { key_id, pick } => {
+                one(key_id, nth_member(&views[&key_id], pick).map(Intent::Remove))
             }
-            Command::ExpireMember { place, member, in_ms } => {
+            Command::ExpireMember { key_id, member, in_ms } => {
                 let ends = MemberDeadline::Set(in_ms.map(|ms| now_ms + ms));
                 let insert = Intent::Insert(vec![(member, ends)]);
-                one(place, member_in(&views[&place], member).map(|_| insert))
+                one(key_id, member_in(&views[&key_id], member).map(|_| insert))
             }
-            Command::Expire { place, in_ms } => {
+            Command::Expire { key_id, in_ms } => {
                 let expire = Intent::Expire(in_ms.map(|ms| now_ms + ms));
-                one(place, (views[&place] != View::Nothing).then_some(expire))
+                one(key_id, (views[&key_id] != View::Nothing).then_some(expire))
             }
-            Command::Delete { place } => one(place, Some(Intent::Delete)),
+            Command::Delete { key_id } => one(key_id, Some(Intent::Delete)),
             _ => self.intents_of_many(command, views),
         }
     }
@@ -133,32 +134,32 @@ impl Client<'_> {
                 }
                 intents
             }
-            Command::Store { place, members } => {
+            Command::Store { key_id, members } => {
                 let members: Vec<_> =
                     members_of(members).map(|m| (m, MemberDeadline::Set(None))).collect();
-                vec![(place, vec![Intent::Delete, Intent::Insert(members)])]
+                vec![(key_id, vec![Intent::Delete, Intent::Insert(members)])]
             }
-            Command::Flush { db } => deletions(places_in(db), views),
-            Command::FlushAll => deletions(0..PLACES, views),
+            Command::Flush { db } => deletions(key_ids_in(db), views),
+            Command::FlushAll => deletions(0..KEY_IDS, views),
             Command::Swap => swap(views),
             Command::SetPair { number } => {
                 let text = number.to_string().into_bytes();
                 pair(|_| Some(Intent::Base(text.clone(), Deadline::Clear)))
             }
-            Command::CountPair => pair(|place| self.count(place, false, &views[&place])),
+            Command::CountPair => pair(|key_id| self.count(key_id, false, &views[&key_id])),
             Command::DeletePair => pair(|_| Some(Intent::Delete)),
             _ => Vec::new(),
         }
     }
 
     /// The effect of an increment, or `None` if the value is not a number.
-    fn count(&self, place: Place, down: bool, view: &View) -> Option<Intent> {
+    fn count(&self, key_id: KeyId, down: bool, view: &View) -> Option<Intent> {
         let is_number = match view {
             View::Nothing => true,
             View::Text(text, _) => parse_i64(text).is_some(),
             View::Members(..) => false,
         };
-        let weight = self.history.next_weight(place).filter(|_| is_number)?;
+        let weight = self.history.next_weight(key_id).filter(|_| is_number)?;
         Some(Intent::Add(if down { -weight } else { weight }))
     }
 
@@ -179,40 +180,43 @@ impl Client<'_> {
                 }
                 Ok(())
             }
-            Command::CountFloat { place, .. } => {
+            Command::CountFloat { key_id, .. } => {
                 let Some(Intent::Add(by)) = intents[0].1.first() else { return Ok(()) };
-                let to = Decimal::from(number(&views[&place]) + by).to_string();
-                if use_of(place) == Use::Hash {
+                let to = Decimal::from(number(&views[&key_id]) + by).to_string();
+                if use_of(key_id) == Use::Hash {
                     let move_to = |hash: &mut HashEdit<'_>| hash.move_to(FIELD, &to);
-                    let moved =
-                        self.exclusive(&[place]).edit_hash(key_of(place), Missing::Create, move_to);
+                    let moved = self.exclusive(&[key_id]).edit_hash(
+                        key_of(key_id),
+                        Missing::Create,
+                        move_to,
+                    );
                     return match moved {
                         Ok(Some(Ok(()))) => Ok(()),
-                        other => Err(format!("HINCRBYFLOAT of {}: {other:?}", show(place))),
+                        other => Err(format!("HINCRBYFLOAT of {}: {other:?}", show(key_id))),
                     };
                 }
-                let moved = self.exclusive(&[place]).move_number_to(key_of(place), &to);
-                moved.map_err(|error| format!("INCRBYFLOAT of {}: {error:?}", show(place)))
+                let moved = self.exclusive(&[key_id]).move_number_to(key_of(key_id), &to);
+                moved.map_err(|error| format!("INCRBYFLOAT of {}: {error:?}", show(key_id)))
             }
-            Command::Count { place, .. } | Command::CountZero { place } => {
+            Command::Count { key_id, .. } | Command::CountZero { key_id } => {
                 let by = match intents[0].1.first() {
                     Some(Intent::Add(by)) => *by,
                     _ => 0,
                 };
-                self.add(place, by, number(&views[&place]) + by)
+                self.add(key_id, by, number(&views[&key_id]) + by)
             }
             Command::CountPair => {
-                let mut keys = self.exclusive(&PAIR_PLACES);
-                for (place, intents) in intents {
+                let mut keys = self.exclusive(&PAIR_KEY_IDS);
+                for (key_id, intents) in intents {
                     let Some(Intent::Add(by)) = intents.first() else { continue };
                     let by = i64::try_from(*by).map_err(|error| error.to_string())?;
-                    keys.add(key_of(*place), by).map_err(|error| format!("{error:?}"))?;
+                    keys.add(key_of(*key_id), by).map_err(|error| format!("{error:?}"))?;
                 }
                 Ok(())
             }
             _ => {
-                let places: Vec<Place> = places_of(command);
-                let mut keys = self.exclusive(&places);
+                let key_ids: Vec<KeyId> = key_ids_of(command);
+                let mut keys = self.exclusive(&key_ids);
                 execute_on(&mut keys, command, intents)
             }
         }
@@ -220,15 +224,15 @@ impl Client<'_> {
 
     /// Runs INCRBY as the dispatcher does: first with a shared lock of the shard, and with an
     /// exclusive one only if that is needed.
-    fn add(&self, place: Place, by: i128, expected: i128) -> Result<(), String> {
+    fn add(&self, key_id: KeyId, by: i128, expected: i128) -> Result<(), String> {
         let by = i64::try_from(by).map_err(|error| error.to_string())?;
-        let (key, now_ms) = (key_of(place), self.author.now_ms);
-        if use_of(place) == Use::Hash {
+        let (key, now_ms) = (key_of(key_id), self.author.now_ms);
+        if use_of(key_id) == Use::Hash {
             let add = |hash: &mut HashEdit<'_>| hash.add(FIELD, by);
-            let reply = self.exclusive(&[place]).edit_hash(key, Missing::Create, add);
+            let reply = self.exclusive(&[key_id]).edit_hash(key, Missing::Create, add);
             return match reply {
                 Ok(Some(Ok(reply))) if i128::from(reply) == expected => Ok(()),
-                other => Err(format!("HINCRBY {} {by}: {other:?}, not {expected}", show(place))),
+                other => Err(format!("HINCRBY {} {by}: {other:?}, not {expected}", show(key_id))),
             };
         }
         let shared = self.keyspace.open(key, Mode::Shared, now_ms).add(key, by);
@@ -240,24 +244,24 @@ impl Client<'_> {
         };
         match reply {
             Ok(reply) if i128::from(reply) == expected => Ok(()),
-            other => Err(format!("INCRBY {} {by}: {other:?}, not {expected}", show(place))),
+            other => Err(format!("INCRBY {} {by}: {other:?}, not {expected}", show(key_id))),
         }
     }
 
-    pub fn exclusive(&self, places: &[Place]) -> Keys<'_> {
-        let keys: Vec<_> = places.iter().map(|place| key_of(*place)).collect();
+    pub fn exclusive(&self, key_ids: &[KeyId]) -> Keys<'_> {
+        let keys: Vec<_> = key_ids.iter().map(|key_id| key_of(*key_id)).collect();
         self.keyspace.open(&*keys, Mode::Exclusive, self.author.now_ms)
     }
 
-    fn state(&self, place: Place) -> Key {
-        state(self.keyspace, place, self.author.now_ms)
+    fn state(&self, key_id: KeyId) -> Key {
+        state(self.keyspace, key_id, self.author.now_ms)
     }
 
     /// Checks that the new stamp is later than all that the key held and all that the node had
     /// given before.
     fn check_stamp(
         &mut self,
-        place: Place,
+        key_id: KeyId,
         before: &Key,
         after: &Key,
         last_stamp: u64,
@@ -271,19 +275,19 @@ impl Client<'_> {
             true => Ok(()),
             false => Err(format!(
                 "{}: stamps went back to {new} from {known} of the key, {last_stamp} of the node",
-                show(place)
+                show(key_id)
             )),
         }
     }
 
-    fn check_view(&self, place: Place, state: &Key) -> Result<(), String> {
-        let contents = KeyContents::of(self.history, place, state)?;
+    fn check_view(&self, key_id: KeyId, state: &Key) -> Result<(), String> {
+        let contents = KeyContents::of(self.history, key_id, state)?;
         contents.check_purged(self.history, self.latest_ms)?;
         let expected = contents.view(self.history, self.author.now_ms);
-        let seen = look(self.keyspace, place, self.author.now_ms)?;
+        let seen = look(self.keyspace, key_id, self.author.now_ms)?;
         match seen == expected {
             true => Ok(()),
-            false => Err(format!("{} shows {seen:?}, not {expected:?}", show(place))),
+            false => Err(format!("{} shows {seen:?}, not {expected:?}", show(key_id))),
         }
     }
 }
@@ -293,20 +297,20 @@ fn execute_on(keys: &mut Keys<'_>, command: &Command, intents: &Intents) -> Resu
     match *command {
         Command::Copy { from, to } => done = keys.copy(key_of(from), key_of(to)),
         Command::Rename { from, to } => done = keys.rename(key_of(from), key_of(to)),
-        Command::Store { place, members } => {
+        Command::Store { key_id, members } => {
             let names: Vec<[u8; 1]> = members_of(members).map(|member| [member]).collect();
-            keys.replace_set(key_of(place), names.iter().map(|name| &name[..]));
+            keys.replace_set(key_of(key_id), names.iter().map(|name| &name[..]));
         }
-        Command::Append { place } => {
-            let text = keys.text(key_of(place)).ok().flatten();
+        Command::Append { key_id } => {
+            let text = keys.text(key_of(key_id)).ok().flatten();
             let len = text.map_or(0, |text| text.len());
-            let written = keys.overwrite(key_of(place), len, APPENDED);
+            let written = keys.overwrite(key_of(key_id), len, APPENDED);
             done = written == Ok(len + APPENDED.len());
         }
         _ => {
-            for (place, intents) in intents {
+            for (key_id, intents) in intents {
                 for intent in intents {
-                    done &= write(keys, *place, intent);
+                    done &= write(keys, *key_id, intent);
                 }
             }
         }
@@ -315,10 +319,10 @@ fn execute_on(keys: &mut Keys<'_>, command: &Command, intents: &Intents) -> Resu
 }
 
 /// Makes one change through the store. Returns false if the store refused it.
-fn write(keys: &mut Keys<'_>, place: Place, intent: &Intent) -> bool {
-    let key = key_of(place);
+fn write(keys: &mut Keys<'_>, key_id: KeyId, intent: &Intent) -> bool {
+    let key = key_of(key_id);
     match intent {
-        Intent::Base(text, _) if use_of(place) == Use::Hash => {
+        Intent::Base(text, _) if use_of(key_id) == Use::Hash => {
             let set = |hash: &mut HashEdit<'_>| {
                 hash.set(FIELD, text, MemberDeadline::Set(None));
             };
@@ -402,20 +406,20 @@ fn writes_to_copy(view: &View) -> Option<Vec<Intent>> {
 }
 
 /// Returns a deletion for each key that has a visible value.
-fn deletions(places: impl Iterator<Item = Place>, views: &Views) -> Intents {
-    let seen = places.filter(|place| views[place] != View::Nothing);
-    seen.map(|place| (place, vec![Intent::Delete])).collect()
+fn deletions(key_ids: impl Iterator<Item = KeyId>, views: &Views) -> Intents {
+    let seen = key_ids.filter(|key_id| views[key_id] != View::Nothing);
+    seen.map(|key_id| (key_id, vec![Intent::Delete])).collect()
 }
 
 fn swap(views: &Views) -> Intents {
     let mut intents = Vec::new();
-    for (a, b) in places_in(0).zip(places_in(1)) {
-        for (place, other) in [(a, b), (b, a)] {
-            let mut writes = deletions([place].into_iter(), views);
+    for (a, b) in key_ids_in(0).zip(key_ids_in(1)) {
+        for (key_id, other) in [(a, b), (b, a)] {
+            let mut writes = deletions([key_id].into_iter(), views);
             let mut writes = writes.pop().map(|(_, writes)| writes).unwrap_or_default();
             writes.extend(writes_to_copy(&views[&other]).unwrap_or_default());
             if !writes.is_empty() {
-                intents.push((place, writes));
+                intents.push((key_id, writes));
             }
         }
     }
@@ -423,26 +427,26 @@ fn swap(views: &Views) -> Intents {
 }
 
 /// Returns the keys that a command names.
-fn places_of(command: &Command) -> Vec<Place> {
+fn key_ids_of(command: &Command) -> Vec<KeyId> {
     match *command {
         Command::Copy { from, to } | Command::Rename { from, to } => vec![from, to],
-        Command::SetPair { .. } | Command::CountPair | Command::DeletePair => PAIR_PLACES.into(),
-        Command::Count { place, .. }
-        | Command::CountFloat { place, .. }
-        | Command::CountZero { place }
-        | Command::Set { place, .. }
-        | Command::Append { place }
-        | Command::Insert { place, .. }
-        | Command::Remove { place, .. }
-        | Command::Pop { place, .. }
-        | Command::ExpireMember { place, .. }
-        | Command::Expire { place, .. }
-        | Command::Delete { place }
-        | Command::Store { place, .. } => vec![place],
-        Command::Flush { db } => places_in(db).collect(),
-        Command::Swap => places_in(0).chain(places_in(1)).collect(),
-        Command::FlushAll => (0..PLACES).collect(),
-        Command::Typed { place, .. } | Command::TouchPair { place } => vec![place],
+        Command::SetPair { .. } | Command::CountPair | Command::DeletePair => PAIR_KEY_IDS.into(),
+        Command::Count { key_id, .. }
+        | Command::CountFloat { key_id, .. }
+        | Command::CountZero { key_id }
+        | Command::Set { key_id, .. }
+        | Command::Append { key_id }
+        | Command::Insert { key_id, .. }
+        | Command::Remove { key_id, .. }
+        | Command::Pop { key_id, .. }
+        | Command::ExpireMember { key_id, .. }
+        | Command::Expire { key_id, .. }
+        | Command::Delete { key_id }
+        | Command::Store { key_id, .. } => vec![key_id],
+        Command::Flush { db } => key_ids_in(db).collect(),
+        Command::Swap => key_ids_in(0).chain(key_ids_in(1)).collect(),
+        Command::FlushAll => (0..KEY_IDS).collect(),
+        Command::Typed { key_id, .. } | Command::TouchPair { key_id } => vec![key_id],
         Command::Delivery { .. } => Vec::new(),
     }
 }

@@ -8,16 +8,16 @@ use headcount_log::{
     Found, Identity, RecordKind, Recovered, Refused, Settings, SnapshotReader, Writer, find,
     remove_unfinished, replay,
 };
-use headcount_replication::batch::States;
+use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
-use headcount_replication::{Group, Record, Replay, ReplicaState};
-use headcount_store::{Keyspace, Part};
+use headcount_replication::{JournalRecord, JournalReplay, RecordGroup, ReplicaState};
+use headcount_store::{Keyspace, LoadPartition};
 use std::collections::VecDeque;
 
 /// What a machine keeps when its process ends.
 pub struct Disk {
     pub storage: FaultyStorage,
-    /// The process run whose drains up to `drain` are durable.
+    /// The boot whose drains up to `drain` are durable.
     pub process: usize,
     pub drain: u64,
     pub last_stamp: u64,
@@ -35,7 +35,7 @@ pub struct Log {
     pub storage: FaultyStorage,
     pub writer: Writer<FaultyStorage>,
     /// Records of the last group for which the writer had no room yet.
-    rest: VecDeque<Record>,
+    rest: VecDeque<JournalRecord>,
     /// Groups that were taken from the engine and are not durable yet.
     groups: VecDeque<Appended>,
     /// Groups whose records are durable but would not be restored at a start yet. Without a log
@@ -80,7 +80,7 @@ impl Disk {
         // Reading happens without faults. This removes what an interrupted snapshot has left.
         remove_unfinished(&self.storage).expect("a good disk");
         let found = find(&self.storage).expect("good headers");
-        let mut state = Replay::default();
+        let mut state = JournalReplay::default();
         if let Some(snapshot) = &found.snapshot {
             let reader = SnapshotReader::open(&self.storage, &snapshot.file);
             let mut reader = reader.expect("a good header");
@@ -88,8 +88,8 @@ impl Disk {
                 let bytes = block.open().expect("a good block");
                 let read = match block.kind {
                     STATES_BLOCK => {
-                        let states = States { bytes: &bytes, count: block.entries };
-                        merge(keyspace, states, Part::WHOLE, now_ms).map(drop)
+                        let states = EncodedStates { bytes: &bytes, count: block.entries };
+                        merge(keyspace, states, LoadPartition::WHOLE, now_ms).map(drop)
                     }
                     kind => state.apply(keyspace, kind, &bytes, now_ms),
                 };
@@ -135,8 +135,8 @@ impl Log {
     }
 
     /// Appends a group of records. Once it is durable, so are all drains up to `drain`.
-    pub fn take(&mut self, group: Group, drain: u64, last_stamp: u64) {
-        let Group { number, records } = group;
+    pub fn take(&mut self, group: RecordGroup, drain: u64, last_stamp: u64) {
+        let RecordGroup { number, records } = group;
         self.rest.extend(records);
         self.groups.push_back(Appended { group: number, record: None, drain, last_stamp });
         self.append();
@@ -148,7 +148,7 @@ impl Log {
     }
 
     fn append(&mut self) {
-        while let Some(Record { kind, payload }) = self.rest.front() {
+        while let Some(JournalRecord { kind, payload }) = self.rest.front() {
             let kind = RecordKind::new(*kind).expect("a kind of the journal's");
             match self.writer.append(kind, payload) {
                 Ok(_) => drop(self.rest.pop_front()),

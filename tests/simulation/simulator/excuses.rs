@@ -1,16 +1,16 @@
 //! The limits that the documentation names for groups that lose their data and for removed nodes,
 //! as conditions on single events.
 
-use super::keys::{Place, is_typed};
+use super::keys::{KeyId, is_typed};
 use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents, WriteId};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
 use super::world::World;
-use headcount_replication::{PeerStatus, Refusal, Status};
+use headcount_replication::{PeerRefusal, PeerStatus, Status};
 use std::collections::BTreeSet;
 
-/// Maximum number of deadlines of a key, the latest ones, that may have been forgotten.
+/// Maximum number of deadlines of a key, the latest ones, that may have been reset.
 const UNUSED_MAX: usize = 4;
 
 /// The events of one key that a limit allows to be missing.
@@ -22,7 +22,7 @@ pub struct Excuses {
     absent: BTreeSet<EventId>,
     /// The events that may be missing and only remove something, or change the deadline.
     others: Vec<EventId>,
-    /// The deadlines that may have been forgotten while the key was empty. No write that the key
+    /// The deadlines that may have been reset while the key was empty. No write that the key
     /// contains needs one of them.
     unused: Vec<DeadlineWrite>,
     /// The deadlines that a removed node may have brought with a write that survived a removal.
@@ -47,8 +47,8 @@ impl Excuses {
             return (*of == incarnation).then_some(*deadline);
         }
         let at = self.unused.iter().position(|unused| *unused == latest)?;
-        let is_forgotten = (choice - self.brought.len() + 1) >> at & 1 != 0;
-        is_forgotten.then_some(DeadlineWrite { at_ms: None, ..latest })
+        let is_reset = (choice - self.brought.len() + 1) >> at & 1 != 0;
+        is_reset.then_some(DeadlineWrite { at_ms: None, ..latest })
     }
 
     pub fn is_present(&self, id: EventId) -> bool {
@@ -75,19 +75,19 @@ impl Excuses {
 
 /// Whether a refusal leaves a removed node unsure which of its writes the members had received: a
 /// member is absent, or they have a later batch and lack an earlier one.
-pub fn says_too_little(refusal: &Refusal) -> bool {
+pub fn says_too_little(refusal: &PeerRefusal) -> bool {
     match refusal {
-        Refusal::Awaiting(_) => true,
-        Refusal::Forgotten(refusal) => refusal.streams.iter().any(|it| it.held < it.upto),
+        PeerRefusal::Awaiting(_) => true,
+        PeerRefusal::Removed(refusal) => refusal.batch_logs.iter().any(|it| it.held < it.upto),
         _ => false,
     }
 }
 
 impl World<'_> {
-    pub fn excuses(&self, place: Place) -> Excuses {
-        let present = self.holders().next().map(|node| self.events_at(node.index, place));
+    pub fn excuses(&self, key_id: KeyId) -> Excuses {
+        let present = self.holders().next().map(|node| self.events_at(node.index, key_id));
         let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
-        for (id, event) in self.history.of(place) {
+        for (id, event) in self.history.of(key_id) {
             let is_dropped = self.had_expired(id)
                 || self.may_be_revived(id)
                 || self.was_deleted(id)
@@ -99,15 +99,15 @@ impl World<'_> {
                 excuses.others.push(id);
             } else if !present.contains(&id) {
                 // The write may have been dropped after it had replaced earlier ones.
-                let replaced = event.forgets.iter().map(|(_, replaced)| *replaced);
+                let replaced = event.resets.iter().map(|(_, replaced)| *replaced);
                 excuses.absent.extend(replaced.filter(|it| !present.contains(it)).chain([id]));
             }
         }
         let may_empty = |(_, event): (EventId, &Event)| {
-            !event.forgets.is_empty() || matches!(event.effect, Effect::Insert(.., Some(_)))
+            !event.resets.is_empty() || matches!(event.effect, Effect::Insert(.., Some(_)))
         };
-        let may_empty = self.history.of(place).any(may_empty);
-        for (id, event) in self.history.of(place) {
+        let may_empty = self.history.of(key_id).any(may_empty);
+        for (id, event) in self.history.of(key_id) {
             let deadlines = event.set_deadlines.iter().map(|(_, deadline)| *deadline);
             let is_used = |it| self.needs_deadline(&present, id, it);
             excuses
@@ -120,7 +120,7 @@ impl World<'_> {
             let may_bring = |id| self.history.has_returned(id) && may_lack(id);
             // A removed node also brings a deadline that another node had set after its write.
             let is_to_come = brought.is_some_and(|(_, it)| it.at_ms > Some(self.wall_ms()));
-            let mut earlier = self.history.of(place).take_while(|(other, _)| *other < id);
+            let mut earlier = self.history.of(key_id).take_while(|(other, _)| *other < id);
             let may_bring = may_bring(id) || is_to_come && earlier.any(|(it, _)| may_bring(it));
             let is_new = |it: &_| may_bring && !excuses.brought.contains(it);
             let brought = brought.filter(is_new);
@@ -134,7 +134,7 @@ impl World<'_> {
             let variants = [brought, brought.map(reopened), brought.map(at_rejoin)];
             excuses.brought.extend(variants.into_iter().flatten());
         }
-        excuses.brought.extend(self.lasting_deadlines(place));
+        excuses.brought.extend(self.lasting_deadlines(key_id));
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
@@ -142,14 +142,14 @@ impl World<'_> {
 
     /// Whether no node has received the event, or an earlier one on its key.
     fn is_key_unheard(&self, id: EventId) -> bool {
-        let events = self.history.of(self.history.event(id).place);
+        let events = self.history.of(self.history.event(id).key_id);
         events.take_while(|(it, _)| *it <= id).all(|(it, _)| self.receivers(it).next().is_none())
     }
 
     /// The deadlines that have ended an incarnation although a command has set another one later.
     /// Its node had the next incarnation too, and a removed node had begun the old id again.
-    fn lasting_deadlines(&self, place: Place) -> Vec<(IncarnationId, DeadlineWrite)> {
-        let events = || self.history.of(place);
+    fn lasting_deadlines(&self, key_id: KeyId) -> Vec<(IncarnationId, DeadlineWrite)> {
+        let events = || self.history.of(key_id);
         let is_lasting = |(of, deadline): &(IncarnationId, DeadlineWrite)| {
             let sets_both = |(_, event): (EventId, &Event)| {
                 let written = || event.set_deadlines.iter().map(|(it, _)| it);
@@ -180,15 +180,15 @@ impl World<'_> {
     }
 
     /// The writes that a running node has of a key.
-    pub fn events_at(&self, node: NodeIndex, place: Place) -> BTreeSet<EventId> {
+    pub fn events_at(&self, node: NodeIndex, key_id: KeyId) -> BTreeSet<EventId> {
         let Some(process) = &self.nodes[node].process else { return BTreeSet::new() };
         let wall_ms = self.now(node).wall_ms;
-        if is_typed(place) {
-            let seen = witnessed(&self.history, &process.keyspace, place, wall_ms);
+        if is_typed(key_id) {
+            let seen = witnessed(&self.history, &process.keyspace, key_id, wall_ms);
             return seen.into_iter().flatten().collect();
         }
-        let key = state(&process.keyspace, place, wall_ms);
-        let contents = KeyContents::of(&self.history, place, &key).unwrap_or_default();
+        let key = state(&process.keyspace, key_id, wall_ms);
+        let contents = KeyContents::of(&self.history, key_id, &key).unwrap_or_default();
         contents.events().into_iter().map(|(_, id)| id).collect()
     }
 
@@ -196,18 +196,18 @@ impl World<'_> {
     fn had_expired(&self, id: EventId) -> bool {
         let event = self.history.event(id);
         let deadlines = event.set_deadlines.iter().map(|(incarnation, _)| incarnation);
-        let forgets = event.forgets.iter().map(|(incarnation, _)| incarnation);
-        let written: Vec<_> = event.incarnations.iter().chain(deadlines).chain(forgets).collect();
+        let resets = event.resets.iter().map(|(incarnation, _)| incarnation);
+        let written: Vec<_> = event.incarnations.iter().chain(deadlines).chain(resets).collect();
         let ends = |(_, other): (EventId, &Event)| {
             other.set_deadlines.iter().any(|(incarnation, deadline)| {
                 written.contains(&incarnation)
                     && deadline.at_ms.is_some_and(|at_ms| at_ms <= self.wall_ms())
             })
         };
-        self.history.has_returned(id) && self.history.of(event.place).any(ends)
+        self.history.has_returned(id) && self.history.of(event.key_id).any(ends)
     }
 
-    /// Whether a removed node may have had another node's text or deadline in place of the event,
+    /// Whether a removed node may have had another node's string or deadline in place of the event,
     /// and that node has lost it. A removed node brings only its own writes, but all tombstones of
     /// the keys that it has written to.
     fn was_replaced(&self, id: EventId) -> bool {
@@ -219,9 +219,9 @@ impl World<'_> {
             by.origin.process != event.origin.process && is_same_kind && !self.is_certain(other)
         };
         let removes = |(other, by): (EventId, &Event)| {
-            by.forgets.iter().any(|(_, forgotten)| *forgotten == id) && !self.is_certain(other)
+            by.resets.iter().any(|(_, reset)| *reset == id) && !self.is_certain(other)
         };
-        let events = || self.history.of(event.place);
+        let events = || self.history.of(event.key_id);
         self.history.has_returned(id) && events().any(replaces)
             || events().any(removes) && events().any(|(it, _)| self.history.has_returned(it))
     }
@@ -237,11 +237,11 @@ impl World<'_> {
                 && earlier.origin.epoch == event.origin.epoch
         };
         let deletes = |(_, other): (EventId, &Event)| {
-            other.forgets.iter().any(|(_, forgotten)| is_earlier(*forgotten))
+            other.resets.iter().any(|(_, reset)| is_earlier(*reset))
         };
         matches!(event.effect, Effect::Add(_))
             && self.has_no_baselines(id)
-            && self.history.of(event.place).any(deletes)
+            && self.history.of(event.key_id).any(deletes)
     }
 
     /// Whether the event's node has rejoined without knowing which of its counts had arrived.
@@ -251,24 +251,25 @@ impl World<'_> {
         let written = all.filter(|event| event.origin.process == process).count();
         let may_overflow = setting.notes_max < written && !self.delivers_in_order();
         let is_divided = setting.groups.iter().any(|group| *group != 0);
-        let run = &self.runs[process];
-        let is_confirmed_abroad = is_divided && run.knows_too_little;
-        self.history.has_returned(id) && (may_overflow || is_confirmed_abroad || run.was_restarted)
+        let boot = &self.boots[process];
+        let is_confirmed_remotely = is_divided && boot.knows_too_little;
+        self.history.has_returned(id)
+            && (may_overflow || is_confirmed_remotely || boot.was_restarted)
     }
 
     /// Whether the event may come back with its removed node, although the members had received and
     /// deleted it: the node cannot tell that they had.
     pub fn may_come_back(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
-        let run = &self.runs[origin.process];
-        let is_shared = origin.drain <= run.shared_drains[1] && !run.was_restarted;
+        let boot = &self.boots[origin.process];
+        let is_shared = origin.drain <= boot.shared_drains[1] && !boot.was_restarted;
         if is_shared && !self.history.was_kept(id) && !self.may_lack_shared(id) {
             return false;
         }
         self.has_no_baselines(id)
             || self.history.was_kept(id)
             || self.history.has_returned(id)
-                && (run.knows_too_little || self.have_receivers_lost(id))
+                && (boot.knows_too_little || self.have_receivers_lost(id))
     }
 
     /// Whether the members may lack an event although all had confirmed it: they have lost data
@@ -283,7 +284,7 @@ impl World<'_> {
     pub fn may_be_revived(&self, id: EventId) -> bool {
         let event = self.history.event(id);
         let deadlines = |is_returned: bool| {
-            let events = self.history.of(event.place);
+            let events = self.history.of(event.key_id);
             let events =
                 events.filter(move |(it, _)| !is_returned || self.history.has_returned(*it));
             let deadlines = events.flat_map(|(_, other)| &other.set_deadlines);
@@ -296,8 +297,8 @@ impl World<'_> {
         deadlines(true).any(|later| later.write_id > passed && !has_passed(&later))
     }
 
-    /// Notes the keys of which a group may lose its last copy, because this node loses its data
-    /// after the others did. To be called before it does, if its process runs.
+    /// Records the keys of which a group may lose its last copy, because this node loses its data
+    /// after the others did. To be called before it does, if its process is running.
     pub fn note_emptied(&mut self, node: NodeIndex) {
         let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
         let group = self.group_of(node);
@@ -306,42 +307,43 @@ impl World<'_> {
         let is_whole = |other: &NodeIndex| {
             self.survival.has_fetched(*other) && !self.survival.was_emptied(*other)
         };
-        let state_at = |node: NodeIndex, place: Place| {
+        let state_at = |node: NodeIndex, key_id: KeyId| {
             let process = self.nodes[node].process.as_ref()?;
-            let key = state(&process.keyspace, place, self.now(node).wall_ms);
-            Some((self.events_at(node, place), key.max_stamp()))
+            let key = state(&process.keyspace, key_id, self.now(node).wall_ms);
+            Some((self.events_at(node, key_id), key.max_stamp()))
         };
-        let is_exposed = |place: &Place| {
-            let own = state_at(node, *place);
-            own.is_none() || others.iter().all(|other| state_at(*other, *place) != own)
+        let is_exposed = |key_id: &KeyId| {
+            let own = state_at(node, *key_id);
+            own.is_none() || others.iter().all(|other| state_at(*other, *key_id) != own)
         };
         let mut exposed = Vec::new();
         let is_last = is_divided && !others.iter().any(is_whole);
         if is_last {
-            let places = self.history.places().filter(is_exposed);
-            exposed.extend(places.flat_map(|place| self.history.of(place).map(|(id, _)| id)));
+            let key_ids = self.history.key_ids().filter(is_exposed);
+            exposed.extend(key_ids.flat_map(|key_id| self.history.of(key_id).map(|(id, _)| id)));
         }
         self.survival.note_emptied(node, is_last.then_some(exposed));
     }
 
-    /// Notes the running nodes that this one has not known for two looks in a row. It may collect
+    /// Records the running nodes that this one has not known for two looks in a row. It may collect
     /// garbage without them.
-    pub fn look_for_strangers(&mut self, node: NodeIndex) {
+    pub fn look_for_unmet_nodes(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
         let Status { peers, view_agreed, sync_rounds, .. } =
             process.engine.status_without_keys(self.now(node));
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
-            let run = &mut self.runs[process.number];
-            let is_shared = |drain: &u64| run.progress.kept_by(*drain) == peers.len();
-            let shared = (run.shared_drains[0]..=run.progress.begun()).rfind(is_shared);
+            let boot = &mut self.boots[process.number];
+            let is_shared = |drain: &u64| boot.progress.kept_by(*drain) == peers.len();
+            let shared = (boot.shared_drains[0]..=boot.progress.begun()).rfind(is_shared);
             if !self.history.is_returned(process.number) {
-                run.shared_drains = [shared.unwrap_or(run.shared_drains[0]), run.shared_drains[0]];
+                boot.shared_drains =
+                    [shared.unwrap_or(boot.shared_drains[0]), boot.shared_drains[0]];
             }
             let has_fetched = |peer: &PeerStatus| peer.is_reached() && !peer.syncing;
             if process.engine.readiness().is_ready() && peers.iter().all(has_fetched) {
-                let runs = self.runs.iter_mut().filter(|run| run.node == node);
-                runs.for_each(|run| run.fetched_ms = run.fetched_ms.min(self.now_ms));
+                let boots = self.boots.iter_mut().filter(|boot| boot.node == node);
+                boots.for_each(|boot| boot.fetched_ms = boot.fetched_ms.min(self.now_ms));
             }
         }
         for other in self.nodes.iter().filter(|other| other.index != node) {
@@ -353,23 +355,24 @@ impl World<'_> {
         }
     }
 
-    /// Notes that a removed node has rejoined with its data, because no member had that.
+    /// Records that a removed node has rejoined with its data, because no member had that.
     pub fn come_back_with_data(&mut self, node: NodeIndex) {
-        let places: Vec<Place> = self.history.places().collect();
-        let of =
-            |place| self.events_at(node, place).into_iter().chain(self.deadlines_at(node, place));
-        let kept: Vec<EventId> = places.into_iter().flat_map(of).collect();
+        let key_ids: Vec<KeyId> = self.history.key_ids().collect();
+        let of = |key_id| {
+            self.events_at(node, key_id).into_iter().chain(self.deadlines_at(node, key_id))
+        };
+        let kept: Vec<EventId> = key_ids.into_iter().flat_map(of).collect();
         self.history.note_kept(kept);
     }
 
     /// The events that have set the deadlines which a running node has of a key.
-    fn deadlines_at(&self, node: NodeIndex, place: Place) -> Vec<EventId> {
+    fn deadlines_at(&self, node: NodeIndex, key_id: KeyId) -> Vec<EventId> {
         let Some(process) = &self.nodes[node].process else { return Vec::new() };
-        let key = state(&process.keyspace, place, self.now(node).wall_ms);
+        let key = state(&process.keyspace, key_id, self.now(node).wall_ms);
         let is_there = |(_, deadline): &(IncarnationId, DeadlineWrite)| {
             key.incarnations().iter().any(|it| deadline.write_id == it.deadline().tag().into())
         };
-        let events = self.history.of(place);
+        let events = self.history.of(key_id);
         events.filter(|(_, it)| it.set_deadlines.iter().any(is_there)).map(|(id, _)| id).collect()
     }
 }

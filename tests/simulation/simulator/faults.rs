@@ -5,7 +5,7 @@ use super::network::Side;
 use super::node::{Process, address_of};
 use super::plan::{Fault, NodeIndex};
 use super::snapshot::{Snapshot, Stage};
-use super::world::{Event, MemoryFate, NODES_MAX, Run, World};
+use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
 use crate::faulty_storage::Faults;
 use std::collections::BTreeMap;
 
@@ -41,7 +41,8 @@ impl World<'_> {
             }
             Fault::CopyDisk { node } => {
                 let node = &mut self.nodes[node];
-                (node.copy, node.copied_at) = (node.disk.as_ref().map(Disk::copy), self.runs.len());
+                (node.copy, node.copied_at) =
+                    (node.disk.as_ref().map(Disk::copy), self.boots.len());
             }
             Fault::RestoreDisk { node } => return self.go_back(node),
             Fault::Abandon { node } => {
@@ -74,7 +75,7 @@ impl World<'_> {
 
     /// Starts a node that is not running, with the data on its disk.
     pub fn start(&mut self, index: NodeIndex) {
-        let number = self.runs.len();
+        let number = self.boots.len();
         if self.nodes[index].process.is_some() || self.nodes[index].is_gone {
             return;
         }
@@ -90,7 +91,7 @@ impl World<'_> {
         let Some(process) = &node.process else { return };
         let progress = process.engine.progress();
         let first_event = self.history.len();
-        self.runs.push(Run {
+        self.boots.push(Boot {
             node: index,
             memory: node.memory,
             progress,
@@ -128,7 +129,7 @@ impl World<'_> {
         }
         // What the process had made durable of its own drains.
         let kept = node.disk.as_ref().filter(|disk| disk.process == number);
-        self.runs[number].kept_drain = Some(kept.map_or(0, |disk| disk.drain));
+        self.boots[number].kept_drain = Some(kept.map_or(0, |disk| disk.drain));
         if node.disk.is_none() {
             self.memories[node.memory - 1].is_lost = true;
             self.survival.lost(index, self.now_ms);
@@ -204,10 +205,10 @@ impl World<'_> {
         self.memories[self.nodes[index].memory - 1].is_lost = true;
         self.survival.lost(index, self.now_ms);
         let node = &mut self.nodes[index];
-        let run = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
+        let boot = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
         node.went_back_at = (run(&node.disk) == run(&node.copy)).then_some(node.copied_at);
         node.disk = node.copy.as_ref().map(Disk::copy);
-        let copied_from = run(&node.copy).map(|process| self.runs[process].memory);
+        let copied_from = run(&node.copy).map(|process| self.boots[process].memory);
         self.memories.push(MemoryFate { is_lost: false, copied_from });
         node.memory = self.memories.len();
         Ok(())
@@ -235,7 +236,7 @@ impl World<'_> {
     }
 
     pub fn written(&mut self, process: usize) {
-        let index = self.runs[process].node;
+        let index = self.boots[process].node;
         if self.runs_as(index, process) && !self.nodes[index].commit() {
             self.go_on_writing(index, RETRY_MS);
         }
@@ -279,7 +280,7 @@ impl World<'_> {
 
     /// Continues a snapshot.
     pub fn go_on_saving(&mut self, number: usize) {
-        let index = self.runs[number].node;
+        let index = self.boots[number].node;
         let Some(process) = &mut self.nodes[index].process else { return };
         let Some(log) = process.log.as_mut().filter(|_| process.number == number) else { return };
         let Some(snapshot) = &mut log.snapshot else { return };
@@ -348,7 +349,7 @@ impl World<'_> {
         }
     }
 
-    /// Does what an operator would do: makes the cluster forget nodes that will not return, and
+    /// Does what an operator would do: makes the cluster remove nodes that will not return, and
     /// introduces nodes that know no remaining member.
     pub fn tidy_members(&mut self) {
         let running = self.nodes.iter().filter(|node| node.process.is_some());
@@ -356,8 +357,8 @@ impl World<'_> {
         let Some(on) = running.first().copied() else { return };
         let gone: Vec<NodeIndex> = (0..NODES_MAX).filter(|n| self.nodes[*n].is_gone).collect();
         for index in gone {
-            // Every node is told, because one of them may itself have been forgotten and not hear
-            // it from the others.
+            // Every node is told, because one of them may itself have been removed and not hear it
+            // from the others.
             running.iter().for_each(|on| self.forget(*on, index));
         }
         for index in running {
@@ -367,14 +368,14 @@ impl World<'_> {
         }
     }
 
-    /// Does what the log of a forgotten node asks for if it has met nodes that do not know each
+    /// Does what the log of a removed node asks for if it has met nodes that do not know each
     /// other: introduces them.
-    pub fn introduce_strangers(&mut self) {
+    pub fn introduce_unmet_nodes(&mut self) {
         let processes = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
         let processes: Vec<_> = processes.collect();
         let addresses: Vec<_> =
             processes.iter().map(|it| it.engine.settings().address.clone()).collect();
-        if processes.iter().any(|process| self.runs[process.number].is_refused) {
+        if processes.iter().any(|process| self.boots[process.number].is_refused) {
             for process in processes {
                 addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
             }

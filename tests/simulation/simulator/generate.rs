@@ -1,7 +1,9 @@
 //! Generates random commands.
 
 use super::clients::MEMBERS;
-use super::keys::{HASH_PLACES, NAMED, PAIR_PLACES, Place, TYPED_PLACES, Use, place_of, use_of};
+use super::keys::{
+    HASH_KEY_IDS, KeyId, NAMED, PAIR_KEY_IDS, TYPED_KEY_IDS, Use, key_id_of, use_of,
+};
 use super::plan::{Command, MemberTtl};
 use crate::random::Random;
 use headcount_crdt::Deadline;
@@ -64,7 +66,7 @@ impl Mix {
 pub struct Commands {
     mix: Mix,
     names: Vec<usize>,
-    typed: Vec<Place>,
+    typed: Vec<KeyId>,
     /// Maximum time to a deadline, except for deadlines that no run reaches.
     ttl_max_ms: u64,
 }
@@ -81,11 +83,11 @@ impl Commands {
         while all.len() > names {
             all.remove(random.index(all.len()));
         }
-        let is_in_mix = |place: &Place| match mix.only {
-            Some(only) => use_of(*place) == only,
-            None => !matches!(use_of(*place), Use::Members | Use::Entries | Use::Limits),
+        let is_in_mix = |key_id: &KeyId| match mix.only {
+            Some(only) => use_of(*key_id) == only,
+            None => !matches!(use_of(*key_id), Use::Members | Use::Entries | Use::Limits),
         };
-        let mut typed: Vec<Place> = TYPED_PLACES.filter(is_in_mix).collect();
+        let mut typed: Vec<KeyId> = TYPED_KEY_IDS.filter(is_in_mix).collect();
         while mix.typed > 0 && typed.len() > TYPED_IN_USE {
             typed.remove(random.index(typed.len()));
         }
@@ -103,90 +105,90 @@ impl Commands {
         ];
         let sort = random.weighted(&weights);
         if sort == weights.len() - 1 {
-            let (place, dice) = (random.pick(&self.typed), random.next());
-            return Command::Typed { place, dice, ttl_max_ms: self.ttl_max_ms };
+            let (key_id, dice) = (random.pick(&self.typed), random.next());
+            return Command::Typed { key_id, dice, ttl_max_ms: self.ttl_max_ms };
         }
         if matches!(sort, 0 | 1 | 3 | 4 | 5) && random.chance(150) {
-            let place = random.pick(&HASH_PLACES);
-            return self.of_hash(random, sort, place);
+            let key_id = random.pick(&HASH_KEY_IDS);
+            return self.of_hash(random, sort, key_id);
         }
         // None of the keys in use fits this kind of command.
-        let Some(place) = self.place(random, sort) else { return Command::CountPair };
+        let Some(key_id) = self.key_id(random, sort) else { return Command::CountPair };
         match sort {
-            0 => self.count(random, place),
-            1 => self.set(random, place),
-            2 => self.insert(random, place),
-            3 if random.chance(300) => Command::Pop { place, pick: random.below(8) as u8 },
-            3 => Command::Remove { place, member: random.below(u64::from(MEMBERS)) as u8 },
-            4 => self.expire(random, place),
-            5 => Command::Delete { place },
-            6 => self.copy(random, place),
+            0 => self.count(random, key_id),
+            1 => self.set(random, key_id),
+            2 => self.insert(random, key_id),
+            3 if random.chance(300) => Command::Pop { key_id, pick: random.below(8) as u8 },
+            3 => Command::Remove { key_id, member: random.below(u64::from(MEMBERS)) as u8 },
+            4 => self.expire(random, key_id),
+            5 => Command::Delete { key_id },
+            6 => self.copy(random, key_id),
             7 => self.whole(random),
             _ => self.pair(random),
         }
     }
 
     /// Draws a key that suits this kind of command.
-    fn place(&self, random: &mut Random, sort: usize) -> Option<Place> {
-        let fits = |place: Place| match sort {
-            0 => !matches!(use_of(place), Use::Set),
-            1 => !matches!(use_of(place), Use::Set),
-            2 | 3 => matches!(use_of(place), Use::Set | Use::Mixed),
+    fn key_id(&self, random: &mut Random, sort: usize) -> Option<KeyId> {
+        let fits = |key_id: KeyId| match sort {
+            0 => !matches!(use_of(key_id), Use::Set),
+            1 => !matches!(use_of(key_id), Use::Set),
+            2 | 3 => matches!(use_of(key_id), Use::Set | Use::Mixed),
             _ => true,
         };
         let names: Vec<usize> =
-            self.names.iter().copied().filter(|name| fits(place_of(0, *name))).collect();
+            self.names.iter().copied().filter(|name| fits(key_id_of(0, *name))).collect();
         if names.is_empty() {
             return None;
         }
         let db = u16::from(random.chance(250));
-        Some(place_of(db, random.pick(&names)))
+        Some(key_id_of(db, random.pick(&names)))
     }
 
-    fn count(&self, random: &mut Random, place: Place) -> Command {
+    fn count(&self, random: &mut Random, key_id: KeyId) -> Command {
         let down = random.chance(300);
-        match use_of(place) {
-            Use::Number if random.chance(500) => Command::CountFloat { place, down },
-            _ if random.chance(30) => Command::CountZero { place },
-            _ => Command::Count { place, down },
+        match use_of(key_id) {
+            Use::Number if random.chance(500) => Command::CountFloat { key_id, down },
+            _ if random.chance(30) => Command::CountZero { key_id },
+            _ => Command::Count { key_id, down },
         }
     }
 
-    fn set(&self, random: &mut Random, place: Place) -> Command {
-        let texts: &[&str] = match use_of(place) {
+    fn set(&self, random: &mut Random, key_id: KeyId) -> Command {
+        let texts: &[&str] = match use_of(key_id) {
             Use::Counter | Use::Number => &["7", "-100", "0", "1000"],
             _ => &["7", "text", "word", "-3"],
         };
-        if !matches!(use_of(place), Use::Counter | Use::Number) && random.chance(300) {
-            return Command::Append { place };
+        if !matches!(use_of(key_id), Use::Counter | Use::Number) && random.chance(300) {
+            return Command::Append { key_id };
         }
         let ends = match random.below(10) {
             0..5 => Deadline::Clear,
             5..8 => Deadline::Keep,
             _ => Deadline::At(self.ttl(random)),
         };
-        Command::Set { place, text: random.pick(texts), ends }
+        Command::Set { key_id, text: random.pick(texts), ends }
     }
 
-    fn of_hash(&self, random: &mut Random, sort: usize, place: Place) -> Command {
+    fn of_hash(&self, random: &mut Random, sort: usize, key_id: KeyId) -> Command {
         match sort {
-            0 if random.chance(300) => Command::CountFloat { place, down: random.chance(300) },
-            0 => self.count(random, place),
+            0 if random.chance(300) => Command::CountFloat { key_id, down: random.chance(300) },
+            0 => self.count(random, key_id),
             1 => {
                 let text = random.pick(&["7", "-100", "0", "1000"]);
-                Command::Set { place, text, ends: Deadline::Keep }
+                Command::Set { key_id, text, ends: Deadline::Keep }
             }
-            3 => Command::Remove { place, member: 0 },
-            4 => self.expire(random, place),
-            _ => Command::Delete { place },
+            3 => Command::Remove { key_id, member: 0 },
+            4 => self.expire(random, key_id),
+            _ => Command::Delete { key_id },
         }
     }
 
-    fn insert(&self, random: &mut Random, place: Place) -> Command {
+    fn insert(&self, random: &mut Random, key_id: KeyId) -> Command {
         if random.chance(200) {
             let in_ms = random.chance(700).then(|| self.ttl(random));
             let member = random.below(u64::from(MEMBERS)) as u8;
-            return Command::ExpireMember { place, member, in_ms };
+            return Command::ExpireMember { key_id, member, in_ms };
         }
         let ends = match random.below(10) {
             0..5 => MemberTtl::Keep,
@@ -194,25 +196,25 @@ impl Commands {
             8 => MemberTtl::In(None),
             _ => MemberTtl::IfNew(self.ttl(random)),
         };
-        Command::Insert { place, members: mask(random), ends }
+        Command::Insert { key_id, members: mask(random), ends }
     }
 
-    fn expire(&self, random: &mut Random, place: Place) -> Command {
-        Command::Expire { place, in_ms: random.chance(800).then(|| self.ttl(random)) }
+    fn expire(&self, random: &mut Random, key_id: KeyId) -> Command {
+        Command::Expire { key_id, in_ms: random.chance(800).then(|| self.ttl(random)) }
     }
 
     /// Copies only between keys with the same use, so that each keeps the values it is meant for.
-    fn copy(&self, random: &mut Random, place: Place) -> Command {
-        if use_of(place) == Use::Set && random.chance(400) {
-            return Command::Store { place, members: mask(random) };
+    fn copy(&self, random: &mut Random, key_id: KeyId) -> Command {
+        if use_of(key_id) == Use::Set && random.chance(400) {
+            return Command::Store { key_id, members: mask(random) };
         }
-        let others = (0..2u16).flat_map(|db| self.names.iter().map(move |n| place_of(db, *n)));
-        let others: Vec<Place> =
-            others.filter(|other| *other != place && use_of(*other) == use_of(place)).collect();
+        let others = (0..2u16).flat_map(|db| self.names.iter().map(move |n| key_id_of(db, *n)));
+        let others: Vec<KeyId> =
+            others.filter(|other| *other != key_id && use_of(*other) == use_of(key_id)).collect();
         let to = random.pick(&others);
         match random.chance(500) {
-            true => Command::Copy { from: place, to },
-            false => Command::Rename { from: place, to },
+            true => Command::Copy { from: key_id, to },
+            false => Command::Rename { from: key_id, to },
         }
     }
 
@@ -229,7 +231,7 @@ impl Commands {
             0..5 => Command::SetPair { number: random.below(1_000) as u32 },
             5..9 => Command::CountPair,
             9 => Command::DeletePair,
-            touched => Command::TouchPair { place: PAIR_PLACES[touched as usize % 2] },
+            touched => Command::TouchPair { key_id: PAIR_KEY_IDS[touched as usize % 2] },
         }
     }
 

@@ -1,7 +1,7 @@
 //! Groups of nodes that divide the keys among them: clients' commands are forwarded to a node that
 //! has the key, and operators move keys between the groups.
 
-use super::keys::{COPIES, NAMED, PAIR_PLACES, Place, Use, name_of, use_of};
+use super::keys::{COPIES, KeyId, NAMED, PAIR_KEY_IDS, Use, name_of, use_of};
 use super::node::Node;
 use super::plan::{Command, NodeIndex};
 use super::world::World;
@@ -18,41 +18,41 @@ pub const UNITS: usize = NAMED + 3;
 
 /// Number of the set to which a key belongs. Commands that write several keys use only keys of the
 /// first set.
-fn unit_of(place: Place) -> usize {
-    match use_of(place) {
-        _ if place < 2 * NAMED => 1 + place % NAMED,
-        Use::Hash => 1 + place - (NAMED + 2),
+fn unit_of(key_id: KeyId) -> usize {
+    match use_of(key_id) {
+        _ if key_id < 2 * NAMED => 1 + key_id % NAMED,
+        Use::Hash => 1 + key_id - (NAMED + 2),
         _ => 0,
     }
 }
 
 /// The slots of the keys in the sets whose bits are set in `units`.
 fn slots_of(units: u32) -> SlotSet {
-    let places = (0..=COPIES).filter(|place| units >> unit_of(*place) & 1 != 0);
-    places.map(|place| key_slot(name_of(place).as_bytes())).collect()
+    let key_ids = (0..=COPIES).filter(|key_id| units >> unit_of(*key_id) & 1 != 0);
+    key_ids.map(|key_id| key_slot(name_of(key_id).as_bytes())).collect()
 }
 
 /// A key that the command names.
-fn place_of(command: &Command) -> Option<Place> {
+fn key_id_of(command: &Command) -> Option<KeyId> {
     match *command {
-        Command::Count { place, .. }
-        | Command::CountFloat { place, .. }
-        | Command::CountZero { place }
-        | Command::Set { place, .. }
-        | Command::Append { place }
-        | Command::Insert { place, .. }
-        | Command::Remove { place, .. }
-        | Command::Pop { place, .. }
-        | Command::ExpireMember { place, .. }
-        | Command::Expire { place, .. }
-        | Command::Delete { place }
-        | Command::Store { place, .. }
-        | Command::TouchPair { place }
-        | Command::Typed { place, .. } => Some(place),
+        Command::Count { key_id, .. }
+        | Command::CountFloat { key_id, .. }
+        | Command::CountZero { key_id }
+        | Command::Set { key_id, .. }
+        | Command::Append { key_id }
+        | Command::Insert { key_id, .. }
+        | Command::Remove { key_id, .. }
+        | Command::Pop { key_id, .. }
+        | Command::ExpireMember { key_id, .. }
+        | Command::Expire { key_id, .. }
+        | Command::Delete { key_id }
+        | Command::Store { key_id, .. }
+        | Command::TouchPair { key_id }
+        | Command::Typed { key_id, .. } => Some(key_id),
         Command::SetPair { .. }
         | Command::CountPair
         | Command::DeletePair
-        | Command::Delivery { .. } => Some(PAIR_PLACES[0]),
+        | Command::Delivery { .. } => Some(PAIR_KEY_IDS[0]),
         Command::Copy { .. }
         | Command::Rename { .. }
         | Command::Flush { .. }
@@ -86,7 +86,7 @@ impl World<'_> {
         if self.plan.setting.groups.iter().all(|group| *group == 0) {
             return Some(client_of);
         }
-        let slot = key_slot(name_of(place_of(command)?).as_bytes());
+        let slot = key_slot(name_of(key_id_of(command)?).as_bytes());
         let first = self.slot_table(client_of)?;
         if first.answers(slot, Sender::Client) {
             return Some(client_of);
@@ -128,7 +128,7 @@ impl World<'_> {
     pub fn is_gathered(&self) -> Result<(), String> {
         for node in self.nodes.iter().filter(|node| self.group_of(node.index) != GROUPS[0]) {
             let Some(process) = &node.process else { continue };
-            let all = (0..=COPIES).map(|place| key_slot(name_of(place).as_bytes())).collect();
+            let all = (0..=COPIES).map(|key_id| key_slot(name_of(key_id).as_bytes())).collect();
             if process.engine.slot_map().is_moving() {
                 return Err(format!("node {} knows of a move under way", node.index));
             }
@@ -146,6 +146,6 @@ fn group_of(table: &SlotTable, slot: u16, sender: Sender) -> String {
     let owners = table.owners();
     match owners.of(slot, sender) {
         Owner::Group(group) => owners.name(group).to_owned(),
-        Owner::ThisNode | Owner::Settling => table.slot_map().home(slot).owner().to_owned(),
+        Owner::ThisNode | Owner::Settling => table.slot_map().assignment(slot).owner().to_owned(),
     }
 }

@@ -5,9 +5,9 @@ use headcount_crdt::{Counter, Field, Incarnation};
 use headcount_store::KeyRef;
 use std::ops::Range;
 
-/// Index of a key. Those below [`PLACES`] hold strings, counters, sets and hashes with one field;
-/// those of [`TYPED_PLACES`] and [`COPIES`] follow.
-pub type Place = usize;
+/// Index of a key. Those below [`KEY_IDS`] hold strings, counters, sets and hashes with one field;
+/// those of [`TYPED_KEY_IDS`] and [`COPIES`] follow.
+pub type KeyId = usize;
 
 /// What commands store in a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub enum Use {
     Counter,
     /// Numbers that INCRBYFLOAT increments as well.
     Number,
-    /// Arbitrary text.
+    /// Arbitrary string.
     Text,
     Set,
     /// Strings and sets.
@@ -72,7 +72,7 @@ const HASHES: [&str; 2] = ["hash:0", "hash:1"];
 /// The only field of the hashes in `HASHES`.
 pub const FIELD: &[u8] = b"f";
 
-/// Names and uses of the keys whose types have their own oracle. Those at odd places may have
+/// Names and uses of the keys whose types have their own oracle. Those with odd ids may have
 /// deadlines.
 const TYPED: [(&str, Use); 18] = [
     ("list:0", Use::List),
@@ -97,32 +97,32 @@ const TYPED: [(&str, Use); 18] = [
 
 pub const DATABASES: u16 = 3;
 pub const NAMED: usize = NAMES.len();
-pub const PLACES: usize = 2 * NAMED + PAIR.len() + HASHES.len();
-pub const PAIR_PLACES: [Place; 2] = [2 * NAMED, 2 * NAMED + 1];
-pub const HASH_PLACES: [Place; 2] = [2 * NAMED + 2, 2 * NAMED + 3];
-pub const COPIES: Place = PLACES + TYPED.len() - 1;
+pub const KEY_IDS: usize = 2 * NAMED + PAIR.len() + HASHES.len();
+pub const PAIR_KEY_IDS: [KeyId; 2] = [2 * NAMED, 2 * NAMED + 1];
+pub const HASH_KEY_IDS: [KeyId; 2] = [2 * NAMED + 2, 2 * NAMED + 3];
+pub const COPIES: KeyId = KEY_IDS + TYPED.len() - 1;
 /// The keys that `Command::Typed` uses.
-pub const TYPED_PLACES: Range<Place> = PLACES..COPIES;
+pub const TYPED_KEY_IDS: Range<KeyId> = KEY_IDS..COPIES;
 
-pub fn place_of(db: u16, name: usize) -> Place {
+pub fn key_id_of(db: u16, name: usize) -> KeyId {
     usize::from(db) * NAMED + name
 }
 
-pub fn use_of(place: Place) -> Use {
-    match place.checked_sub(2 * NAMED) {
-        None => NAMES[place % NAMED].1,
+pub fn use_of(key_id: KeyId) -> Use {
+    match key_id.checked_sub(2 * NAMED) {
+        None => NAMES[key_id % NAMED].1,
         Some(at) if at < PAIR.len() => Use::Pair,
         Some(at) => typed(at).map_or(Use::Hash, |(_, of)| *of),
     }
 }
 
-pub fn db_of(place: Place) -> u16 {
-    if place < 2 * NAMED { (place / NAMED) as u16 } else { PAIR_DB }
+pub fn db_of(key_id: KeyId) -> u16 {
+    if key_id < 2 * NAMED { (key_id / NAMED) as u16 } else { PAIR_DB }
 }
 
-pub fn name_of(place: Place) -> &'static str {
-    match place.checked_sub(2 * NAMED) {
-        None => NAMES[place % NAMED].0,
+pub fn name_of(key_id: KeyId) -> &'static str {
+    match key_id.checked_sub(2 * NAMED) {
+        None => NAMES[key_id % NAMED].0,
         Some(at) if at < PAIR.len() => PAIR[at],
         Some(at) => typed(at).map_or_else(|| HASHES[at - PAIR.len()], |(name, _)| *name),
     }
@@ -133,28 +133,28 @@ fn typed(at: usize) -> Option<&'static (&'static str, Use)> {
 }
 
 /// Whether `Command::Typed` uses the key.
-pub fn is_typed(place: Place) -> bool {
-    TYPED_PLACES.contains(&place)
+pub fn is_typed(key_id: KeyId) -> bool {
+    TYPED_KEY_IDS.contains(&key_id)
 }
 
 /// Whether the key, or parts of it, may have deadlines. For keys whose type has its own oracle.
-pub fn has_ends(place: Place) -> bool {
-    is_typed(place) && (place - PLACES) % 2 == 1
+pub fn has_ends(key_id: KeyId) -> bool {
+    is_typed(key_id) && (key_id - KEY_IDS) % 2 == 1
 }
 
 /// The other key of the same type with which the key forms a pair, or the key itself.
-pub fn other_of(place: Place) -> Place {
-    let other = PLACES + ((place - PLACES) ^ 1);
-    if use_of(other) == use_of(place) { other } else { place }
+pub fn other_of(key_id: KeyId) -> KeyId {
+    let other = KEY_IDS + ((key_id - KEY_IDS) ^ 1);
+    if use_of(other) == use_of(key_id) { other } else { key_id }
 }
 
-pub fn key_of(place: Place) -> KeyRef<'static> {
-    KeyRef::new(db_of(place), name_of(place).as_bytes())
+pub fn key_of(key_id: KeyId) -> KeyRef<'static> {
+    KeyRef::new(db_of(key_id), name_of(key_id).as_bytes())
 }
 
-/// The counter with the number or text of a key; for a hash, that of its only field.
-pub fn counter_of(place: Place, life: &Incarnation) -> Counter {
-    match use_of(place) {
+/// The counter with the number or string of a key; for a hash, that of its only field.
+pub fn counter_of(key_id: KeyId, life: &Incarnation) -> Counter {
+    match use_of(key_id) {
         Use::Hash => {
             let field = life.members::<Field>().and_then(|hash| hash.get(FIELD));
             field.map(|field| field.to_counter()).unwrap_or_default()
@@ -164,11 +164,11 @@ pub fn counter_of(place: Place, life: &Incarnation) -> Counter {
 }
 
 /// Formats a key as `database/name`.
-pub fn show(place: Place) -> String {
-    format!("{}/{}", db_of(place), name_of(place))
+pub fn show(key_id: KeyId) -> String {
+    format!("{}/{}", db_of(key_id), name_of(key_id))
 }
 
-/// The keys below [`PLACES`] that are in a database.
-pub fn places_in(db: u16) -> impl Iterator<Item = Place> {
-    (0..PLACES).filter(move |place| db_of(*place) == db)
+/// The keys below [`KEY_IDS`] that are in a database.
+pub fn key_ids_in(db: u16) -> impl Iterator<Item = KeyId> {
+    (0..KEY_IDS).filter(move |key_id| db_of(*key_id) == db)
 }

@@ -7,7 +7,7 @@ use super::plan::NodeIndex;
 use super::world::{Event, World};
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::KIND_BATCH;
-use headcount_replication::{Frame, LinkId, Refusal};
+use headcount_replication::{LinkId, PeerFrame, PeerRefusal};
 
 /// Time after which an unanswered connection attempt fails.
 const DIAL_MS: u64 = 2_000;
@@ -41,7 +41,7 @@ impl World<'_> {
         let Some(connection) = self.network.connections.get(&link) else { return };
         let (from, to) = (connection.dialler, connection.acceptor);
         if connection.dialler_end == End::Closed {
-            return self.forget_link(link);
+            return self.drop_link(link);
         }
         if self.network.is_cut(from, to) || self.network.is_cut(to, from) {
             return self.wait(link, connection.dialled_ms, Event::Knock(link));
@@ -60,7 +60,7 @@ impl World<'_> {
         self.note(|| format!("node {to} answers {from} on link {link}: {answer:?}"));
         if let Some(connection) = self.network.connections.get_mut(&link) {
             if answer.is_ok() {
-                let met = self.runs[number].met.entry(connection.dialler_process);
+                let met = self.boots[number].met.entry(connection.dialler_process);
                 met.or_insert(self.history.len());
             }
             connection.acceptor_process = Some(number);
@@ -100,11 +100,12 @@ impl World<'_> {
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
-                self.runs[number].is_refused |=
-                    matches!(refusal, Some(Refusal::Forgotten(_) | Refusal::Awaiting(_)));
-                self.runs[number].knows_too_little |= refusal.as_ref().is_some_and(says_too_little);
+                self.boots[number].is_refused |=
+                    matches!(refusal, Some(PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)));
+                self.boots[number].knows_too_little |=
+                    refusal.as_ref().is_some_and(says_too_little);
                 process.engine.refused(&process.keyspace, &address, refusal, now);
-                self.forget_link(link);
+                self.drop_link(link);
                 return self.follow_up(from);
             }
         };
@@ -160,7 +161,7 @@ impl World<'_> {
         }
     }
 
-    fn receive(&mut self, link: LinkId, to: NodeIndex, frame: &Frame) -> Result<(), String> {
+    fn receive(&mut self, link: LinkId, to: NodeIndex, frame: &PeerFrame) -> Result<(), String> {
         let now = self.now(to);
         let Some(process) = &mut self.nodes[to].process else { return Ok(()) };
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
@@ -196,9 +197,9 @@ impl World<'_> {
         let incarnation = process.engine.settings().incarnation;
         let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
         let replica = process.engine.me();
-        // A node that continues its stream has kept its data.
+        // A node that continues its batch log has kept its data.
         if std::mem::replace(&mut process.replica, replica) != replica && is_renewed {
-            // The node was forgotten and rejoins, keeping only what it had contributed itself.
+            // The node was removed and rejoins, keeping only what it had contributed itself.
             self.come_back(number);
             self.deliveries.restart_reader(index);
             self.note(|| format!("node {index} comes back as memory {incarnation}"));
@@ -314,7 +315,7 @@ impl World<'_> {
         if connection.acceptor_end == End::Open {
             self.at(self.now_ms + RETRY_MS, Event::HangUp(link, Side::Acceptor));
         } else {
-            self.forget_link(link);
+            self.drop_link(link);
         }
         let now = self.now(node);
         if let Some(process) = &mut self.nodes[node].process
@@ -325,7 +326,7 @@ impl World<'_> {
         self.follow_up(node);
     }
 
-    fn forget_link(&mut self, link: LinkId) {
+    fn drop_link(&mut self, link: LinkId) {
         self.network.connections.remove(&link);
     }
 }

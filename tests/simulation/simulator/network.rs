@@ -3,7 +3,7 @@
 
 use super::plan::{NodeIndex, Setting};
 use crate::random::Random;
-use headcount_replication::{FrameReader, Greeting, LinkId, Refusal, Resume, SealedFrame};
+use headcount_replication::{FrameReader, Greeting, LinkId, PeerRefusal, Resume, SealedFrame};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Time after which TCP retransmits a lost segment.
@@ -34,14 +34,14 @@ pub struct Connection {
     pub dialler: NodeIndex,
     pub acceptor: NodeIndex,
     pub address: String,
-    /// The process runs at the two ends.
+    /// The boots at the two ends.
     pub dialler_process: usize,
     pub acceptor_process: Option<usize>,
     pub dialler_end: End,
     pub acceptor_end: End,
     pub dialled_ms: u64,
     pub greeting: Greeting,
-    pub answer: Option<Result<(Greeting, Resume), Refusal>>,
+    pub answer: Option<Result<(Greeting, Resume), PeerRefusal>>,
     /// Frames in transit in the order of their arrival.
     pub flights: VecDeque<Flight>,
     pub reader: FrameReader,
@@ -218,7 +218,7 @@ impl Network {
         Some(bytes)
     }
 
-    /// Connections that have an end in this process run.
+    /// Connections that have an end in this boot.
     pub fn links_of(&self, process: usize) -> Vec<LinkId> {
         let is_its = |connection: &Connection| {
             connection.dialler_process == process || connection.acceptor_process == Some(process)
@@ -226,7 +226,7 @@ impl Network {
         self.connections.iter().filter(|(_, c)| is_its(c)).map(|(link, _)| *link).collect()
     }
 
-    /// Connections on which this process run can send.
+    /// Connections on which this boot can send.
     pub fn open_from(&self, process: usize) -> Vec<LinkId> {
         let is_open = |c: &Connection| c.dialler_process == process && c.dialler_end == End::Open;
         self.connections.iter().filter(|(_, c)| is_open(c)).map(|(link, _)| *link).collect()

@@ -10,7 +10,7 @@ use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
 use headcount_log::Identity;
-use headcount_replication::{Engine, Now, Settings};
+use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace, Retries};
 
 /// Unix time at which runs begin, in milliseconds.
@@ -27,8 +27,8 @@ pub struct Node {
     pub copy: Option<Disk>,
     /// Number of processes that had begun when the copy was taken.
     pub copied_at: usize,
-    /// That number, if the disk was replaced by a copy from the same process run. Later processes
-    /// may never have had a report of that run, and then cannot tell that the copy is old.
+    /// That number, if the disk was replaced by a copy from the same boot. Later processes may
+    /// never have had a report of that boot, and then cannot tell that the copy is old.
     pub went_back_at: Option<usize>,
     /// Offset of the wall clock from virtual time.
     pub offset_ms: i64,
@@ -39,15 +39,15 @@ pub struct Node {
     /// Number of the data set that the node has or will start with. 0 means that the node has never
     /// run.
     pub memory: usize,
-    /// Until then (virtual time) the process stands still.
+    /// Until then (virtual time) the process is paused.
     pub paused_until_ms: u64,
     starts: u64,
     first_epoch: u32,
 }
 
-/// One run of the server process.
+/// One boot of the server process.
 pub struct Process {
-    pub engine: Engine,
+    pub engine: ReplicationEngine,
     pub keyspace: Keyspace,
     pub retries: Retries,
     /// Number of the process among all that have run in the simulation.
@@ -140,7 +140,8 @@ impl Node {
         // A node with data reads its incarnation from the disk. A node without data begins a new
         // one.
         let incarnation = if memory.is_some() { 0 } else { now.wall_ms };
-        let mut engine = Engine::new(settings(setting, replica, incarnation), random.next(), now);
+        let mut engine =
+            ReplicationEngine::new(settings(setting, replica, incarnation), random.next(), now);
         if setting.durable {
             engine.keep_journal();
         }
@@ -211,7 +212,7 @@ impl Node {
         let Some(log) = &mut process.log else { return true };
         let is_done = log.commit();
         while let Some(group) = log.take_durable() {
-            process.engine.kept(group.group);
+            process.engine.note_durable(group.group);
             log.logged.push_back(group);
         }
         // Without a log, a group would only be restored once a snapshot has it, which is later.
@@ -250,7 +251,7 @@ impl Process {
     /// drain.
     pub fn take(&mut self, now: Now) {
         let Some(log) = &mut self.log else { return };
-        if let Some(group) = self.engine.take_group(&self.keyspace, now) {
+        if let Some(group) = self.engine.take_record_group(&self.keyspace, now) {
             log.take(group, self.engine.progress().ticket() - 1, self.last_stamp);
         }
     }
@@ -265,11 +266,11 @@ pub fn index_of(address: &str) -> Option<NodeIndex> {
     address.strip_prefix("node-")?.strip_suffix(":7000")?.parse().ok()
 }
 
-fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Settings {
+fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> ReplicationSettings {
     let index = replica.node as usize - 1;
     // One seed address is enough to join. The node learns the others from there.
     let seed = if index == 0 { 1 } else { 0 };
-    Settings {
+    ReplicationSettings {
         node: replica.node,
         epoch: replica.epoch,
         incarnation,

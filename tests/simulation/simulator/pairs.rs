@@ -1,26 +1,26 @@
 //! Two keys that hold the same number at all times, because commands only write them together.
 
 use super::clients::{Client, Intents};
-use super::keys::{PAIR_PLACES, Place, key_of};
+use super::keys::{KeyId, PAIR_KEY_IDS, key_of};
 use super::oracle::Intent;
 use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::world::World;
-use headcount_replication::{Engine, Service};
+use headcount_replication::{ReplicationEngine, Service};
 use headcount_store::AccessError;
 
 /// Applies `intent` to both keys of the pair, or to neither if it is refused for one of them.
-pub fn pair(intent: impl Fn(Place) -> Option<Intent>) -> Intents {
-    let both = PAIR_PLACES.into_iter().map(|place| Some((place, vec![intent(place)?])));
+pub fn pair(intent: impl Fn(KeyId) -> Option<Intent>) -> Intents {
+    let both = PAIR_KEY_IDS.into_iter().map(|key_id| Some((key_id, vec![intent(key_id)?])));
     both.collect::<Option<Intents>>().unwrap_or_default()
 }
 
 impl Client<'_> {
     /// Runs INCRBY 0 on one key of the pair. So the node sends its state to peers, which may lack
     /// what another node has written to both.
-    pub fn touch_pair(&self, place: Place) -> Result<(), String> {
-        let key = key_of(place);
-        let mut keys = self.exclusive(&[place]);
+    pub fn touch_pair(&self, key_id: KeyId) -> Result<(), String> {
+        let key = key_of(key_id);
+        let mut keys = self.exclusive(&[key_id]);
         if keys.exists(key) != Ok(true) {
             return Ok(());
         }
@@ -32,19 +32,19 @@ impl Client<'_> {
 }
 
 impl World<'_> {
-    /// Notes that a node gets its first connection from one that has written to the pair. It lacks
-    /// these batches if it is new to the writer, or answers clients already. A node that has lost
-    /// its data may also get a write to one key before it has fetched the other.
+    /// Records that a node gets its first connection from one that has written to the pair. It
+    /// lacks these batches if it is new to the writer, or answers clients already. A node that has
+    /// lost its data may also get a write to one key before it has fetched the other.
     pub fn note_late_meeting(&mut self, from: NodeIndex, to: NodeIndex) {
         let [Some(writer), Some(reader)] = [from, to].map(|at| self.nodes[at].process.as_ref())
         else {
             return;
         };
-        let mut events = self.history.of(PAIR_PLACES[0]);
+        let mut events = self.history.of(PAIR_KEY_IDS[0]);
         let has_written = events.any(|(_, event)| event.origin.process == writer.number);
-        let met = self.survival.met_by(writer.number).filter(|run| self.runs[*run].node == to);
+        let met = self.survival.met_by(writer.number).filter(|boot| self.boots[*boot].node == to);
         let is_late = met.count() == 1 || reader.engine.readiness().is_ready();
-        self.is_pair_split |= has_written && is_late || self.runs[writer.number].has_touched_pair;
+        self.is_pair_split |= has_written && is_late || self.boots[writer.number].has_touched_pair;
     }
 
     /// Whether all nodes run and have the same state of the pair, and its keys are equal. They stay
@@ -53,8 +53,8 @@ impl World<'_> {
         let nodes = self.nodes.iter().filter(|node| node.memory != 0 && !node.is_gone);
         let states = nodes.map(|node| {
             let (process, wall_ms) = (node.process.as_ref()?, self.now(node.index).wall_ms);
-            let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, wall_ms));
-            (a == b).then(|| PAIR_PLACES.map(|place| state(&process.keyspace, place, wall_ms)))
+            let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, wall_ms));
+            (a == b).then(|| PAIR_KEY_IDS.map(|key_id| state(&process.keyspace, key_id, wall_ms)))
         });
         let states: Option<Vec<_>> = states.collect();
         states.is_some_and(|states| states.windows(2).all(|pair| pair[0] == pair[1]))
@@ -71,8 +71,9 @@ impl World<'_> {
         }
         let now = self.now(index);
         let process = self.nodes[index].process.as_mut();
-        let is_complete =
-            |engine: &Engine| engine.readiness().is_ready() && !engine.awaits_comparison();
+        let is_complete = |engine: &ReplicationEngine| {
+            engine.readiness().is_ready() && !engine.awaits_comparison()
+        };
         let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
@@ -84,7 +85,7 @@ impl World<'_> {
             }
             process.compared_as = Some(process.incarnation);
         }
-        let [a, b] = PAIR_PLACES.map(|place| look(&process.keyspace, place, now.wall_ms));
+        let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms));
         let (a, b) = (a?, b?);
         match a == b {
             true => Ok(()),

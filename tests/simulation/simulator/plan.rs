@@ -1,7 +1,7 @@
 //! A simulation run as data: which commands and faults happen at which virtual time. A plan is
 //! generated from a seed, and shrunk when its run fails.
 
-use super::keys::Place;
+use super::keys::KeyId;
 use headcount_crdt::Deadline;
 use std::fmt;
 
@@ -71,65 +71,65 @@ pub enum Action {
 #[derive(Clone, Copy, Debug)]
 pub enum Command {
     Count {
-        place: Place,
+        key_id: KeyId,
         down: bool,
     },
     CountFloat {
-        place: Place,
+        key_id: KeyId,
         down: bool,
     },
     CountZero {
-        place: Place,
+        key_id: KeyId,
     },
     Set {
-        place: Place,
+        key_id: KeyId,
         text: &'static str,
         ends: Deadline,
     },
     Append {
-        place: Place,
+        key_id: KeyId,
     },
     /// SADD or SADDEX of the members whose bits are set in `members`.
     Insert {
-        place: Place,
+        key_id: KeyId,
         members: u8,
         ends: MemberTtl,
     },
     Remove {
-        place: Place,
+        key_id: KeyId,
         member: u8,
     },
     /// SPOP, which removes the present member that `pick` selects.
     Pop {
-        place: Place,
+        key_id: KeyId,
         pick: u8,
     },
     /// EXPIREMEMBER, or removal of the member's deadline if `in_ms` is `None`.
     ExpireMember {
-        place: Place,
+        key_id: KeyId,
         member: u8,
         in_ms: Option<u64>,
     },
     /// EXPIRE of the key, or PERSIST if `in_ms` is `None`.
     Expire {
-        place: Place,
+        key_id: KeyId,
         in_ms: Option<u64>,
     },
     Delete {
-        place: Place,
+        key_id: KeyId,
     },
     Copy {
-        from: Place,
-        to: Place,
+        from: KeyId,
+        to: KeyId,
     },
     Rename {
-        from: Place,
-        to: Place,
+        from: KeyId,
+        to: KeyId,
     },
     /// SUNIONSTORE and similar commands, whose result has the members whose bits are set in
     /// `members`.
     Store {
-        place: Place,
+        key_id: KeyId,
         members: u8,
     },
     Flush {
@@ -151,12 +151,12 @@ pub enum Command {
     },
     /// INCRBY 0 of one of the two keys that commands only write together.
     TouchPair {
-        place: Place,
+        key_id: KeyId,
     },
     /// A command on a list, sorted set, hash, bitmap or HyperLogLog. It is drawn from `dice` and
     /// from what the client sees of the key when the command runs.
     Typed {
-        place: Place,
+        key_id: KeyId,
         dice: u64,
         ttl_max_ms: u64,
     },

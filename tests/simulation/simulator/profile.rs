@@ -51,7 +51,7 @@ pub struct Troubles {
     pub leave: u32,
     pub abandon: u32,
     pub forget: u32,
-    /// A node is partitioned for so long that the others forget it.
+    /// A node is partitioned for so long that the others remove it.
     pub away: u32,
     pub jump: u32,
     /// A clock jumps by up to ten seconds, more than the checks of deadlines tolerate.
@@ -61,7 +61,7 @@ pub struct Troubles {
     /// A node is shut down and restarted right after a key was written on one node and deleted on
     /// another.
     pub roll: u32,
-    /// A process stands still.
+    /// A process is paused.
     pub pause: u32,
     /// Keys are moved to another group.
     pub assign: u32,
@@ -169,7 +169,7 @@ impl Profile {
             groups: self.groups,
             joined: 0,
             crashes: 0,
-            has_forgotten: false,
+            has_removed: false,
         };
         for _ in 0..drawn.random.between(self.troubles.0, self.troubles.1) {
             drawn.trouble(&self.trouble);
@@ -223,14 +223,14 @@ struct Drawn {
     groups: usize,
     joined: usize,
     crashes: u32,
-    /// Whether an operator has made a node forget another one.
-    has_forgotten: bool,
+    /// Whether an operator has made a node remove another one.
+    has_removed: bool,
 }
 
 /// Maximum number of times that nodes of one run lose their data. After more losses there would be
 /// nothing left to check.
 const CRASHES_MAX: u32 = 2;
-/// Time after which a silent node is forgotten, in plans where that happens.
+/// Time after which a silent node is removed, in plans where that happens.
 const FORGET_AFTER_MS: u64 = 4_000;
 const HOUR_MS: i64 = 3_600_000;
 
@@ -342,16 +342,16 @@ impl Drawn {
         }
         self.crashes += u32::from(!self.setting.durable);
         let third = (0..self.setting.nodes).find(|third| ![node, other].contains(third));
-        let place = self.random.index(2);
+        let key_id = self.random.index(2);
         let deleted_ms = from_ms + self.random.between(50, 400);
         let stopped_ms = deleted_ms + self.random.below(500);
         let started_ms = stopped_ms + STOP_MS + 1 + self.random.below(1_000);
-        let count = Command::Count { place, down: false };
+        let count = Command::Count { key_id, down: false };
         let on = third.unwrap_or(node);
         self.steps.push(Step { at_ms: from_ms, action: Action::Command(node, count) });
         self.steps.push(Step {
             at_ms: deleted_ms,
-            action: Action::Command(on, Command::Delete { place }),
+            action: Action::Command(on, Command::Delete { key_id }),
         });
         self.fault(stopped_ms, Fault::Stop { node: other });
         self.fault(started_ms, Fault::Start { node: other });
@@ -373,18 +373,18 @@ impl Drawn {
         }
     }
 
-    /// Makes a node forget another one, at most once in a plan and never where nodes are forgotten
-    /// automatically. If two sides forget each other, what only one of them had is lost, and
+    /// Makes a node remove another one, at most once in a plan and never where nodes are removed
+    /// automatically. If two sides remove each other, what only one of them had is lost, and
     /// operators are warned of that.
     fn forget(&mut self, on: NodeIndex, node: NodeIndex, at_ms: u64) {
-        if !self.has_forgotten && self.setting.forget_after_ms != FORGET_AFTER_MS {
-            self.has_forgotten = true;
+        if !self.has_removed && self.setting.forget_after_ms != FORGET_AFTER_MS {
+            self.has_removed = true;
             self.fault(at_ms, Fault::Forget { on, node });
         }
     }
 
     fn away(&mut self, node: NodeIndex, from_ms: u64) {
-        if self.has_forgotten {
+        if self.has_removed {
             return;
         }
         self.setting.forget_after_ms = FORGET_AFTER_MS;

@@ -113,7 +113,7 @@ pub const TYPES_MISSED: Profile = Profile {
     ..Profile::ALL
 };
 
-/// The commands of [`TYPES`] on nodes that are away for long or that an operator has forgotten.
+/// The commands of [`TYPES`] on nodes that are away for long or that an operator has removed.
 pub const TYPES_AWAY: Profile = Profile {
     mix: Mix { typed: 60, ..Mix::NONE },
     trouble: Troubles { away: 20, forget: 6, halt: 6, crash: 3, ..Troubles::NETWORK },
@@ -138,7 +138,7 @@ pub const MEMBERS: Profile = Profile {
     ..Profile::ALL
 };
 
-/// Nodes that are away for long or that an operator has forgotten.
+/// Nodes that are away for long or that an operator has removed.
 pub const AWAY: Profile = Profile {
     trouble: Troubles { away: 20, forget: 6, ..Troubles::NETWORK },
     troubles: (1, 4),
@@ -166,7 +166,7 @@ pub const AWAY_AND_EMPTIED: Profile = Profile {
     ..Profile::ALL
 };
 
-/// Processes that stand still, of nodes with disks that are also killed and restarted.
+/// Processes that are paused, of nodes with disks that are also killed and restarted.
 pub const PAUSES: Profile = Profile {
     mix: Mix { count: 40, insert: 10, remove: 5, delete: 30, ..Mix::NONE },
     trouble: Troubles {
@@ -206,11 +206,11 @@ pub const MOVES_OF_THREE: Profile = Profile { groups: 3, ..MOVES };
 pub const MOVES_AND_LOSSES: Profile =
     Profile { trouble: Troubles { crash: 6, back: 3, join: 3, jump: 3, ..MOVES.trouble }, ..MOVES };
 
-/// Moves while nodes are forgotten, and come back.
+/// Moves while nodes are removed, and come back.
 pub const MOVES_AND_AWAY: Profile =
     Profile { trouble: Troubles { away: 10, forget: 4, crash: 2, ..MOVES.trouble }, ..MOVES };
 
-/// The same with three groups, so that whole groups are forgotten.
+/// The same with three groups, so that whole groups are removed.
 pub const MOVES_OF_THREE_AND_AWAY: Profile = Profile { groups: 3, ..MOVES_AND_AWAY };
 
 /// Commands that clients repeat, and a stream with readers, under the faults of [`TYPES`].

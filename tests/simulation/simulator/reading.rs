@@ -1,22 +1,22 @@
 //! Reads a key on a node: its replicated state, and the value that clients see.
 
-use super::keys::{FIELD, Place, key_of, show};
+use super::keys::{FIELD, KeyId, key_of, show};
 use super::oracle::View;
 use headcount_crdt::{Key, Kind};
 use headcount_store::{Keyspace, Mode};
 use std::collections::BTreeMap;
 
 /// The node's state of a key.
-pub fn state(keyspace: &Keyspace, place: Place, now_ms: u64) -> Key {
-    let key = key_of(place);
+pub fn state(keyspace: &Keyspace, key_id: KeyId, now_ms: u64) -> Key {
+    let key = key_of(key_id);
     keyspace.open(key, Mode::Exclusive, now_ms).state(key).unwrap_or_default()
 }
 
 /// Reads the value of a key that clients of the node see.
-pub fn look(keyspace: &Keyspace, place: Place, now_ms: u64) -> Result<View, String> {
-    let key = key_of(place);
+pub fn look(keyspace: &Keyspace, key_id: KeyId, now_ms: u64) -> Result<View, String> {
+    let key = key_of(key_id);
     let keys = keyspace.open(key, Mode::Exclusive, now_ms);
-    let refused = |error| format!("{} cannot be read: {error:?}", show(place));
+    let refused = |error| format!("{} cannot be read: {error:?}", show(key_id));
     let ends_ms = keys.deadline(key).map_err(refused)?.flatten();
     match keys.kind(key).map_err(refused)? {
         None => Ok(View::Nothing),
@@ -38,6 +38,6 @@ pub fn look(keyspace: &Keyspace, place: Place, now_ms: u64) -> Result<View, Stri
             let text = hash.and_then(|hash| hash.get(FIELD).map(|text| text.to_vec()));
             Ok(View::Text(text.unwrap_or_default(), ends_ms))
         }
-        Some(kind) => Err(format!("{} is a {kind:?}", show(place))),
+        Some(kind) => Err(format!("{} is a {kind:?}", show(key_id))),
     }
 }

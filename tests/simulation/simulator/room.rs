@@ -2,7 +2,7 @@
 //! may count for a later incarnation of their key. Everything else has exactly one right value.
 
 use super::excuses::Excuses;
-use super::keys::{Place, Use, use_of};
+use super::keys::{KeyId, Use, use_of};
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
 use super::plan::Setting;
 use super::world::World;
@@ -15,11 +15,11 @@ pub const LARGE_WINDOW_BYTES: usize = 100_000;
 /// last ones may be missing.
 const DROPPED_MAX: usize = 10;
 
-/// One unknown outcome of the commands that a process run acknowledged.
+/// One unknown outcome of the commands that a boot acknowledged.
 #[derive(Clone, Debug)]
 pub enum Doubt {
     /// Candidates for the last drain that the process sent to others, latest first. Later drains
-    /// are missing or, if the node rejoined after it was forgotten, came with it.
+    /// are missing or, if the node rejoined after it was removed, came with it.
     HandedOn(Vec<u64>),
     /// The same for a node that has rejoined, if its later drains may be missing as well.
     Late(Vec<u64>),
@@ -59,50 +59,51 @@ impl Room {
         doubts.fold(self.excuses.choices(), usize::saturating_mul)
     }
 
-    /// The process run concerned, if the only unknown is how much that process had sent.
+    /// The boot concerned, if the only unknown is how much that process had sent.
     pub fn one_cut(&self) -> Option<usize> {
         match &self.doubts[..] {
-            [(run, Doubt::HandedOn(_))] => Some(*run),
+            [(boot, Doubt::HandedOn(_))] => Some(*boot),
             _ => None,
         }
     }
 
-    /// Adds that each drain may be missing which a process run made before a node met it. By R4,
-    /// that node gets only its later batches.
-    pub fn with_unmet(mut self, run: usize, world: &World<'_>) -> Room {
-        let open = (0..world.last_meeting(run)).filter(|id| !world.is_sure(*id));
+    /// Adds that each drain may be missing which a boot made before a node met it. By R4, that node
+    /// gets only its later batches.
+    pub fn with_unmet(mut self, boot: usize, world: &World<'_>) -> Room {
+        let open = (0..world.last_meeting(boot)).filter(|id| !world.is_sure(*id));
         let origins = open.map(|id| world.history.event(id).origin);
         let drains: BTreeSet<u64> =
-            origins.filter(|it| it.process == run).map(|it| it.drain).collect();
-        self.doubts.push((run, Doubt::Dropped(drains.into_iter().take(DROPPED_MAX).collect())));
+            origins.filter(|it| it.process == boot).map(|it| it.drain).collect();
+        self.doubts.push((boot, Doubt::Dropped(drains.into_iter().take(DROPPED_MAX).collect())));
         self
     }
 
     /// The unknown outcomes that concern one key.
-    pub fn of(&self, place: Place, world: &World<'_>) -> Room {
+    pub fn of(&self, key_id: KeyId, world: &World<'_>) -> Room {
         let mut doubts = Vec::new();
-        for (run, doubt) in &self.doubts {
-            let events = world.history.of(place).filter(|(_, event)| event.origin.process == *run);
+        for (boot, doubt) in &self.doubts {
+            let events =
+                world.history.of(key_id).filter(|(_, event)| event.origin.process == *boot);
             match doubt {
-                Doubt::HandedOn(cuts) => doubts.extend(world.cuts_in(place, *run, cuts)),
+                Doubt::HandedOn(cuts) => doubts.extend(world.cuts_in(key_id, *boot, cuts)),
                 Doubt::Dropped(drains) => {
                     let here: BTreeSet<u64> = events.map(|(_, event)| event.origin.drain).collect();
                     let here: Vec<u64> =
                         drains.iter().copied().filter(|drain| here.contains(drain)).collect();
-                    doubts.extend((!here.is_empty()).then_some((*run, Doubt::Dropped(here))));
+                    doubts.extend((!here.is_empty()).then_some((*boot, Doubt::Dropped(here))));
                 }
                 Doubt::Late(_) => {}
                 Doubt::Began => {
                     let is_open = { events }.any(|(_, event)| event.is_loose);
-                    doubts.extend(is_open.then_some((*run, Doubt::Began)));
+                    doubts.extend(is_open.then_some((*boot, Doubt::Began)));
                 }
                 Doubt::Alone => {
                     let is_open = { events }.any(|(_, event)| event.is_alone);
-                    doubts.extend(is_open.then_some((*run, Doubt::Alone)));
+                    doubts.extend(is_open.then_some((*boot, Doubt::Alone)));
                 }
             }
         }
-        Room { doubts, excuses: world.excuses(place) }
+        Room { doubts, excuses: world.excuses(key_id) }
     }
 
     /// The fate of an event in one of the combinations.
@@ -112,10 +113,10 @@ impl Room {
             return Fate::Missing;
         }
         let (mut left, mut fate) = (choice / self.excuses.choices(), Fate::Counts);
-        for (run, doubt) in &self.doubts {
+        for (boot, doubt) in &self.doubts {
             let at = left % doubt.choices();
             left /= doubt.choices();
-            if *run == event.origin.process {
+            if *boot == event.origin.process {
                 fate = fate.max(doubt.fate(id, event, at, world));
             }
         }
@@ -139,10 +140,10 @@ impl Doubt {
                     false => Fate::Counts,
                 }
             }
-            Doubt::Late(cuts) if event.origin.drain > cuts[at] => Fate::Anew,
-            Doubt::Began if at == 1 && event.is_loose => Fate::Anew,
+            Doubt::Late(cuts) if event.origin.drain > cuts[at] => Fate::Recreated,
+            Doubt::Began if at == 1 && event.is_loose => Fate::Recreated,
             Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
-            Doubt::Alone if at == 2 && event.is_alone => Fate::Anew,
+            Doubt::Alone if at == 2 && event.is_alone => Fate::Recreated,
             Doubt::Alone if at == 3 && event.is_alone && has_expired(id, world) => Fate::Apart,
             _ => Fate::Counts,
         }
@@ -152,7 +153,7 @@ impl Doubt {
 /// Whether the event, or a later one of its process on the key, has a deadline that has passed.
 fn has_expired(id: EventId, world: &World<'_>) -> bool {
     let event = world.history.event(id);
-    let later = world.history.of(event.place).filter(|(other, _)| *other >= id);
+    let later = world.history.of(event.key_id).filter(|(other, _)| *other >= id);
     let own = later.map(|(_, it)| it).filter(|it| it.origin.process == event.origin.process);
     own.flat_map(|it| it.set_deadlines.iter().map(|(_, deadline)| *deadline).chain(it.under))
         .any(|deadline| deadline.at_ms.is_some_and(|at_ms| at_ms <= world.wall_ms()))
@@ -165,14 +166,14 @@ fn is_repeated(event: &Event, world: &World<'_>) -> bool {
     let is_later =
         |(_, it): (EventId, &Event)| it.origin.process == process && it.origin.drain > drain;
     event.effect == Effect::Other
-        && !event.forgets.is_empty()
-        && world.history.of(event.place).any(is_later)
+        && !event.resets.is_empty()
+        && world.history.of(event.key_id).any(is_later)
 }
 
 /// The fate of an event that its process had not sent to others.
 fn not_handed_on(id: EventId, world: &World<'_>) -> Fate {
     match world.history.has_returned(id) && world.is_certain(id) {
-        true => Fate::Anew,
+        true => Fate::Recreated,
         false => Fate::Missing,
     }
 }
@@ -184,8 +185,8 @@ impl World<'_> {
     }
 
     /// The length of the history when the last of the other processes met this one.
-    pub fn last_meeting(&self, run: usize) -> EventId {
-        self.runs.iter().filter_map(|it| it.met.get(&run).copied()).max().unwrap_or(0)
+    pub fn last_meeting(&self, boot: usize) -> EventId {
+        self.boots.iter().filter_map(|it| it.met.get(&boot).copied()).max().unwrap_or(0)
     }
 
     /// Whether a node that has one batch of a process also has all earlier ones. That does not hold
@@ -196,9 +197,9 @@ impl World<'_> {
         *window_bytes >= LARGE_WINDOW_BYTES && groups.iter().all(|group| *group == 0)
     }
 
-    /// What it means for one key that a process run has sent its drains up to one of `cuts`.
-    fn cuts_in(&self, place: Place, run: usize, cuts: &[u64]) -> Vec<(usize, Doubt)> {
-        let events = self.history.of(place).filter(|(_, event)| event.origin.process == run);
+    /// What it means for one key that a boot has sent its drains up to one of `cuts`.
+    fn cuts_in(&self, key_id: KeyId, boot: usize, cuts: &[u64]) -> Vec<(usize, Doubt)> {
+        let events = self.history.of(key_id).filter(|(_, event)| event.origin.process == boot);
         let (events, mut doubts): (Vec<_>, _) = (events.collect(), Vec::new());
         let certain = events.iter().filter(|(id, _)| self.is_sure(*id));
         let certain = certain.map(|(_, event)| event.origin.drain).max();
@@ -209,23 +210,23 @@ impl World<'_> {
             |(id, _): &(EventId, &Event)| self.history.has_returned(*id) && !self.is_certain(*id);
         if events.iter().any(is_unsure) {
             let cuts = open.iter().rev().copied().chain([0]);
-            doubts.push((run, Doubt::Late(cuts.collect())));
+            doubts.push((boot, Doubt::Late(cuts.collect())));
         }
-        let has_members = use_of(place) == Use::Hash
-            || self.history.of(place).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
+        let has_members = use_of(key_id) == Use::Hash
+            || self.history.of(key_id).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
         if has_members && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
-            doubts.push((run, Doubt::Dropped(open.into_iter().collect())));
+            doubts.push((boot, Doubt::Dropped(open.into_iter().collect())));
             return doubts;
         }
         // A node that was met late has the later changes of members without the earlier.
         let is_unproven = |drain: &u64| has_members && cuts[..cuts.len() - 1].contains(drain);
-        let early = events.iter().filter(|(id, _)| *id < self.last_meeting(run));
+        let early = events.iter().filter(|(id, _)| *id < self.last_meeting(boot));
         let upto = early.map(|(_, event)| event.origin.drain).fold(least, u64::max);
         let unmet = open.range(..=upto).copied().filter(is_unproven).take(DROPPED_MAX);
         let unmet: Vec<u64> = unmet.collect();
-        doubts.extend((!unmet.is_empty()).then_some((run, Doubt::Dropped(unmet))));
+        doubts.extend((!unmet.is_empty()).then_some((boot, Doubt::Dropped(unmet))));
         let drains = events.iter().map(|(_, event)| event.origin.drain);
-        doubts.extend(handed_on(run, least, drains.collect()));
+        doubts.extend(handed_on(boot, least, drains.collect()));
         doubts
     }
 
@@ -255,26 +256,26 @@ impl World<'_> {
                 alone.insert(event.origin.process);
             }
         }
-        let unmet = |(run, (least, open)): (&usize, &(u64, BTreeSet<u64>))| {
+        let unmet = |(boot, (least, open)): (&usize, &(u64, BTreeSet<u64>))| {
             let unmet: Vec<u64> = open.range(..least).copied().take(DROPPED_MAX).collect();
-            (!unmet.is_empty()).then_some((*run, Doubt::Dropped(unmet)))
+            (!unmet.is_empty()).then_some((*boot, Doubt::Dropped(unmet)))
         };
         let unmet: Vec<_> = drains.iter().filter_map(unmet).collect();
         let cuts =
-            drains.into_iter().filter_map(|(run, (least, open))| handed_on(run, least, open));
-        let began = began.into_iter().map(|run| (run, Doubt::Began));
-        let alone = alone.into_iter().map(|run| (run, Doubt::Alone));
+            drains.into_iter().filter_map(|(boot, (least, open))| handed_on(boot, least, open));
+        let began = began.into_iter().map(|boot| (boot, Doubt::Began));
+        let alone = alone.into_iter().map(|boot| (boot, Doubt::Alone));
         let doubts = cuts.chain(unmet).chain(began).chain(alone).collect();
         Room { doubts, excuses: Excuses::default() }
     }
 }
 
 /// The choices of how many of these drains were sent, or `None` if only `least` is possible.
-fn handed_on(run: usize, least: u64, drains: BTreeSet<u64>) -> Option<(usize, Doubt)> {
+fn handed_on(boot: usize, least: u64, drains: BTreeSet<u64>) -> Option<(usize, Doubt)> {
     let mut cuts: Vec<u64> = drains.into_iter().filter(|drain| *drain > least).rev().collect();
     if cuts.is_empty() {
         return None;
     }
     cuts.push(least);
-    Some((run, Doubt::HandedOn(cuts)))
+    Some((boot, Doubt::HandedOn(cuts)))
 }

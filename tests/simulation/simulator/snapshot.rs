@@ -2,7 +2,7 @@
 
 use crate::faulty_storage::FaultyStorage;
 use headcount_log::{Block, Compression, Header, SnapshotWriter, remove_covered};
-use headcount_replication::{Progress, Record, Saving, StateBlock};
+use headcount_replication::{DrainProgress, JournalRecord, Saving, StateBlock};
 use headcount_store::Keyspace;
 use std::collections::VecDeque;
 
@@ -42,7 +42,7 @@ impl Snapshot {
     pub fn begin(
         storage: &FaultyStorage,
         header: Header,
-        memory: Record,
+        memory: JournalRecord,
         keyspace: &Keyspace,
     ) -> Option<Snapshot> {
         let writer = SnapshotWriter::create(storage.clone(), header).ok()?;
@@ -62,7 +62,7 @@ impl Snapshot {
     }
 
     /// Saves the next parts, or checks whether the log has caught up.
-    pub fn step(&mut self, keyspace: &Keyspace, progress: &Progress) -> Stage {
+    pub fn step(&mut self, keyspace: &Keyspace, progress: &DrainProgress) -> Stage {
         if let Some(mut saving) = self.saving.take() {
             let step: Vec<_> = self.left.drain(..self.step_parts.min(self.left.len())).collect();
             if !step.iter().all(|(db, part)| self.save(&mut saving, keyspace, *db, *part)) {
@@ -73,8 +73,8 @@ impl Snapshot {
                 return Stage::Saving;
             }
             let states = self.add_states(saving.take());
-            let sealed = saving.finish();
-            if !states || !sealed.is_none_or(|record| self.add(record.kind, 1, record.payload)) {
+            let stable = saving.finish();
+            if !states || !stable.is_none_or(|record| self.add(record.kind, 1, record.payload)) {
                 return Stage::Over;
             }
             self.seen = progress.seen(keyspace);
@@ -84,8 +84,8 @@ impl Snapshot {
     }
 
     fn save(&mut self, saving: &mut Saving, keyspace: &Keyspace, db: u16, part: u32) -> bool {
-        let saved = keyspace.save(db, part, |name, state, sealed| {
-            assert!(saving.push(db, name, state, sealed), "a key that is too large");
+        let saved = keyspace.save(db, part, |name, state, stable| {
+            assert!(saving.push(db, name, state, stable), "a key that is too large");
             match saving.bytes() >= BLOCK_BYTES {
                 true => self.add_states(saving.take()).then_some(()).ok_or(()),
                 false => Ok(()),

@@ -10,13 +10,13 @@ use super::oracle::{EventId, KeyContents};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
-use super::world::{Run, World};
+use super::world::{Boot, World};
 use headcount_replication::batch::BatchHead;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// A process run and its node incarnation. A node that rejoins after it was forgotten keeps only
-/// its own contribution, under a new incarnation.
+/// A boot and its node incarnation. A node that rejoins after it was removed keeps only its own
+/// contribution, under a new incarnation.
 pub type Holder = (usize, u64);
 
 /// Knowledge about which nodes have which events.
@@ -24,7 +24,7 @@ pub type Holder = (usize, u64);
 pub struct Survival {
     /// The times at which nodes lost their data, and which nodes.
     losses: Vec<(u64, NodeIndex)>,
-    /// Those of the losses in which a forgotten node has dropped what its group has.
+    /// Those of the losses in which a removed node has dropped what its group has.
     returns: Vec<(u64, NodeIndex)>,
     /// The processes that were seen to have an event of a process that has since ended.
     witnesses: BTreeMap<EventId, BTreeSet<Holder>>,
@@ -33,7 +33,8 @@ pub struct Survival {
     meetings: BTreeMap<(usize, Holder), u64>,
     /// The last batch that each process has received of each epoch.
     batches: BTreeMap<(usize, u32), u64>,
-    /// The time at which each event was acknowledged, and the last batch of its stream before it.
+    /// The time at which each event was acknowledged, and the last batch of its batch log before
+    /// it.
     acknowledged: Vec<(u64, u64)>,
     /// The nodes that have lost any data that they had confirmed.
     emptied: BTreeSet<NodeIndex>,
@@ -44,14 +45,14 @@ pub struct Survival {
     /// The events on keys of which a group may have lost its last copy.
     exposed: BTreeSet<EventId>,
     /// For how many looks in a row a process has not known another one; `None` once it has.
-    strangers: BTreeMap<(usize, usize), Option<u32>>,
+    unmet_pairs: BTreeMap<(usize, usize), Option<u32>>,
 }
 
 /// Drains of one process that must have survived, from the first to the last.
 pub type SureDrains = BTreeMap<usize, Vec<RangeInclusive<u64>>>;
 
 impl Survival {
-    /// Notes a connection from a process to another one. Returns true if it is their first.
+    /// Records a connection from a process to another one. Returns true if it is their first.
     pub fn met(&mut self, process: usize, other: Holder, drain: u64) -> bool {
         let is_first = !self.meetings.contains_key(&(process, other));
         self.meetings.entry((process, other)).or_insert(drain);
@@ -71,17 +72,17 @@ impl Survival {
         self.losses.push((now_ms, node));
     }
 
-    /// Notes that a node has lost data. `exposed` is set if all others of its group did before.
+    /// Records that a node has lost data. `exposed` is set if all others of its group did before.
     pub fn note_emptied(&mut self, node: NodeIndex, exposed: Option<Vec<EventId>>) {
         self.emptied.insert(node);
         self.has_emptied_a_group |= exposed.is_some();
         self.exposed.extend(exposed.into_iter().flatten());
     }
 
-    /// Notes whether a process knows another one. Returns true if it has not for two looks, up to
+    /// Records whether a process knows another one. Returns true if it has not for two looks, up to
     /// this one or the previous one, and never did before.
     pub fn note_look(&mut self, process: usize, other: usize, is_known: bool) -> bool {
-        let looks = self.strangers.entry((process, other)).or_insert(Some(0));
+        let looks = self.unmet_pairs.entry((process, other)).or_insert(Some(0));
         let before = *looks;
         *looks = before.filter(|_| !is_known).map(|looks| looks + 1);
         before.max(*looks) >= Some(2)
@@ -120,14 +121,14 @@ impl Survival {
 }
 
 impl World<'_> {
-    /// Notes that a node has acknowledged the latest events.
+    /// Records that a node has acknowledged the latest events.
     pub fn note_acknowledged(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
         let last_batch = process.engine.status_without_keys(self.now(node)).stream_batches;
         self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
     }
 
-    /// Notes which other nodes have the events that a node has acknowledged. To be called before
+    /// Records which other nodes have the events that a node has acknowledged. To be called before
     /// the node loses its data.
     pub fn look_for_witnesses(&mut self, node: NodeIndex) -> Result<(), String> {
         let memory = self.nodes[node].memory;
@@ -148,13 +149,13 @@ impl World<'_> {
             let wall_ms = other.now(self.now_ms).wall_ms;
             let holder = (process.number, process.incarnation);
             let mut seen = Vec::new();
-            for place in self.history.places() {
-                if is_typed(place) {
-                    seen.extend(witnessed(&self.history, &process.keyspace, place, wall_ms)?);
+            for key_id in self.history.key_ids() {
+                if is_typed(key_id) {
+                    seen.extend(witnessed(&self.history, &process.keyspace, key_id, wall_ms)?);
                     continue;
                 }
-                let key = state(&process.keyspace, place, wall_ms);
-                let contents = KeyContents::of(&self.history, place, &key)?;
+                let key = state(&process.keyspace, key_id, wall_ms);
+                let contents = KeyContents::of(&self.history, key_id, &key)?;
                 seen.extend(contents.events().into_iter().map(|(_, id)| id));
             }
             for id in seen {
@@ -162,7 +163,7 @@ impl World<'_> {
                     let (event, other) = (self.history.show(id), other.index);
                     return Err(format!("node {other} has what node {node} would lose: {event}"));
                 }
-                if self.runs[self.history.event(id).origin.process].memory == memory {
+                if self.boots[self.history.event(id).origin.process].memory == memory {
                     self.survival.witnesses.entry(id).or_default().insert(holder);
                 }
             }
@@ -170,23 +171,23 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Notes that the node of a process run rejoins after it was forgotten. It brings what it
-    /// had not replicated, including the writes of earlier runs with the same data.
-    pub fn come_back(&mut self, run: usize) {
-        let Run { memory, node, .. } = self.runs[run];
+    /// Records that the node of a boot rejoins after it was removed. It brings what it had not
+    /// replicated, including the writes of earlier boots with the same data.
+    pub fn come_back(&mut self, boot: usize) {
+        let Boot { memory, node, .. } = self.boots[boot];
         self.survival.lost(node, self.now_ms);
         self.survival.returns.push((self.now_ms, node));
         self.note_emptied(node);
-        (self.runs[run].first_event, self.runs[run].is_refused) = (self.history.len(), false);
+        (self.boots[boot].first_event, self.boots[boot].is_refused) = (self.history.len(), false);
         let memories = std::iter::successors(Some(memory), |it| self.memories[it - 1].copied_from);
         let memories: Vec<usize> = memories.collect();
-        let runs = self.runs.iter().filter(|other| memories.contains(&other.memory)).count();
-        let knows_too_little = self.runs[run].knows_too_little;
-        for other in 0..self.runs.len() {
-            if memories.contains(&self.runs[other].memory) {
-                self.runs[other].knows_too_little |= knows_too_little;
-                self.runs[other].fetched_ms = u64::MAX;
-                self.runs[other].was_restarted |= runs > 1;
+        let boots = self.boots.iter().filter(|other| memories.contains(&other.memory)).count();
+        let knows_too_little = self.boots[boot].knows_too_little;
+        for other in 0..self.boots.len() {
+            if memories.contains(&self.boots[other].memory) {
+                self.boots[other].knows_too_little |= knows_too_little;
+                self.boots[other].fetched_ms = u64::MAX;
+                self.boots[other].was_restarted |= boots > 1;
                 self.history.note_return(other);
             }
         }
@@ -198,30 +199,30 @@ impl World<'_> {
             && (self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id))
     }
 
-    /// The process runs that have received the event's batch, or a later one.
-    pub fn receivers(&self, id: EventId) -> impl Iterator<Item = &Run> {
+    /// The boots that have received the event's batch, or a later one.
+    pub fn receivers(&self, id: EventId) -> impl Iterator<Item = &Boot> {
         let (epoch, (_, before)) =
             (self.history.event(id).origin.epoch, self.survival.acknowledged[id]);
         let batches = self.survival.batches.iter();
         let later = batches.filter(move |((_, of), last)| *of == epoch && **last > before);
-        later.map(|((receiver, _), _)| &self.runs[*receiver])
+        later.map(|((receiver, _), _)| &self.boots[*receiver])
     }
 
     /// Whether the event's batch was received, and only by nodes that have lost it since.
     pub fn have_receivers_lost(&self, id: EventId) -> bool {
-        let has_lost = |run: &Run| self.memories[run.memory - 1].is_lost;
+        let has_lost = |boot: &Boot| self.memories[boot.memory - 1].is_lost;
         self.receivers(id).next().is_some() && self.receivers(id).all(has_lost)
     }
 
     /// Whether the node that has acknowledged the event still has it.
     fn is_kept(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
-        let run = &self.runs[origin.process];
-        match run.kept_drain {
+        let boot = &self.boots[origin.process];
+        match boot.kept_drain {
             // A node that rejoined had given up only what the other nodes had, so the event exists
             // if none of them has lost data since.
             None => !self.history.has_returned(id) || self.losses_since(id).next().is_none(),
-            Some(drain) => !self.memories[run.memory - 1].is_lost && origin.drain <= drain,
+            Some(drain) => !self.memories[boot.memory - 1].is_lost && origin.drain <= drain,
         }
     }
 
@@ -264,25 +265,25 @@ impl World<'_> {
     /// Whether more nodes have confirmed the event than have lost data since, as WAIT promises.
     fn is_confirmed(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
-        let run = &self.runs[origin.process];
+        let boot = &self.boots[origin.process];
         // A node that has rejoined may lose its data before it has written all of it again.
         // The others may lose what it has dropped before it has fetched that.
         let is_cut_short = self.history.has_returned(id)
-            && (self.memories[run.memory - 1].is_lost
-                || self.losses_since(id).any(|at_ms| at_ms < run.fetched_ms));
-        !is_cut_short && run.progress.kept_by(origin.drain) > self.losses_since(id).count()
+            && (self.memories[boot.memory - 1].is_lost
+                || self.losses_since(id).any(|at_ms| at_ms < boot.fetched_ms));
+        !is_cut_short && boot.progress.kept_by(origin.drain) > self.losses_since(id).count()
     }
 
     /// The times at which other nodes have lost data since an event.
     fn losses_since(&self, id: EventId) -> impl Iterator<Item = u64> {
-        let node = self.runs[self.history.event(id).origin.process].node;
+        let node = self.boots[self.history.event(id).origin.process].node;
         // A command that has changed nothing is confirmed by what the nodes had reported earlier.
         let is_idle = self.history.event(id).is_idle();
         let since_ms = if is_idle { 0 } else { self.survival.acknowledged[id].0 };
-        let is_return_abroad = move |loss: &&(u64, NodeIndex)| {
+        let is_remote_return = move |loss: &&(u64, NodeIndex)| {
             self.survival.returns.contains(loss) && self.group_of(loss.1) != self.group_of(node)
         };
-        let lost = self.survival.losses.iter().filter(move |loss| !is_return_abroad(loss));
+        let lost = self.survival.losses.iter().filter(move |loss| !is_remote_return(loss));
         let lost = lost.filter(move |(at_ms, other)| *at_ms >= since_ms && *other != node);
         lost.map(|(at_ms, _)| *at_ms)
     }

@@ -1,7 +1,7 @@
 //! The end of a run: all faults are repaired, and after a while all nodes must agree on the right
 //! values.
 
-use super::keys::{COPIES, Place, TYPED_PLACES, is_typed, show};
+use super::keys::{COPIES, KeyId, TYPED_KEY_IDS, is_typed, show};
 use super::oracle::{Choice, EventId, Fate, Spent, View, expect};
 use super::plan::NodeIndex;
 use super::reading::{look, state};
@@ -54,7 +54,7 @@ impl World<'_> {
                 return Err(format!("does not come to rest: {why}"));
             }
             if self.now_ms + QUIET_WITHIN_MS == until_ms + INTRODUCED_AFTER_MS {
-                self.introduce_strangers();
+                self.introduce_unmet_nodes();
             }
             // Nodes confirm only what is durable, and collect no tombstones while they take a
             // snapshot.
@@ -143,8 +143,8 @@ impl World<'_> {
     fn ends_alone(&self, index: NodeIndex) -> usize {
         let wall_ms = self.now(index).wall_ms;
         let Some(process) = &self.nodes[index].process else { return 0 };
-        let ends_alone = |place: &Place| {
-            let key = state(&process.keyspace, *place, wall_ms);
+        let ends_alone = |key_id: &KeyId| {
+            let key = state(&process.keyspace, *key_id, wall_ms);
             let is_to_end =
                 |life: &Incarnation| life.deadline().at_ms().is_some_and(|at| at > wall_ms);
             let is_empty = |life: &Incarnation| {
@@ -182,24 +182,24 @@ impl World<'_> {
 
     pub fn differences(&self, running: &[NodeIndex]) -> String {
         let mut differences = String::new();
-        for place in self.history.places() {
-            if is_typed(place) {
-                differences += &format!("\n  {}: {:?}", show(place), self.visible_values(place));
+        for key_id in self.history.key_ids() {
+            if is_typed(key_id) {
+                differences += &format!("\n  {}: {:?}", show(key_id), self.visible_values(key_id));
                 continue;
             }
-            let views: Vec<_> = running.iter().map(|index| self.view(*index, place)).collect();
+            let views: Vec<_> = running.iter().map(|index| self.view(*index, key_id)).collect();
             if views.windows(2).any(|pair| pair[0] != pair[1]) {
-                differences += &format!("\n  {}: {views:?}", show(place));
+                differences += &format!("\n  {}: {views:?}", show(key_id));
             }
         }
         differences
     }
 
     /// What a client of a node sees of a key.
-    pub fn view(&self, index: NodeIndex, place: Place) -> Result<View, String> {
+    pub fn view(&self, index: NodeIndex, key_id: KeyId) -> Result<View, String> {
         let wall_ms = self.now(index).wall_ms;
         let Some(process) = &self.nodes[index].process else { return Ok(View::Nothing) };
-        look(&process.keyspace, place, wall_ms)
+        look(&process.keyspace, key_id, wall_ms)
     }
 
     /// Checks that each key has the value that follows from the acknowledged commands.
@@ -207,29 +207,29 @@ impl World<'_> {
         let Some(first) = self.shown().first().copied() else { return Ok(()) };
         let (room, sure) = (self.room(), self.sure_drains());
         self.check_tokens()?;
-        for place in TYPED_PLACES.chain([COPIES]) {
-            self.check_typed(place, &sure)?;
+        for key_id in TYPED_KEY_IDS.chain([COPIES]) {
+            self.check_typed(key_id, &sure)?;
         }
-        for place in self.history.places().filter(|place| !is_typed(*place)) {
-            let shown = self.visible_values(place);
+        for key_id in self.history.key_ids().filter(|key_id| !is_typed(*key_id)) {
+            let shown = self.visible_values(key_id);
             if shown.windows(2).any(|pair| pair[0] != pair[1]) {
-                return Err(format!("{}: nodes show {shown:?}", show(place)));
+                return Err(format!("{}: nodes show {shown:?}", show(key_id)));
             }
-            self.check_value(place, &self.view(first, place)?, &room)?;
+            self.check_value(key_id, &self.view(first, key_id)?, &room)?;
         }
         // A node that rejoins brings its undelivered writes key by key, so this check does not
         // apply to it.
-        if let Some(run) = room.one_cut().filter(|run| !self.history.is_returned(*run))
+        if let Some(boot) = room.one_cut().filter(|boot| !self.history.is_returned(*boot))
             && self.survival.losses() == 1
             && self.survival.emptied() == 1
             && self.delivers_in_order()
         {
             // Only whole drains may be missing, and the same ones in every key.
-            let room = room.with_unmet(run, self);
+            let room = room.with_unmet(boot, self);
             let fits = |choice: usize| {
-                let view = |place| self.view(first, place);
-                let mut places = self.history.places().filter(|place| !is_typed(*place));
-                places.all(|p| view(p).is_ok_and(|view| self.fits(p, &view, &room, choice)))
+                let view = |key_id| self.view(first, key_id);
+                let mut key_ids = self.history.key_ids().filter(|key_id| !is_typed(*key_id));
+                key_ids.all(|p| view(p).is_ok_and(|view| self.fits(p, &view, &room, choice)))
             };
             if !(0..room.choices()).any(fits) {
                 return Err(format!("drains were handed on in part: {room:?}"));
@@ -238,30 +238,30 @@ impl World<'_> {
         Ok(())
     }
 
-    fn check_value(&self, place: Place, view: &View, room: &Room) -> Result<(), String> {
-        let room = room.of(place, self);
+    fn check_value(&self, key_id: KeyId, view: &View, room: &Room) -> Result<(), String> {
+        let room = room.of(key_id, self);
         let mut choices = 0..room.choices().min(CHOICES_MAX);
-        if choices.any(|choice| self.fits(place, view, &room, choice)) {
+        if choices.any(|choice| self.fits(key_id, view, &room, choice)) {
             return Ok(());
         }
         let mut error = format!(
             "{} shows {view:?}, not {:?} (or what follows from {room:?})",
-            show(place),
-            self.expected(place, &room, 0, Spent::Kept)
+            show(key_id),
+            self.expected(key_id, &room, 0, Spent::Kept)
         );
         for choice in 0..room.choices().min(8) {
             let fates: Vec<Fate> =
-                { self.history.of(place) }.map(|(id, _)| room.fate(id, choice, self)).collect();
+                { self.history.of(key_id) }.map(|(id, _)| room.fate(id, choice, self)).collect();
             error +=
-                &format!("\n  {fates:?}: {:?}", self.expected(place, &room, choice, Spent::Kept));
+                &format!("\n  {fates:?}: {:?}", self.expected(key_id, &room, choice, Spent::Kept));
         }
         for index in self.shown() {
             let wall_ms = self.now(index).wall_ms;
             let process = self.nodes[index].process.as_ref();
-            let state = process.map(|process| state(&process.keyspace, place, wall_ms));
+            let state = process.map(|process| state(&process.keyspace, key_id, wall_ms));
             error += &format!("\n  node {index} at {wall_ms}: {state:?}");
         }
-        for (id, _) in self.history.of(place) {
+        for (id, _) in self.history.of(key_id) {
             error += &format!("\n  {}", self.history.show(id));
         }
         Err(error)
@@ -273,13 +273,13 @@ impl World<'_> {
     }
 
     /// Whether a key has a value that is right for this choice of unknown outcomes.
-    fn fits(&self, place: Place, view: &View, room: &Room, choice: usize) -> bool {
+    fn fits(&self, key_id: KeyId, view: &View, room: &Room, choice: usize) -> bool {
         let mut spent = [Spent::Kept, Spent::Gone].into_iter();
-        spent.any(|spent| self.expected(place, room, choice, spent) == *view)
+        spent.any(|spent| self.expected(key_id, room, choice, spent) == *view)
     }
 
     /// Computes the value that a key must have for this choice of unknown outcomes.
-    fn expected(&self, place: Place, room: &Room, choice: usize, spent: Spent) -> View {
+    fn expected(&self, key_id: KeyId, room: &Room, choice: usize, spent: Spent) -> View {
         let fate = |id: EventId| room.fate(id, choice, self);
         let wall_ms = self.wall_ms();
         let choice = Choice {
@@ -289,7 +289,7 @@ impl World<'_> {
             may_come_back: &|id| self.may_come_back(id) || self.may_be_revived(id),
             replaced: &|incarnation, latest| room.excuses.replaced(incarnation, latest, choice),
         };
-        expect(&self.history, place, wall_ms, choice)
+        expect(&self.history, key_id, wall_ms, choice)
             .collected(&self.history, wall_ms)
             .view(&self.history, wall_ms)
     }

@@ -3,7 +3,7 @@
 
 use super::clients::Client;
 use super::delivery::Deliveries;
-use super::keys::{Place, is_typed, key_of, show};
+use super::keys::{KeyId, is_typed, key_of, show};
 use super::network::{Network, Side};
 use super::node::Node;
 use super::oracle::{
@@ -16,7 +16,7 @@ use super::survival::Survival;
 use super::types::visible_value;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Key;
-use headcount_replication::{LinkId, Now, Progress};
+use headcount_replication::{DrainProgress, LinkId, Now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -52,13 +52,13 @@ pub enum Event {
     Start(NodeIndex),
 }
 
-/// One run of a node's process, and what became of it.
-pub struct Run {
+/// One boot of a node's process, and what became of it.
+pub struct Boot {
     pub node: NodeIndex,
     /// Number of the data set that the process has. A node that restarts without its data begins
     /// another one.
     pub memory: usize,
-    pub progress: Arc<Progress>,
+    pub progress: Arc<DrainProgress>,
     /// Length of the history when the process started or rejoined. The process has earlier events
     /// only from its disk or from other nodes.
     pub first_event: EventId,
@@ -68,15 +68,15 @@ pub struct Run {
     pub kept_drain: Option<u64>,
     /// Whether the node had been restarted with this data when it rejoined.
     pub was_restarted: bool,
-    /// Whether the node was refused as forgotten and not told exactly what the members had.
+    /// Whether the node was refused as removed and not told exactly what the members had.
     pub knows_too_little: bool,
     /// The last drain that all members had confirmed at the latest look, and at the one before.
     pub shared_drains: [u64; 2],
     /// Whether the process has written to one key of the pair alone.
     pub has_touched_pair: bool,
-    /// Whether the node was refused as forgotten, and has not rejoined yet.
+    /// Whether the node was refused as removed, and has not rejoined yet.
     pub is_refused: bool,
-    /// When the node had fetched the data of all members again, if it has rejoined since this run.
+    /// When the node had fetched the data of all members again, if it has rejoined since this boot.
     pub fetched_ms: u64,
 }
 
@@ -96,7 +96,7 @@ pub struct World<'p> {
     pub nodes: Vec<Node>,
     pub network: Network,
     pub history: History,
-    pub runs: Vec<Run>,
+    pub boots: Vec<Boot>,
     pub memories: Vec<MemoryFate>,
     pub survival: Survival,
     pub deliveries: Deliveries,
@@ -104,7 +104,7 @@ pub struct World<'p> {
     pub trail: Xxh3Default,
     pub log: Option<Vec<String>>,
     /// The last state of each key at each node that was written to the log.
-    known: BTreeMap<(NodeIndex, Place), String>,
+    known: BTreeMap<(NodeIndex, KeyId), String>,
     /// The latest time that any node's wall clock has shown.
     latest_ms: u64,
     /// A violated guarantee that was found where no error can be returned.
@@ -125,7 +125,7 @@ impl<'p> World<'p> {
             nodes,
             network: Network::new(plan.seed, &plan.setting),
             history: History::default(),
-            runs: Vec::new(),
+            boots: Vec::new(),
             memories: Vec::new(),
             survival: Survival::default(),
             deliveries: Deliveries::default(),
@@ -167,17 +167,17 @@ impl<'p> World<'p> {
         }
         let shows_states = std::env::var_os("HEADCOUNT_SIMULATION_STATES").is_some();
         for index in 0..NODES_MAX {
-            for place in self.history.places().collect::<Vec<_>>() {
+            for key_id in self.history.key_ids().collect::<Vec<_>>() {
                 let wall_ms = self.now(index).wall_ms;
                 let Some(process) = &self.nodes[index].process else { continue };
-                let known = match is_typed(place) {
-                    _ if shows_states => format!("{:?}", state(&process.keyspace, place, wall_ms)),
-                    true => visible_value(&process.keyspace, key_of(place), wall_ms),
-                    false => brief(&state(&process.keyspace, place, wall_ms)),
+                let known = match is_typed(key_id) {
+                    _ if shows_states => format!("{:?}", state(&process.keyspace, key_id, wall_ms)),
+                    true => visible_value(&process.keyspace, key_of(key_id), wall_ms),
+                    false => brief(&state(&process.keyspace, key_id, wall_ms)),
                 };
-                if self.known.get(&(index, place)) != Some(&known) {
-                    self.note(|| format!("node {index} knows of {}: {known}", show(place)));
-                    self.known.insert((index, place), known);
+                if self.known.get(&(index, key_id)) != Some(&known) {
+                    self.note(|| format!("node {index} knows of {}: {known}", show(key_id)));
+                    self.known.insert((index, key_id), known);
                 }
             }
         }
@@ -206,7 +206,7 @@ impl<'p> World<'p> {
         Ok(())
     }
 
-    /// Returns the node that an event concerns, if its process stands still.
+    /// Returns the node that an event concerns, if its process is paused.
     fn paused_node_of(&self, event: &Event) -> Option<NodeIndex> {
         let connection = |link: &LinkId| self.network.connections.get(link);
         let node = match event {
@@ -220,7 +220,7 @@ impl<'p> World<'p> {
             Event::Knock(link) | Event::Arrive(link) => connection(link)?.acceptor,
             Event::Answer(link) => connection(link)?.dialler,
             Event::HangUp(link, side) => connection(link)?.node(*side),
-            Event::Written(process) | Event::Save(process) => self.runs[*process].node,
+            Event::Written(process) | Event::Save(process) => self.boots[*process].node,
         };
         self.is_paused(node).then_some(node)
     }
@@ -287,7 +287,7 @@ impl<'p> World<'p> {
             self.dial(index, &dial.address);
         }
         if is_due {
-            self.look_for_strangers(index);
+            self.look_for_unmet_nodes(index);
         }
         self.check_stamps(index);
         self.follow_up(index);
@@ -323,9 +323,9 @@ impl<'p> World<'p> {
         let now = self.now(index);
         let now_ms = now.wall_ms;
         if let (Some(process), Command::TouchPair { .. }) = (&self.nodes[index].process, command) {
-            self.runs[process.number].has_touched_pair = true;
+            self.boots[process.number].has_touched_pair = true;
         }
-        let runs = &self.runs;
+        let boots = &self.boots;
         let members = self.nodes.iter().filter(|node| !node.is_gone && node.memory != 0).count();
         let Node { is_gone: is_leaving, jumped_from_ms, .. } = self.nodes[index];
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
@@ -337,7 +337,7 @@ impl<'p> World<'p> {
         }
         let is_alone = process.engine.status_without_keys(now).peers.is_empty();
         let is_restarted =
-            runs[..process.number].iter().any(|run| run.memory == runs[process.number].memory);
+            boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });
         let settings = process.engine.settings();
         let replica = Replica { node: settings.node, epoch: settings.epoch };
@@ -346,8 +346,8 @@ impl<'p> World<'p> {
         if let Command::Delivery { dice } = *command {
             return self.deliver(index, origin, dice);
         }
-        let first_incarnation = |history: &History, place: Place| {
-            first_incarnation(history, place, origin, now_ms, runs, members)
+        let first_incarnation = |history: &History, key_id: KeyId| {
+            first_incarnation(history, key_id, origin, now_ms, boots, members)
         };
         let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES
             && !self.survival.has_emptied_a_group;
@@ -416,15 +416,15 @@ fn brief(key: &Key) -> String {
 /// writer later, the write may belong to either.
 fn first_incarnation(
     history: &History,
-    place: Place,
+    key_id: KeyId,
     author: Origin,
     now_ms: u64,
-    runs: &[Run],
+    boots: &[Boot],
     members: usize,
 ) -> FirstIncarnation {
-    let reopened = history.latest_reopened(place, WriteId::NEVER);
+    let reopened = history.latest_reopened(key_id, WriteId::NEVER);
     let incarnation = IncarnationId { write_id: WriteId::NEVER, reopened };
-    let deadlines = history.of(place).flat_map(|(id, event)| {
+    let deadlines = history.of(key_id).flat_map(|(id, event)| {
         let deadlines = event.set_deadlines.iter().filter(|(other, _)| *other == incarnation);
         deadlines.map(|(_, deadline)| (*deadline, id, event.origin)).collect::<Vec<_>>()
     });
@@ -435,13 +435,14 @@ fn first_incarnation(
     let latest = deadlines.max_by_key(|(deadline, ..)| deadline.write_id);
     let Some((deadline, id, origin)) = latest else { return open };
     let cleared = (incarnation, deadline.write_id);
-    let is_cleared = history.of(place).any(|(_, event)| event.cleared_deadlines.contains(&cleared));
-    let is_confirmed = runs[origin.process].progress.confirmed_by(origin.drain) + 1 >= members;
+    let is_cleared =
+        history.of(key_id).any(|(_, event)| event.cleared_deadlines.contains(&cleared));
+    let is_confirmed = boots[origin.process].progress.confirmed_by(origin.drain) + 1 >= members;
     if is_cleared || !has_passed(&deadline) {
         // Members that lack the latest deadline may have dropped the incarnation by an earlier one.
         return FirstIncarnation { is_loose: has_any_passed && !is_confirmed, ..open };
     }
-    let Run { first_event, met, .. } = &runs[author.process];
+    let Boot { first_event, met, .. } = &boots[author.process];
     let has_met = origin.process == author.process
         || met.get(&origin.process).is_some_and(|since| *since <= id);
     match is_confirmed && *first_event <= id && has_met {

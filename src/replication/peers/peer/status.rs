@@ -1,13 +1,13 @@
 //! What INFO and CLUSTER NODES report of a peer.
 
-use super::Peer;
+use super::PeerState;
 use crate::caller::Now;
 use crate::outbound::Unconfirmed;
-use crate::peers::connection::{Incoming, Outgoing};
+use crate::peers::connection::{IncomingLink, OutgoingLink};
 use crate::status::{Health, PeerStatus};
 use crate::wire::Service;
 
-impl Peer {
+impl PeerState {
     /// Whether the peer answers clients, as far as is known. A peer of an older release counts as
     /// answering once it has sent a frame.
     pub fn service(&self) -> Service {
@@ -41,8 +41,8 @@ impl Peer {
             health,
             clients: self.clients.clone(),
             service: self.service(),
-            out_age_ms: age_ms(self.out.as_ref().map(Outgoing::since_ms), now),
-            in_age_ms: age_ms(self.incoming.as_ref().map(Incoming::since_ms), now),
+            out_age_ms: age_ms(self.out.as_ref().map(OutgoingLink::since_ms), now),
+            in_age_ms: age_ms(self.incoming.as_ref().map(IncomingLink::since_ms), now),
             last_contact_ms: self.silence_ms(now),
             unconfirmed_batches: unconfirmed.batches,
             unconfirmed_deltas: unconfirmed.deltas,

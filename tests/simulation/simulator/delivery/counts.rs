@@ -101,7 +101,7 @@ impl World<'_> {
         };
         self.delivers_in_order()
             && self.survival.losses() <= 1
-            && !self.history.has_strangers()
+            && !self.history.has_unmet_nodes()
             && !runs.iter().any(is_unmet)
     }
 }

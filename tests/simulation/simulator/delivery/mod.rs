@@ -6,7 +6,7 @@ mod counts;
 mod entries;
 mod readers;
 
-use super::keys::{PAIR_PLACES, key_of};
+use super::keys::{PAIR_KEY_IDS, key_of};
 use super::oracle::{EventId, Origin};
 use super::plan::NodeIndex;
 use super::world::World;
@@ -39,7 +39,7 @@ struct Turn<'a, 'k> {
 
 /// A key that moves between groups together with the first one of the pair.
 fn key(name: &'static str) -> KeyRef<'static> {
-    KeyRef::new(key_of(PAIR_PLACES[0]).db, name.as_bytes())
+    KeyRef::new(key_of(PAIR_KEY_IDS[0]).db, name.as_bytes())
 }
 
 /// Locks all keys of these workloads.

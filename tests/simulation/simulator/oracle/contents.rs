@@ -1,7 +1,7 @@
-//! Translates a node's state of a key into the history: which increments, texts and members it
+//! Translates a node's state of a key into the history: which increments, strings and members it
 //! contains. The value that a client must see follows from them.
 
-use super::super::keys::{Place, counter_of, show};
+use super::super::keys::{KeyId, counter_of, show};
 use super::history::{DeadlineWrite, Effect, EventId, History, IncarnationId, WriteId};
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Counter, Incarnation, Key, Kind};
@@ -77,11 +77,11 @@ impl IncarnationContents {
 impl KeyContents {
     /// Reads a state. An error describes something impossible, such as an increment that was
     /// counted twice or a write that no command made.
-    pub fn of(history: &History, place: Place, key: &Key) -> Result<KeyContents, String> {
+    pub fn of(history: &History, key_id: KeyId, key: &Key) -> Result<KeyContents, String> {
         let mut incarnations = Vec::new();
         for incarnation in key.incarnations() {
-            let seen = read_incarnation(history, place, incarnation);
-            incarnations.push(seen.map_err(|error| format!("{}: {error}", show(place)))?);
+            let seen = read_incarnation(history, key_id, incarnation);
+            incarnations.push(seen.map_err(|error| format!("{}: {error}", show(key_id)))?);
         }
         Ok(KeyContents { incarnations })
     }
@@ -178,7 +178,7 @@ impl KeyContents {
 
 fn read_incarnation(
     history: &History,
-    place: Place,
+    key_id: KeyId,
     incarnation: &Incarnation,
 ) -> Result<IncarnationContents, String> {
     let mut seen = IncarnationContents {
@@ -188,12 +188,12 @@ fn read_incarnation(
         },
         ..IncarnationContents::default()
     };
-    let counter = counter_of(place, incarnation);
-    read_counter(history, place, &counter, &mut seen)?;
+    let counter = counter_of(key_id, incarnation);
+    read_counter(history, key_id, &counter, &mut seen)?;
     if let Some(set) = incarnation.set() {
         for (name, tag, _) in set.additions() {
             let member = *name.first().ok_or("a member has no name")?;
-            let id = history.insert_of(place, member, tag.into());
+            let id = history.insert_of(key_id, member, tag.into());
             let id = id.ok_or_else(|| format!("nobody added member {member} at {tag:?}"))?;
             seen.inserts.insert(id);
             seen.purged.extend(set.deadline_ms(name).is_none().then_some(id));
@@ -203,7 +203,7 @@ fn read_incarnation(
     seen.created.insert(Kind::String, counter.created().0);
     let write_id = incarnation.id().into();
     seen.id =
-        IncarnationId { write_id, reopened: which_incarnation(history, place, write_id, &seen)? };
+        IncarnationId { write_id, reopened: which_incarnation(history, key_id, write_id, &seen)? };
     for id in seen.events() {
         let incarnations = &history.event(id).incarnations;
         let is_late = history.is_loose(id)
@@ -217,7 +217,7 @@ fn read_incarnation(
 
 fn read_counter(
     history: &History,
-    place: Place,
+    key_id: KeyId,
     counter: &Counter,
     seen: &mut IncarnationContents,
 ) -> Result<(), String> {
@@ -228,19 +228,19 @@ fn read_counter(
         sum += value.map_err(|error| format!("{:?}: {error}", slot.value()))?;
     }
     if let Some((tag, text)) = counter.base().get() {
-        let id = history.base_of(place, tag.into());
+        let id = history.base_of(key_id, tag.into());
         let id = id.ok_or_else(|| format!("nobody set {:?} at {tag:?}", text.escape_ascii()))?;
         if !matches!(&history.event(id).effect, Effect::Base(_, written) if **written == *text) {
             return Err(format!("{} reads {}", history.show(id), text.escape_ascii()));
         }
         seen.base = Some(id);
     }
-    seen.adds = digits(history, place, sum)?;
+    seen.adds = digits(history, key_id, sum)?;
     Ok(())
 }
 
 /// Splits a sum into increments. The i-th increment of a key is 4^i or -4^i.
-fn digits(history: &History, place: Place, sum: i128) -> Result<BTreeSet<EventId>, String> {
+fn digits(history: &History, key_id: KeyId, sum: i128) -> Result<BTreeSet<EventId>, String> {
     let (mut left, mut adds) = (sum, BTreeSet::new());
     for digit in 0.. {
         if left == 0 {
@@ -254,7 +254,7 @@ fn digits(history: &History, place: Place, sum: i128) -> Result<BTreeSet<EventId
         if count == 0 {
             continue;
         }
-        let id = history.add_of(place, digit);
+        let id = history.add_of(key_id, digit);
         let id = id.ok_or_else(|| format!("{sum} holds 4^{digit}, which nobody counted"))?;
         if history.event(id).effect != Effect::Add(count * 4i128.pow(digit as u32)) {
             return Err(format!("{sum} holds {count} times 4^{digit}: {}", history.show(id)));
@@ -267,7 +267,7 @@ fn digits(history: &History, place: Place, sum: i128) -> Result<BTreeSet<EventId
 /// Determines the `reopened` count of an incarnation from its content.
 fn which_incarnation(
     history: &History,
-    place: Place,
+    key_id: KeyId,
     write_id: WriteId,
     seen: &IncarnationContents,
 ) -> Result<u32, String> {
@@ -280,15 +280,15 @@ fn which_incarnation(
     };
     let sure: BTreeSet<u32> =
         seen.events().filter(|id| !history.is_loose(*id)).filter_map(of).collect();
-    let ended = history.reopened_by_deadline(place, write_id, seen.deadline);
+    let ended = history.reopened_by_deadline(key_id, write_id, seen.deadline);
     match sure.len() {
         0 => {
             let late = seen.events().filter_map(of).max();
-            let ended = ended.filter(|(_, is_forgotten)| !is_forgotten).map(|(it, _)| it);
-            Ok(ended.or(late).unwrap_or_else(|| history.latest_reopened(place, write_id)))
+            let ended = ended.filter(|(_, is_reset)| !is_reset).map(|(it, _)| it);
+            Ok(ended.or(late).unwrap_or_else(|| history.latest_reopened(key_id, write_id)))
         }
-        // A forgotten deadline has ended nothing, and may remain when the key is begun again.
-        1 if ended.is_none_or(|(it, is_forgotten)| is_forgotten || sure.contains(&it)) => {
+        // A reset deadline has ended nothing, and may remain when the key is begun again.
+        1 if ended.is_none_or(|(it, is_reset)| is_reset || sure.contains(&it)) => {
             Ok(sure.into_iter().next().unwrap_or_default())
         }
         _ => Err(format!("events of different incarnations are in one: {seen:?}")),

@@ -1,7 +1,7 @@
 //! Computes the value that a key must have once all nodes have heard of everything. It uses events
 //! only, no states and no merges.
 
-use super::super::keys::Place;
+use super::super::keys::KeyId;
 use super::contents::{IncarnationContents, KeyContents};
 use super::history::{DeadlineWrite, Effect, Event, EventId, History, IncarnationId, WriteId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ pub enum Fate {
     Counts,
     /// The event was written or repeated after all other nodes had collected the data that had
     /// expired or was deleted. So those deadlines and deletions do not apply to it.
-    Anew,
+    Recreated,
     /// The event was written, expired and was collected before its node had met any other node. So
     /// its deadline ends nothing else.
     Apart,
@@ -21,7 +21,7 @@ pub enum Fate {
 }
 
 /// Whether the nodes that know of it have collected what had expired or was deleted. Then it hides
-/// nothing that another node still has and tells them anew.
+/// nothing that another node still has and tells them again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spent {
     Kept,
@@ -58,19 +58,19 @@ struct Events<'h> {
 }
 
 /// What a key contains at `now_ms` (Unix time), given the fate of its events.
-pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) -> KeyContents {
+pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>) -> KeyContents {
     let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
-    let events = history.of(place).map(|(id, event)| (id, fate(id), event));
+    let events = history.of(key_id).map(|(id, event)| (id, fate(id), event));
     let events = events.filter(|(_, fate, _)| *fate != Fate::Missing).collect();
     let events = Events { events, now_ms };
-    let forgotten = events.forgotten();
+    let reset = events.reset();
     let mut incarnations = BTreeMap::<IncarnationId, IncarnationContents>::new();
     for (id, fate, event) in &events.events {
         for incarnation in &event.incarnations {
             let seen = incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
-            let counts = !forgotten.contains(&(incarnation.write_id, *id))
+            let counts = !reset.contains(&(incarnation.write_id, *id))
                 || is_present(*id) && may_come_back(*id)
-                || *fate == Fate::Apart && events.is_forgotten_only_as_expired(*incarnation, *id);
+                || *fate == Fate::Apart && events.is_reset_only_as_expired(*incarnation, *id);
             match &event.effect {
                 Effect::Add(_) if counts => drop(seen.adds.insert(*id)),
                 Effect::Insert(..) if counts => drop(seen.inserts.insert(*id)),
@@ -108,17 +108,18 @@ pub fn expect(history: &History, place: Place, now_ms: u64, choice: Choice<'_>) 
 }
 
 impl Events<'_> {
-    fn forgotten(&self) -> BTreeSet<(WriteId, EventId)> {
-        let forgets = self.events.iter().flat_map(|(_, _, event)| &event.forgets);
-        forgets.map(|(incarnation, id)| (incarnation.write_id, *id)).collect()
+    fn reset(&self) -> BTreeSet<(WriteId, EventId)> {
+        let resets = self.events.iter().flat_map(|(_, _, event)| &event.resets);
+        resets.map(|(incarnation, id)| (incarnation.write_id, *id)).collect()
     }
 
     /// Whether all that removed an event had found its incarnation expired, and begun the next one.
-    /// Their nodes never showed the event, and do not send the tombstones of a sealed incarnation.
-    fn is_forgotten_only_as_expired(&self, incarnation: IncarnationId, id: EventId) -> bool {
+    /// Their nodes never showed the event, and do not send the tombstones of a causally stable
+    /// incarnation.
+    fn is_reset_only_as_expired(&self, incarnation: IncarnationId, id: EventId) -> bool {
         let next = self.deadline_of(incarnation, |fate| fate == Fate::Counts).write_id;
         let events = self.events.iter().map(|(_, _, event)| event);
-        let mut removals = events.filter(|it| it.forgets.iter().any(|(_, other)| *other == id));
+        let mut removals = events.filter(|it| it.resets.iter().any(|(_, other)| *other == id));
         next != incarnation.write_id
             && removals.all(|it| it.incarnations.iter().any(|begun| begun.write_id == next))
     }
@@ -133,19 +134,19 @@ impl Events<'_> {
             let deadline = self.deadline_of(incarnation, |fate| fate == Fate::Counts);
             deadline.at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
         };
-        match fate == Fate::Anew && has_ended() {
+        match fate == Fate::Recreated && has_ended() {
             true => IncarnationId { reopened: incarnation.reopened + 1, ..incarnation },
             false => incarnation,
         }
     }
 
-    /// Whether a SET decides the text. Of concurrent SETs the later one does, and none if a DEL had
-    /// seen it. A later SET that was deleted and collected does not hide an earlier one that
+    /// Whether a SET decides the string. Of concurrent SETs the later one does, and none if a DEL
+    /// had seen it. A later SET that was deleted and collected does not hide an earlier one that
     /// arrives afterwards.
     fn is_latest_base(&self, incarnation: IncarnationId, write_id: WriteId, fate: Fate) -> bool {
         let about = self.incarnation(incarnation, fate);
-        let forgotten = self.forgotten();
-        let is_deleted = |id: &EventId| forgotten.contains(&(incarnation.write_id, *id));
+        let reset = self.reset();
+        let is_deleted = |id: &EventId| reset.contains(&(incarnation.write_id, *id));
         // A SET that has lost against a deleted one is collected with it.
         let has_lost = |written: WriteId| {
             self.events.iter().any(|(id, _, event)| {
@@ -158,7 +159,7 @@ impl Events<'_> {
                     .incarnations
                     .iter()
                     .map(|incarnation| self.incarnation(*incarnation, *other));
-                let is_collected = fate == Fate::Anew
+                let is_collected = fate == Fate::Recreated
                     && (is_deleted(id) || *other == Fate::Counts && has_lost(written));
                 incarnations.any(|incarnation| incarnation == about) && !is_collected
             }
@@ -175,15 +176,15 @@ impl Events<'_> {
         incarnation: &mut IncarnationContents,
         is_present: &dyn Fn(EventId) -> bool,
     ) {
-        let is_anew = |id: &EventId| {
-            self.events.iter().any(|(other, fate, _)| other == id && *fate == Fate::Anew)
+        let is_recreated = |id: &EventId| {
+            self.events.iter().any(|(other, fate, _)| other == id && *fate == Fate::Recreated)
         };
         let member_of = |id: &EventId| match history.event(*id).effect {
             Effect::Insert(_, member, _) => Some(member),
             _ => None,
         };
         let (late, mut known) =
-            { &incarnation.inserts }.iter().copied().partition::<BTreeSet<_>, _>(is_anew);
+            { &incarnation.inserts }.iter().copied().partition::<BTreeSet<_>, _>(is_recreated);
         let told: BTreeSet<_> =
             late.iter().filter(|id| is_present(**id)).filter_map(member_of).collect();
         let living =
@@ -204,14 +205,14 @@ impl Events<'_> {
             Effect::Insert(_, _, ends_ms) => ends_ms.is_some_and(|at_ms| at_ms <= self.now_ms),
             _ => false,
         };
-        has_expired && self.events.iter().any(|(_, fate, _)| *fate == Fate::Anew)
+        has_expired && self.events.iter().any(|(_, fate, _)| *fate == Fate::Recreated)
     }
 
     fn drop_spent(&self, incarnation: &mut IncarnationContents) {
         let insert = |id: &EventId| {
             let (_, fate, event) = self.events.iter().find(|(other, ..)| other == id)?;
             match event.effect {
-                Effect::Insert(write_id, member, _) if *fate != Fate::Anew => {
+                Effect::Insert(write_id, member, _) if *fate != Fate::Recreated => {
                     Some((write_id, member))
                 }
                 _ => None,
@@ -237,7 +238,7 @@ impl Events<'_> {
     /// and PERSIST the later one decides, and there is no deadline if a write that created the key
     /// again had seen it.
     fn deadline_of(&self, incarnation: IncarnationId, of: impl Fn(Fate) -> bool) -> DeadlineWrite {
-        let takes_anew = of(Fate::Anew);
+        let takes_recreated = of(Fate::Recreated);
         let of = |fate: Fate, id: IncarnationId| {
             let is_it = fate == Fate::Counts && id == incarnation;
             of(fate) && (is_it || fate != Fate::Counts && self.incarnation(id, fate) == incarnation)
@@ -264,16 +265,16 @@ impl Events<'_> {
             latest.at_ms = None;
             // A deadline that was deleted and collected does not count against one that arrives
             // later.
-            let anew = takes_anew.then(|| self.deadline_anew(incarnation)).flatten();
-            return anew.unwrap_or(latest);
+            let recreated = takes_recreated.then(|| self.recreated_deadline(incarnation)).flatten();
+            return recreated.unwrap_or(latest);
         }
         latest
     }
 
     /// The latest deadline of an incarnation that arrived after deleted ones had been collected.
-    fn deadline_anew(&self, incarnation: IncarnationId) -> Option<DeadlineWrite> {
-        let anew = self.events.iter().filter(|(_, fate, _)| *fate == Fate::Anew);
-        let deadlines = anew.flat_map(|(_, fate, event)| {
+    fn recreated_deadline(&self, incarnation: IncarnationId) -> Option<DeadlineWrite> {
+        let recreated = self.events.iter().filter(|(_, fate, _)| *fate == Fate::Recreated);
+        let deadlines = recreated.flat_map(|(_, fate, event)| {
             let about = event
                 .set_deadlines
                 .iter()

@@ -1,7 +1,7 @@
 //! The history of a run: every acknowledged command, and what its node had seen of the key when the
 //! command ran.
 
-use super::super::keys::{Place, show};
+use super::super::keys::{KeyId, show};
 use super::super::types::{Change, Seen};
 use headcount_base::Tag;
 use headcount_crdt::Kind;
@@ -49,7 +49,7 @@ pub struct DeadlineWrite {
 /// its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
-    /// Number of the process run.
+    /// Number of the boot.
     pub process: usize,
     /// The epoch in which the process wrote.
     pub epoch: u32,
@@ -60,7 +60,7 @@ pub struct Origin {
 #[derive(Clone, Debug)]
 pub struct Event {
     pub origin: Origin,
-    pub place: Place,
+    pub key_id: KeyId,
     pub effect: Effect,
     /// The incarnations that the command wrote to.
     pub incarnations: Vec<IncarnationId>,
@@ -73,7 +73,7 @@ pub struct Event {
     pub set_deadlines: Vec<(IncarnationId, DeadlineWrite)>,
     /// The events whose effects the command removed, each with its incarnation. The node had seen
     /// all of them.
-    pub forgets: BTreeSet<(IncarnationId, EventId)>,
+    pub resets: BTreeSet<(IncarnationId, EventId)>,
     /// The deadlines that the command removed, each with its incarnation.
     pub cleared_deadlines: Vec<(IncarnationId, WriteId)>,
     /// Whether the event may belong to the next incarnation: the one that it was written to had
@@ -92,7 +92,7 @@ pub enum Effect {
     Base(WriteId, Vec<u8>),
     /// Adds a member with an optional deadline in Unix milliseconds.
     Insert(WriteId, u8, Option<u64>),
-    /// Has no effect except those in `set_deadlines`, `forgets` and `cleared_deadlines`.
+    /// Has no effect except those in `set_deadlines`, `resets` and `cleared_deadlines`.
     Other,
     /// A command on a key of a type that has its own oracle.
     Typed(Box<Done>),
@@ -109,16 +109,16 @@ pub struct Done {
 }
 
 impl Event {
-    pub fn new(origin: Origin, place: Place, effect: Effect) -> Event {
+    pub fn new(origin: Origin, key_id: KeyId, effect: Effect) -> Event {
         Event {
             origin,
-            place,
+            key_id,
             effect,
             incarnations: Vec::new(),
             births: Vec::new(),
             inherited: None,
             set_deadlines: Vec::new(),
-            forgets: BTreeSet::new(),
+            resets: BTreeSet::new(),
             cleared_deadlines: Vec::new(),
             is_loose: false,
             is_alone: false,
@@ -128,9 +128,9 @@ impl Event {
 
     /// Whether the command has found nothing to change in its key.
     pub fn is_idle(&self) -> bool {
-        self.place != Place::MAX
+        self.key_id != KeyId::MAX
             && self.effect == Effect::Other
-            && self.forgets.is_empty()
+            && self.resets.is_empty()
             && self.set_deadlines.is_empty()
     }
 }
@@ -142,15 +142,15 @@ const ADDS_MAX: u32 = 26;
 #[derive(Default)]
 pub struct History {
     events: Vec<Event>,
-    by_place: BTreeMap<Place, Vec<EventId>>,
+    by_key: BTreeMap<KeyId, Vec<EventId>>,
     /// The increments of each key. The i-th of them adds 4^i or -4^i.
-    adds: BTreeMap<Place, Vec<EventId>>,
-    bases: BTreeMap<(Place, WriteId), EventId>,
-    inserts: BTreeMap<(Place, u8, WriteId), EventId>,
+    adds: BTreeMap<KeyId, Vec<EventId>>,
+    bases: BTreeMap<(KeyId, WriteId), EventId>,
+    inserts: BTreeMap<(KeyId, u8, WriteId), EventId>,
     /// Maps a key, the `write_id` of an incarnation and that of a deadline that was set on it to
     /// the `reopened` count of that incarnation, and to the deadline's time.
-    set_deadlines: BTreeMap<(Place, WriteId, WriteId), (u32, Option<u64>)>,
-    /// Process runs whose node has rejoined after it was forgotten.
+    set_deadlines: BTreeMap<(KeyId, WriteId, WriteId), (u32, Option<u64>)>,
+    /// Boots whose node has rejoined after it was removed.
     returned: BTreeSet<usize>,
     /// The events that a node had when it rejoined with its data.
     kept: BTreeSet<EventId>,
@@ -165,62 +165,63 @@ impl History {
         self.events.len()
     }
 
-    pub fn places(&self) -> impl Iterator<Item = Place> {
-        self.by_place.keys().copied()
+    pub fn key_ids(&self) -> impl Iterator<Item = KeyId> {
+        self.by_key.keys().copied()
     }
 
     /// The events of a key in the order of time.
-    pub fn of(&self, place: Place) -> impl DoubleEndedIterator<Item = (EventId, &Event)> {
-        let ids = self.by_place.get(&place).map_or(&[][..], Vec::as_slice);
+    pub fn of(&self, key_id: KeyId) -> impl DoubleEndedIterator<Item = (EventId, &Event)> {
+        let ids = self.by_key.get(&key_id).map_or(&[][..], Vec::as_slice);
         ids.iter().map(|id| (*id, &self.events[*id]))
     }
 
     /// The amount that the next increment of the key adds, or `None` if the key has had the maximum
     /// number of increments.
-    pub fn next_weight(&self, place: Place) -> Option<i128> {
-        let made = self.adds.get(&place).map_or(0, Vec::len) as u32;
+    pub fn next_weight(&self, key_id: KeyId) -> Option<i128> {
+        let made = self.adds.get(&key_id).map_or(0, Vec::len) as u32;
         (made < ADDS_MAX).then(|| 4i128.pow(made))
     }
 
     /// The number of the next command on a key, counted from 1, and how many commands have added
     /// elements to it. For keys whose type has its own oracle.
-    pub fn numbers(&self, place: Place) -> (u32, u32) {
+    pub fn numbers(&self, key_id: KeyId) -> (u32, u32) {
         let adds = |event: &Event| match &event.effect {
             Effect::Typed(done) => !done.change.adds.is_empty(),
             _ => false,
         };
         let (done, added) =
-            (self.of(place).count(), self.of(place).filter(|(_, e)| adds(e)).count());
+            (self.of(key_id).count(), self.of(key_id).filter(|(_, e)| adds(e)).count());
         (done as u32 + 1, added as u32)
     }
 
-    pub fn add_of(&self, place: Place, digit: usize) -> Option<EventId> {
-        self.adds.get(&place)?.get(digit).copied()
+    pub fn add_of(&self, key_id: KeyId, digit: usize) -> Option<EventId> {
+        self.adds.get(&key_id)?.get(digit).copied()
     }
 
-    pub fn base_of(&self, place: Place, write_id: WriteId) -> Option<EventId> {
-        self.bases.get(&(place, write_id)).copied()
+    pub fn base_of(&self, key_id: KeyId, write_id: WriteId) -> Option<EventId> {
+        self.bases.get(&(key_id, write_id)).copied()
     }
 
-    pub fn insert_of(&self, place: Place, member: u8, write_id: WriteId) -> Option<EventId> {
-        self.inserts.get(&(place, member, write_id)).copied()
+    pub fn insert_of(&self, key_id: KeyId, member: u8, write_id: WriteId) -> Option<EventId> {
+        self.inserts.get(&(key_id, member, write_id)).copied()
     }
 
     /// The `reopened` count of the incarnation on which a deadline was set, and whether that
-    /// deadline has been forgotten since.
+    /// deadline has been reset since.
     pub fn reopened_by_deadline(
         &self,
-        place: Place,
+        key_id: KeyId,
         incarnation: WriteId,
         deadline: DeadlineWrite,
     ) -> Option<(u32, bool)> {
-        let (reopened, at_ms) = self.set_deadlines.get(&(place, incarnation, deadline.write_id))?;
+        let (reopened, at_ms) =
+            self.set_deadlines.get(&(key_id, incarnation, deadline.write_id))?;
         Some((*reopened, *at_ms != deadline.at_ms))
     }
 
     /// The highest `reopened` count with which any event mentions the incarnation.
-    pub fn latest_reopened(&self, place: Place, write_id: WriteId) -> u32 {
-        let incarnations = self.of(place).flat_map(|(_, event)| {
+    pub fn latest_reopened(&self, key_id: KeyId, write_id: WriteId) -> u32 {
+        let incarnations = self.of(key_id).flat_map(|(_, event)| {
             event
                 .incarnations
                 .iter()
@@ -233,18 +234,18 @@ impl History {
             .unwrap_or(0)
     }
 
-    /// Notes that the node of a process run has rejoined after it was forgotten.
+    /// Records that the node of a boot has rejoined after it was removed.
     pub fn note_return(&mut self, process: usize) {
         self.returned.insert(process);
     }
 
-    /// Notes that another node has collected garbage without knowing this process run.
+    /// Records that another node has collected garbage without knowing this boot.
     pub fn note_apart(&mut self, process: usize) {
         let events = self.events.iter_mut().filter(|event| event.origin.process == process);
         events.for_each(|event| event.is_alone = true);
     }
 
-    /// Notes that a removed node has rejoined with these events.
+    /// Records that a removed node has rejoined with these events.
     pub fn note_kept(&mut self, events: Vec<EventId>) {
         self.kept.extend(events);
     }
@@ -254,12 +255,12 @@ impl History {
         self.kept.contains(&id)
     }
 
-    /// Whether the event has come back with a node that was forgotten.
+    /// Whether the event has come back with a node that was removed.
     pub fn has_returned(&self, id: EventId) -> bool {
         self.is_returned(self.events[id].origin.process) || self.was_kept(id)
     }
 
-    /// Whether the node of this process run has rejoined after it was forgotten.
+    /// Whether the node of this boot has rejoined after it was removed.
     pub fn is_returned(&self, process: usize) -> bool {
         self.returned.contains(&process)
     }
@@ -270,28 +271,28 @@ impl History {
     }
 
     /// Whether any node has written while it was unknown to another one.
-    pub fn has_strangers(&self) -> bool {
+    pub fn has_unmet_nodes(&self) -> bool {
         self.events.iter().any(|event| event.is_alone)
     }
 
-    /// Records a command on keys that have no place, of which only its survival is asked.
+    /// Records a command on keys that have no id, of which only its survival is asked.
     pub fn record_apart(&mut self, origin: Origin) {
-        self.events.push(Event::new(origin, Place::MAX, Effect::Other));
+        self.events.push(Event::new(origin, KeyId::MAX, Effect::Other));
     }
 
     pub fn record(&mut self, event: Event) -> EventId {
-        let (id, place) = (self.events.len(), event.place);
-        self.by_place.entry(place).or_default().push(id);
+        let (id, key_id) = (self.events.len(), event.key_id);
+        self.by_key.entry(key_id).or_default().push(id);
         match &event.effect {
-            Effect::Add(_) => self.adds.entry(place).or_default().push(id),
-            Effect::Base(write_id, _) => drop(self.bases.insert((place, *write_id), id)),
+            Effect::Add(_) => self.adds.entry(key_id).or_default().push(id),
+            Effect::Base(write_id, _) => drop(self.bases.insert((key_id, *write_id), id)),
             Effect::Insert(write_id, member, _) => {
-                self.inserts.insert((place, *member, *write_id), id);
+                self.inserts.insert((key_id, *member, *write_id), id);
             }
             Effect::Other | Effect::Typed(_) => {}
         }
         for (incarnation, deadline) in &event.set_deadlines {
-            let write = (place, incarnation.write_id, deadline.write_id);
+            let write = (key_id, incarnation.write_id, deadline.write_id);
             self.set_deadlines.insert(write, (incarnation.reopened, deadline.at_ms));
         }
         self.events.push(event);
@@ -302,14 +303,14 @@ impl History {
     pub fn show(&self, id: EventId) -> String {
         let event = &self.events[id];
         format!(
-            "#{id} {} by process {} (drain {}): {:?} incarnations {:?} deadlines {:?} forgets {:?}",
-            show(event.place),
+            "#{id} {} by process {} (drain {}): {:?} incarnations {:?} deadlines {:?} resets {:?}",
+            show(event.key_id),
             event.origin.process,
             event.origin.drain,
             event.effect,
             event.incarnations,
             event.set_deadlines,
-            event.forgets
+            event.resets
         )
     }
 }

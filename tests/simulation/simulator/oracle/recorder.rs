@@ -2,7 +2,7 @@
 //! had before, and from the semantics of the command. The state that the node has afterwards must
 //! agree with them.
 
-use super::super::keys::{Place, Use, counter_of, show, use_of};
+use super::super::keys::{KeyId, Use, counter_of, show, use_of};
 use super::contents::{IncarnationContents, KeyContents, View};
 use super::history::{
     DeadlineWrite, Effect, Event, EventId, History, IncarnationId, Origin, WriteId,
@@ -51,7 +51,7 @@ pub struct FirstIncarnation {
 pub struct Recorder<'a> {
     history: &'a mut History,
     author: Author,
-    place: Place,
+    key_id: KeyId,
     /// The state after the command. Only stamps are taken from it.
     after: &'a Key,
     /// The expected contents of the key, according to the semantics of the commands.
@@ -63,22 +63,22 @@ pub struct Recorder<'a> {
 pub fn record(
     history: &mut History,
     author: Author,
-    place: Place,
+    key_id: KeyId,
     intents: &[Intent],
     before: &Key,
     after: &Key,
 ) -> Result<(), String> {
-    let contents = KeyContents::of(history, place, before)?;
-    let mut recorder = Recorder { history, author, place, after, contents };
+    let contents = KeyContents::of(history, key_id, before)?;
+    let mut recorder = Recorder { history, author, key_id, after, contents };
     let first = recorder.history.len();
     for intent in intents {
         recorder.write(intent)?;
     }
     let expected = recorder.contents;
-    let seen = KeyContents::of(history, place, after)?;
+    let seen = KeyContents::of(history, key_id, after)?;
     agree(&expected, &seen).map_err(|error| {
         let written: Vec<String> = (first..history.len()).map(|id| history.show(id)).collect();
-        format!("{} after {intents:?}: {error}\n{}", show(place), written.join("\n"))
+        format!("{} after {intents:?}: {error}\n{}", show(key_id), written.join("\n"))
     })
 }
 
@@ -119,7 +119,7 @@ impl Recorder<'_> {
 
     fn base(&mut self, text: &[u8], ends: Deadline) -> Result<(), String> {
         let mut event = self.event(Effect::Base(self.base_write_id()?, text.to_vec()));
-        event.forgets = match use_of(self.place) {
+        event.resets = match use_of(self.key_id) {
             Use::Hash => self.present_events(),
             _ => self.contents.events(),
         };
@@ -162,7 +162,7 @@ impl Recorder<'_> {
         if !event.incarnations.contains(&incarnation) {
             event.incarnations.push(incarnation);
         }
-        event.forgets = self.own_inserts(&event.incarnations, member);
+        event.resets = self.own_inserts(&event.incarnations, member);
         self.apply(event);
         Ok(())
     }
@@ -170,14 +170,14 @@ impl Recorder<'_> {
     fn remove(&mut self, member: u8) {
         let mut event = self.event(Effect::Other);
         for incarnation in self.incarnations_with(member) {
-            event.forgets.extend(self.inserts_of(incarnation, member).map(|id| (incarnation, id)));
+            event.resets.extend(self.inserts_of(incarnation, member).map(|id| (incarnation, id)));
         }
         self.apply(event);
     }
 
     fn unset(&mut self) {
         let mut event = self.event(Effect::Other);
-        event.forgets = self.present_events();
+        event.resets = self.present_events();
         self.apply(event);
     }
 
@@ -197,7 +197,7 @@ impl Recorder<'_> {
 
     fn delete(&mut self) {
         let mut event = self.event(Effect::Other);
-        event.forgets = self.contents.events();
+        event.resets = self.contents.events();
         self.apply(event);
     }
 
@@ -208,13 +208,13 @@ impl Recorder<'_> {
     }
 
     fn event(&self, effect: Effect) -> Event {
-        let event = Event::new(self.author.origin, self.place, effect);
+        let event = Event::new(self.author.origin, self.key_id, effect);
         // An incarnation that only such events have reached may be the next one, too.
         let is_loose = self.contents.newest().is_some_and(|newest| {
             let mut events = newest.events().peekable();
             match events.peek() {
                 Some(_) => events.all(|id| self.history.is_loose(id)),
-                None => self.history.of(self.place).any(|(_, earlier)| earlier.is_loose),
+                None => self.history.of(self.key_id).any(|(_, earlier)| earlier.is_loose),
             }
         });
         Event { is_alone: self.author.is_alone, is_loose, ..event }
@@ -291,7 +291,7 @@ impl Recorder<'_> {
         let seen = incarnations.iter().flat_map(|incarnation| of(*incarnation));
         let seen = seen.filter(|(incarnation, id)| self.is_own(*incarnation, *id));
         let Replica { node, epoch } = self.author.replica;
-        let recorded = self.history.of(self.place).filter(|(_, event)| match event.effect {
+        let recorded = self.history.of(self.key_id).filter(|(_, event)| match event.effect {
             Effect::Insert(write_id, of, _) => {
                 of == member && write_id.node == node && event.origin.epoch == epoch
             }
@@ -341,7 +341,7 @@ impl Recorder<'_> {
     }
 
     fn base_write_id(&self) -> Result<WriteId, String> {
-        let newest = self.after.newest().map(|incarnation| counter_of(self.place, incarnation));
+        let newest = self.after.newest().map(|incarnation| counter_of(self.key_id, incarnation));
         let base = newest.as_ref().and_then(|counter| counter.base().get());
         let (tag, _) = base.ok_or("the text that was set is missing")?;
         Ok(tag.into())
@@ -372,7 +372,7 @@ impl Recorder<'_> {
 
     fn created(&self, incarnation: IncarnationId, kind: Kind) -> u64 {
         let created = self.incarnation_after(incarnation).map(|incarnation| match kind {
-            Kind::String => counter_of(self.place, incarnation).created(),
+            Kind::String => counter_of(self.key_id, incarnation).created(),
             kind => {
                 let members = incarnation.collections().each().find(|(of, _)| *of == kind);
                 members.map(|(_, members)| members.created()).unwrap_or_default()
@@ -390,7 +390,7 @@ impl Recorder<'_> {
         let id = self.history.record(event);
         let event = self.history.event(id).clone();
         for incarnation in &mut self.contents.incarnations {
-            let counts = |other: &EventId| !event.forgets.contains(&(incarnation.id, *other));
+            let counts = |other: &EventId| !event.resets.contains(&(incarnation.id, *other));
             incarnation.adds.retain(counts);
             incarnation.inserts.retain(counts);
             incarnation.base = incarnation.base.filter(counts);

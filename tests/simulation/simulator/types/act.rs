@@ -6,23 +6,23 @@ use super::{
 };
 use crate::random::Random;
 use crate::simulator::generate::NEVER_REACHED_MS;
-use crate::simulator::keys::{Place, Use, has_ends, use_of};
+use crate::simulator::keys::{KeyId, Use, has_ends, use_of};
 
 /// Runs a random command on a key.
-pub fn act(task: &mut Task<'_, '_>, place: Place, ttl_max_ms: u64) -> Acted {
-    let has_ends = has_ends(place);
+pub fn act(task: &mut Task<'_, '_>, key_id: KeyId, ttl_max_ms: u64) -> Acted {
+    let has_ends = has_ends(key_id);
     let ttl_ms = |random: &mut Random| match ttl_max_ms == 0 || random.chance(150) {
         true => NEVER_REACHED_MS,
         false => random.between(1, ttl_max_ms),
     };
-    let (is_kept, is_there) = (use_of(place) == Use::Flags, task.seen.is_there);
+    let (is_kept, is_there) = (use_of(key_id) == Use::Flags, task.seen.is_there);
     match task.random.below(100) {
         // A key that clients do not see is not deleted, because that would remove nothing.
         0..8 if !is_kept && is_there => {
             task.keys.delete(task.key);
             Ok(Some(Change::deletion(&task.seen)))
         }
-        8..24 if has_ends && is_there && use_of(place) != Use::Limits => {
+        8..24 if has_ends && is_there && use_of(key_id) != Use::Limits => {
             let in_ms = task.random.chance(800).then(|| ttl_ms(&mut task.random));
             let ends_ms = in_ms.map(|in_ms| task.keys.now_ms() + in_ms);
             match task.keys.set_deadline(task.key, ends_ms) {
@@ -31,7 +31,7 @@ pub fn act(task: &mut Task<'_, '_>, place: Place, ttl_max_ms: u64) -> Acted {
             }
         }
         24..30 if !is_kept && is_there => copy(task),
-        _ => match use_of(place) {
+        _ => match use_of(key_id) {
             Use::List if !has_ends && task.random.chance(200) => once::act(task),
             Use::List => list::act(task),
             Use::Scores => scores::act(task, has_ends, &ttl_ms),

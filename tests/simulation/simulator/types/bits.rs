@@ -11,21 +11,21 @@ const STRIDE: u64 = 331;
 const FLAGS: u32 = 8;
 
 pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
-    let atoms = places(keys, key)?.into_iter().map(Atom::from).collect();
+    let atoms = key_ids(keys, key)?.into_iter().map(Atom::from).collect();
     Ok(Seen { atoms, ..Seen::default() })
 }
 
 pub fn look_at_flags(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
-    let slots = places(keys, key)?.into_iter().map(|place| (place, 1)).collect();
+    let slots = key_ids(keys, key)?.into_iter().map(|key_id| (key_id, 1)).collect();
     Ok(Seen { slots, ..Seen::default() })
 }
 
 /// The bits that are set.
-fn places(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Vec<u32>, String> {
+fn key_ids(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Vec<u32>, String> {
     let text = keys.text(key).map_err(|error| format!("{error:?}"))?;
     let text = text.map(|text| text.to_vec()).unwrap_or_default();
-    let set = (0..text.len() * 8).filter(|place| text[place / 8] & 0x80 >> (place % 8) != 0);
-    Ok(set.map(|place| place as u32).collect())
+    let set = (0..text.len() * 8).filter(|key_id| text[key_id / 8] & 0x80 >> (key_id % 8) != 0);
+    Ok(set.map(|key_id| key_id as u32).collect())
 }
 
 pub fn act(task: &mut Task<'_, '_>) -> Acted {
@@ -64,7 +64,7 @@ pub fn act_on_flags(task: &mut Task<'_, '_>) -> Acted {
 }
 
 /// Runs SETBIT.
-fn put(task: &mut Task<'_, '_>, place: u32, bit: bool) -> Result<(), String> {
-    let done = task.keys.put_bits(task.key, [(place, bit)].into_iter());
+fn put(task: &mut Task<'_, '_>, key_id: u32, bit: bool) -> Result<(), String> {
+    let done = task.keys.put_bits(task.key, [(key_id, bit)].into_iter());
     done.map_err(|error| format!("{error:?}"))
 }

@@ -69,7 +69,7 @@ fn delete(task: &mut Task<'_, '_>, entries: &[(EntryId, Atom)], by_id: bool) -> 
     }
 }
 
-/// Notes that an entry was delivered to a consumer, or that the consumer has acknowledged it.
+/// Records that an entry was delivered to a consumer, or that the consumer has acknowledged it.
 fn deliver(task: &mut Task<'_, '_>, id: EntryId, is_acknowledged: bool) -> Acted {
     let delivered_ms = task.keys.now_ms();
     edit(task, |stream| {

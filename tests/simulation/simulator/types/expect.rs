@@ -8,7 +8,7 @@
 
 use super::once::tokens;
 use super::{Atom, Seen, Slot, look, slot_of, visible_value};
-use crate::simulator::keys::{Place, Use, has_ends, key_of, show, use_of};
+use crate::simulator::keys::{KeyId, Use, has_ends, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
@@ -22,13 +22,13 @@ enum Fate {
     Open,
     /// The command came with a node that rejoined, perhaps after later deletions had been
     /// collected.
-    Anew,
+    Recreated,
     Sure,
 }
 
 /// The commands on a key, and the time at which it is checked.
 struct Story<'w> {
-    place: Place,
+    key_id: KeyId,
     now_ms: u64,
     done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
     /// The commands that may have come with a removed node, whether or not they have to be there.
@@ -37,19 +37,19 @@ struct Story<'w> {
 
 impl World<'_> {
     /// Checks that all nodes show the same value for a key, and that it follows from the commands.
-    pub fn check_typed(&self, place: Place, sure: &SureDrains) -> Result<(), String> {
-        let shown = self.visible_values(place);
+    pub fn check_typed(&self, key_id: KeyId, sure: &SureDrains) -> Result<(), String> {
+        let shown = self.visible_values(key_id);
         if shown.windows(2).any(|pair| pair[0] != pair[1]) {
-            return Err(format!("{}: nodes show {shown:?}", show(place)));
+            return Err(format!("{}: nodes show {shown:?}", show(key_id)));
         }
         let Some(node) = self.holders().next() else { return Ok(()) };
         let (Some(process), now_ms) = (&node.process, self.wall_ms()) else { return Ok(()) };
-        let key = key_of(place);
-        if use_of(place) == Use::Copies {
+        let key = key_of(key_id);
+        if use_of(key_id) == Use::Copies {
             return Ok(());
         }
-        let seen = look(&process.keyspace.open(key, Mode::Exclusive, now_ms), place, key);
-        let done = self.history.of(place).filter_map(|(id, event)| match &event.effect {
+        let seen = look(&process.keyspace.open(key, Mode::Exclusive, now_ms), key_id, key);
+        let done = self.history.of(key_id).filter_map(|(id, event)| match &event.effect {
             Effect::Typed(done) => Some((id, self.fate_of(id, sure), event, &**done)),
             _ => None,
         });
@@ -57,7 +57,7 @@ impl World<'_> {
         let late = done
             .iter()
             .filter(|(id, fate, ..)| *fate != Fate::Sure && self.history.has_returned(*id));
-        let story = Story { place, now_ms, late: late.map(|(id, ..)| *id).collect(), done };
+        let story = Story { key_id, now_ms, late: late.map(|(id, ..)| *id).collect(), done };
         let checked = seen.and_then(|seen| {
             story.check(&seen).map_err(|error| format!("{error}; it shows {seen:?}"))
         });
@@ -65,7 +65,7 @@ impl World<'_> {
             let told = story.done.iter();
             let told =
                 told.map(|(id, fate, ..)| format!("\n  {fate:?} {}", self.history.show(*id)));
-            format!("{}: {error}{}", show(place), told.collect::<String>())
+            format!("{}: {error}{}", show(key_id), told.collect::<String>())
         })
     }
 
@@ -85,10 +85,10 @@ impl World<'_> {
     }
 
     /// What each running node shows of a key.
-    pub fn visible_values(&self, place: Place) -> Vec<String> {
+    pub fn visible_values(&self, key_id: KeyId) -> Vec<String> {
         let running = self.holders().filter_map(|node| Some((node, node.process.as_ref()?)));
         let shown = running.map(|(node, process)| {
-            visible_value(&process.keyspace, key_of(place), node.now(self.now_ms).wall_ms)
+            visible_value(&process.keyspace, key_of(key_id), node.now(self.now_ms).wall_ms)
         });
         shown.collect()
     }
@@ -97,16 +97,16 @@ impl World<'_> {
         let origin = self.history.event(id).origin;
         let sure = sure.get(&origin.process);
         let is_behind = sure.is_some_and(|sure| sure.iter().any(|of| of.contains(&origin.drain)));
-        let place = self.history.event(id).place;
+        let key_id = self.history.event(id).key_id;
         // Deadlines and timestamps may have been collected, and what is taken from a limit has no
         // baseline.
-        let is_exact = !has_ends(place) && !matches!(use_of(place), Use::Flags | Use::Limits);
+        let is_exact = !has_ends(key_id) && !matches!(use_of(key_id), Use::Flags | Use::Limits);
         match self.history.has_returned(id) {
             true if self.was_deleted_with_its_member(id) || self.misses_plain_cells(id) => {
                 Fate::Open
             }
             true if self.is_certain(id) && is_exact && !self.may_come_back(id) => Fate::Sure,
-            true if self.is_certain(id) => Fate::Anew,
+            true if self.is_certain(id) => Fate::Recreated,
             false if is_behind || self.is_certain(id) => Fate::Sure,
             _ => Fate::Open,
         }
@@ -123,8 +123,8 @@ impl World<'_> {
         let is_later_set = |(other, by): (EventId, &Event)| {
             other > id && is_own(by) && matches!(&by.effect, Effect::Typed(it) if replaces(it))
         };
-        let events = || self.history.of(event.place);
-        matches!(use_of(event.place), Use::Bits | Use::Registers)
+        let events = || self.history.of(event.key_id);
+        matches!(use_of(event.key_id), Use::Bits | Use::Registers)
             && (replaces(done) || !done.change.removes.is_empty() && events().any(is_later_set))
             && !events().all(|(_, other)| is_own(other))
     }
@@ -134,7 +134,7 @@ impl World<'_> {
     fn was_deleted_with_its_member(&self, id: EventId) -> bool {
         let event = self.history.event(id);
         let changes = || {
-            self.history.of(event.place).filter_map(|(id, event)| match &event.effect {
+            self.history.of(event.key_id).filter_map(|(id, event)| match &event.effect {
                 Effect::Typed(done) => Some((id, event.origin.epoch, &done.change)),
                 _ => None,
             })
@@ -147,7 +147,7 @@ impl World<'_> {
             added.contains(atom)
                 && done.change.adds.iter().any(|own| own != atom && slot_of(*own) == slot_of(*atom))
         };
-        matches!(use_of(event.place), Use::Scores | Use::Fields)
+        matches!(use_of(event.key_id), Use::Scores | Use::Fields)
             && self.has_no_baselines(id)
             && changes().any(|(.., change)| change.removes.iter().any(is_earlier))
     }
@@ -199,11 +199,11 @@ impl Story<'_> {
             !self.late.contains(id) && (is_removed || self.has_ended(done))
         };
         // A removed node brings its window of a limit as a whole, and so its plain bits.
-        let is_anew = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
-            let is_whole = matches!(use_of(self.place), Use::Limits | Use::Bits | Use::Registers);
+        let is_recreated = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
+            let is_whole = matches!(use_of(self.key_id), Use::Limits | Use::Bits | Use::Registers);
             self.late.contains(id) && is_whole && done.after.atoms.contains(&atom)
         };
-        let may_stay = self.done.iter().any(is_anew) || self.is_plain_apart();
+        let may_stay = self.done.iter().any(is_recreated) || self.is_plain_apart();
         match is_in && adds.iter().all(is_out) && !may_stay {
             true => Err(format!("{atom} was taken away, and is there")),
             false => Ok(()),
@@ -219,7 +219,7 @@ impl Story<'_> {
         let clears = |value: u32| {
             // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
             // hides an earlier write of a node that was no member.
-            let is_late = value == 0 && (!self.late.is_empty() || self.has_strangers());
+            let is_late = value == 0 && (!self.late.is_empty() || self.has_unmet_nodes());
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
                 had && done.change.clears.contains(&slot) || is_late && done.change.deletes
@@ -254,7 +254,7 @@ impl Story<'_> {
     /// Whether a value was certainly overwritten or removed by a command that had seen it.
     fn is_gone(&self, slot: Slot, value: u32) -> bool {
         let wrote = |done: &Done| done.change.writes.get(&slot) == Some(&value);
-        let is_anew = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
+        let is_recreated = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
             self.late.contains(id) && wrote(done)
         };
         let goes = |(_, fate, _, done): &(EventId, Fate, &Event, &Done)| {
@@ -263,8 +263,8 @@ impl Story<'_> {
             *fate == Fate::Sure && had && (is_written || done.change.clears.contains(&slot))
         };
         value != 0
-            && use_of(self.place) != Use::Flags
-            && !self.done.iter().any(is_anew)
+            && use_of(self.key_id) != Use::Flags
+            && !self.done.iter().any(is_recreated)
             && self.done.iter().any(goes)
     }
 
@@ -274,17 +274,17 @@ impl Story<'_> {
         let is_apart = |(id, _, event, _): &(EventId, Fate, &Event, &Done)| {
             self.late.contains(id) || event.is_alone
         };
-        use_of(self.place) == Use::Flags && self.done.iter().any(is_apart)
+        use_of(self.key_id) == Use::Flags && self.done.iter().any(is_apart)
     }
 
     /// Whether bits or registers may have lost their timestamps at nodes that had not met. Then a
     /// DEL that had seen those of one node removes none.
     fn is_plain_apart(&self) -> bool {
-        matches!(use_of(self.place), Use::Registers | Use::Bits) && self.has_strangers()
+        matches!(use_of(self.key_id), Use::Registers | Use::Bits) && self.has_unmet_nodes()
     }
 
     /// Whether a command ran on a node that another one did not know yet.
-    fn has_strangers(&self) -> bool {
+    fn has_unmet_nodes(&self) -> bool {
         self.done.iter().any(|(.., event, _)| event.is_alone)
     }
 
@@ -297,7 +297,7 @@ impl Story<'_> {
             .filter(|(other, _, by, _)| *other > id && by.origin.process == event.origin.process);
         let later: BTreeSet<Atom> = later.flat_map(|(.., it)| &it.change.adds).copied().collect();
         let has_seen = |done: &Done| replaces(done) && !done.before.atoms.is_disjoint(&later);
-        matches!(use_of(self.place), Use::Registers | Use::Bits)
+        matches!(use_of(self.key_id), Use::Registers | Use::Bits)
             && self.done.iter().any(|(.., done)| has_seen(done))
     }
 
@@ -311,7 +311,7 @@ impl Story<'_> {
     }
 
     /// Whether what a command wrote has certainly expired: it had a deadline that has passed, and
-    /// no other command changed that deadline or created the key anew. Otherwise the visible
+    /// no other command changed that deadline or created the key again. Otherwise the visible
     /// deadline may belong to one incarnation and the write to another.
     fn has_ended(&self, done: &Done) -> bool {
         let is_past = |ends_ms: u64| ends_ms <= self.now_ms;
@@ -347,14 +347,14 @@ impl Story<'_> {
     /// Checks that each element of a list is present once, and that the order agrees with what
     /// every client has seen.
     fn check_order(&self, seen: &Seen) -> Result<(), String> {
-        let places: BTreeMap<Atom, usize> = seen.order.iter().copied().zip(0..).collect();
-        if places.len() != seen.order.len() {
+        let key_ids: BTreeMap<Atom, usize> = seen.order.iter().copied().zip(0..).collect();
+        if key_ids.len() != seen.order.len() {
             return Err("an element is there twice".to_owned());
         }
         for (id, _, _, done) in &self.done {
             for order in [&done.before.order, &done.after.order] {
                 let left: Vec<usize> =
-                    order.iter().filter_map(|atom| places.get(atom)).copied().collect();
+                    order.iter().filter_map(|atom| key_ids.get(atom)).copied().collect();
                 if !left.is_sorted() {
                     return Err(format!("command {id} had seen {order:?}"));
                 }

@@ -18,13 +18,13 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
     let all: u128 = report.nodes.iter().map(|(_, amount)| amount).sum();
     let mut seen = Seen::default();
     let mut held = 0;
-    for (name, portion, _) in &report.names {
+    for (name, reservation, _) in &report.names {
         let slot = name.as_slice().try_into().map_err(|_| "a name that nobody has")?;
-        held += u128::from(portion.amount);
-        seen.slots.insert(Slot::from_be_bytes(slot), portion.amount as u32);
+        held += u128::from(reservation.amount);
+        seen.slots.insert(Slot::from_be_bytes(slot), reservation.amount as u32);
     }
     let nameless = all.checked_sub(held).and_then(|left| i64::try_from(left).ok());
-    seen.atoms = increments(NAMELESS, nameless.ok_or("the names hold more than all takers")?);
+    seen.atoms = increments(NAMELESS, nameless.ok_or("the names hold more than all holders")?);
     Ok(seen)
 }
 

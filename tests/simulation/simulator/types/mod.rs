@@ -2,7 +2,7 @@
 //! commands by what clients see before and after them.
 //!
 //! Whatever a command writes can be told apart from everything else that is ever written to its
-//! key: elements and texts are numbered, increments are powers of four, and each bit and register
+//! key: elements and strings are numbered, increments are powers of four, and each bit and register
 //! is set for the first time by one command. So a command had seen, and removed, exactly what its
 //! client saw.
 
@@ -21,7 +21,7 @@ mod scores;
 mod visible;
 mod witness;
 
-use super::keys::{Place, Use, use_of};
+use super::keys::{KeyId, Use, use_of};
 use crate::random::Random;
 use headcount_store::{KeyRef, Keys};
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,8 +88,8 @@ pub struct Task<'a, 'k> {
 pub type Acted = Result<Option<Change>, String>;
 
 /// Reads what clients see of a key.
-pub fn look(keys: &Keys<'_>, place: Place, key: KeyRef<'_>) -> Result<Seen, String> {
-    let seen = match use_of(place) {
+pub fn look(keys: &Keys<'_>, key_id: KeyId, key: KeyRef<'_>) -> Result<Seen, String> {
+    let seen = match use_of(key_id) {
         Use::List => list::look(keys, key),
         Use::Scores => scores::look(keys, key),
         Use::Fields => fields::look(keys, key),
@@ -118,14 +118,14 @@ impl Change {
     }
 
     /// Computes what clients see after the change.
-    pub fn after(&self, before: &Seen, place: Place) -> Seen {
+    pub fn after(&self, before: &Seen, key_id: KeyId) -> Seen {
         let mut after = Seen { is_there: true, ..before.clone() };
         after.atoms = before.atoms.difference(&self.removes).chain(&self.adds).copied().collect();
         after.slots.retain(|slot, _| !self.clears.contains(slot));
         after.slots.extend(&self.writes);
         after.slots.retain(|_, value| *value != 0);
         after.order.clone_from(&self.order);
-        if use_of(place) != Use::List {
+        if use_of(key_id) != Use::List {
             after.order.clear();
         } else if self.ends.is_some() {
             after.order.clone_from(&before.order);
@@ -142,7 +142,7 @@ impl Change {
         };
         after.slot_ends.retain(|slot, _| is_in(slot));
         let may_be_empty = matches!(
-            use_of(place),
+            use_of(key_id),
             Use::Bits | Use::Flags | Use::Registers | Use::Entries | Use::Limits
         );
         let is_empty = !may_be_empty && after.atoms.is_empty() && after.slots.is_empty();

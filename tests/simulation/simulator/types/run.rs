@@ -6,7 +6,7 @@ use super::once::tokens;
 use super::{Atom, Change, Seen, Task, look};
 use crate::random::Random;
 use crate::simulator::clients::Client;
-use crate::simulator::keys::{COPIES, Place, TYPED_PLACES, db_of, key_of, other_of, show};
+use crate::simulator::keys::{COPIES, KeyId, TYPED_KEY_IDS, db_of, key_of, other_of, show};
 use crate::simulator::oracle::{Done, Effect, Event, WriteId};
 use crate::simulator::plan::Command;
 use crate::simulator::reading::state;
@@ -14,17 +14,17 @@ use headcount_store::Mode;
 
 impl Client<'_> {
     /// Runs a random command on a key. An error describes a violated guarantee.
-    pub fn run_typed(&mut self, place: Place, dice: u64, ttl_max_ms: u64) -> Result<(), String> {
-        let (key, other, copies) = (key_of(place), key_of(other_of(place)), key_of(COPIES));
-        let before = state(self.keyspace, place, self.author.now_ms).max_stamp().0;
+    pub fn run_typed(&mut self, key_id: KeyId, dice: u64, ttl_max_ms: u64) -> Result<(), String> {
+        let (key, other, copies) = (key_of(key_id), key_of(other_of(key_id)), key_of(COPIES));
+        let before = state(self.keyspace, key_id, self.author.now_ms).max_stamp().0;
         let (seen, acted, answered) = {
             let mut random = Random::new(dice, 7);
             let tokens: Vec<_> = tokens().collect();
             let token = random.pick(&tokens);
             let names = [key, other, copies, token];
             let keys = &mut self.keyspace.open(&names, Mode::Exclusive, self.author.now_ms);
-            let seen = look(keys, place, key)?;
-            let (number, digit) = self.history.numbers(place);
+            let seen = look(keys, key_id, key)?;
+            let (number, digit) = self.history.numbers(key_id);
             let (asked, answered) = (seen.clone(), None);
             let mut task = Task {
                 keys,
@@ -38,21 +38,21 @@ impl Client<'_> {
                 digit,
                 random,
             };
-            let acted = act(&mut task, place, ttl_max_ms);
+            let acted = act(&mut task, key_id, ttl_max_ms);
             (seen, acted, task.answered)
         };
         if let Some(atom) = answered.filter(|_| self.delivers_in_order) {
-            self.check_answer(place, &seen, atom)?;
+            self.check_answer(key_id, &seen, atom)?;
         }
-        let of_place = |error| format!("{}, {seen:?}: {error}", show(place));
-        let Some(change) = acted.map_err(of_place)? else { return Ok(()) };
-        self.write_down(place, before, seen, change)
+        let of_key = |error| format!("{}, {seen:?}: {error}", show(key_id));
+        let Some(change) = acted.map_err(of_key)? else { return Ok(()) };
+        self.write_down(key_id, before, seen, change)
     }
 
     /// Checks the reply to a repeated token. The recorded element arrived together with the record,
     /// so the list contains it unless a command has removed it.
-    fn check_answer(&self, place: Place, seen: &Seen, atom: Atom) -> Result<(), String> {
-        let is_removed = self.history.of(place).any(|(_, event)| match &event.effect {
+    fn check_answer(&self, key_id: KeyId, seen: &Seen, atom: Atom) -> Result<(), String> {
+        let is_removed = self.history.of(key_id).any(|(_, event)| match &event.effect {
             Effect::Typed(done) => done.change.removes.contains(&atom),
             _ => false,
         });
@@ -60,60 +60,60 @@ impl Client<'_> {
             true => Ok(()),
             false => Err(format!(
                 "{}: a token says {atom}, of which {seen:?} shows nothing",
-                show(place)
+                show(key_id)
             )),
         }
     }
 
     /// What clients see of the keys that FLUSHDB or FLUSHALL is about to delete.
-    pub fn seen_by_flush(&self, command: &Command) -> Result<Vec<(Place, Seen)>, String> {
-        let is_meant = |place: &Place| match command {
-            Command::Flush { db } => db_of(*place) == *db,
+    pub fn seen_by_flush(&self, command: &Command) -> Result<Vec<(KeyId, Seen)>, String> {
+        let is_meant = |key_id: &KeyId| match command {
+            Command::Flush { db } => db_of(*key_id) == *db,
             Command::FlushAll => true,
             _ => false,
         };
-        let seen = TYPED_PLACES.filter(is_meant).map(|place| Ok((place, self.seen(place)?)));
+        let seen = TYPED_KEY_IDS.filter(is_meant).map(|key_id| Ok((key_id, self.seen(key_id)?)));
         let seen: Result<Vec<_>, String> = seen.collect();
         Ok(seen?.into_iter().filter(|(_, seen)| seen.is_there).collect())
     }
 
-    pub fn write_flush_down(&mut self, flushed: Vec<(Place, Seen)>) -> Result<(), String> {
-        for (place, seen) in flushed {
+    pub fn write_flush_down(&mut self, flushed: Vec<(KeyId, Seen)>) -> Result<(), String> {
+        for (key_id, seen) in flushed {
             let change = Change::deletion(&seen);
-            self.write_down(place, 0, seen, change)?;
+            self.write_down(key_id, 0, seen, change)?;
         }
         Ok(())
     }
 
-    fn seen(&self, place: Place) -> Result<Seen, String> {
-        let key = key_of(place);
+    fn seen(&self, key_id: KeyId) -> Result<Seen, String> {
+        let key = key_of(key_id);
         let keys = self.keyspace.open(key, Mode::Exclusive, self.author.now_ms);
-        look(&keys, place, key).map_err(|error| format!("{}: {error}", show(place)))
+        look(&keys, key_id, key).map_err(|error| format!("{}: {error}", show(key_id)))
     }
 
     /// Records a change. `known` is the latest stamp that the key had before it.
     fn write_down(
         &mut self,
-        place: Place,
+        key_id: KeyId,
         known: u64,
         before: Seen,
         change: Change,
     ) -> Result<(), String> {
-        let after = self.seen(place)?;
-        let expected = change.after(&before, place);
+        let after = self.seen(key_id)?;
+        let expected = change.after(&before, key_id);
         if after != expected {
-            let place = show(place);
-            return Err(format!("{place} shows {after:?}, not {expected:?}, after {change:?}"));
+            let key_id = show(key_id);
+            return Err(format!("{key_id} shows {after:?}, not {expected:?}, after {change:?}"));
         }
-        let stamp = state(self.keyspace, place, self.author.now_ms).max_stamp().0;
+        let stamp = state(self.keyspace, key_id, self.author.now_ms).max_stamp().0;
         let last = known.max(*self.last_stamp);
         if change.adds.len() + change.writes.len() > 0 && stamp <= last {
-            return Err(format!("{}: stamps went from {last} to {stamp}", show(place)));
+            return Err(format!("{}: stamps went from {last} to {stamp}", show(key_id)));
         }
         *self.last_stamp = stamp.max(*self.last_stamp);
         let write_id = WriteId { stamp, node: self.author.replica.node };
         let done = Done { write_id, before, change, after };
-        let event = Event::new(self.author.origin, place, Effect::Typed(Box::new(done)));
+        let event = Event::new(self.author.origin, key_id, Effect::Typed(Box::new(done)));
         self.history.record(Event { is_alone: self.author.is_alone, ..event });
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Finds the commands whose effects a node has.
 
 use super::look;
-use crate::simulator::keys::{Place, key_of};
+use crate::simulator::keys::{KeyId, key_of};
 use crate::simulator::oracle::{Done, Effect, EventId, History};
 use headcount_store::{Keyspace, Mode};
 
@@ -10,13 +10,13 @@ use headcount_store::{Keyspace, Mode};
 pub fn witnessed(
     history: &History,
     keyspace: &Keyspace,
-    place: Place,
+    key_id: KeyId,
     now_ms: u64,
 ) -> Result<Vec<EventId>, String> {
-    let key = key_of(place);
-    let seen = look(&keyspace.open(key, Mode::Exclusive, now_ms), place, key)?;
+    let key = key_of(key_id);
+    let seen = look(&keyspace.open(key, Mode::Exclusive, now_ms), key_id, key)?;
     let writers = |is_it: &dyn Fn(&Done) -> bool| {
-        let typed = history.of(place).filter(|(_, event)| match &event.effect {
+        let typed = history.of(key_id).filter(|(_, event)| match &event.effect {
             Effect::Typed(done) => is_it(done),
             _ => false,
         });
