@@ -75,7 +75,7 @@ fn merge_all(node: &Node, file: &str, blocks: &Receiver<StoredBlock>) -> Result<
     let merge = |block: StoredBlock| {
         let bytes = block.open().map_err(|error| error.to_string())?;
         let states = EncodedStates { bytes: &bytes, count: block.entries };
-        // A snapshot has whole keys, so there are no deltas whose predecessor may be missing.
+        // A snapshot has whole keys, so there are no causal gaps.
         replay::merge(&node.keyspace, states, LoadPartition::WHOLE, unix_ms())
             .map(drop)
             .map_err(|fault| at_block(file, &block, &fault))
@@ -182,7 +182,7 @@ pub(super) struct LoadProgress<'n> {
 }
 
 impl LoadProgress<'_> {
-    /// Notes that further bytes were read.
+    /// Records that further bytes were read.
     ///
     /// # Errors
     /// The node is shutting down.

@@ -62,8 +62,8 @@ pub fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: Snapshot
     disk.request_write();
 }
 
-/// Writes the file of Redis, if the configuration asks for it. Otherwise, warns of an old one,
-/// because somebody may copy it and take it for a backup.
+/// Writes an RDB file, if the configuration asks for it. Otherwise, warns of an old one, because
+/// somebody may copy it and take it for a backup.
 fn save_rdb(node: &Arc<Node>) {
     let files = &node.config().redis_files;
     let name = files.dbfilename.display();

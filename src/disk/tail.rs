@@ -83,7 +83,7 @@ pub fn read(
     })
 }
 
-/// Merges one part of the keys. Returns the records with deltas whose predecessor is missing.
+/// Merges one part of the keys. Returns the records in which a delta had a causal gap.
 fn merge_part(
     keyspace: &Keyspace,
     part: LoadPartition,

@@ -22,7 +22,7 @@ const SCRIPT: Duration = Duration::from_millis(100);
 const UNSYNCED_BYTES_MAX: usize = 32 << 20;
 const UNSYNCED_MAX: Duration = Duration::from_secs(30);
 
-/// A group of records that has been appended to the log.
+/// A record group that has been appended to the log.
 struct AppendedRecordGroup {
     record_group: u64,
     /// The number of its last record.
@@ -47,11 +47,11 @@ pub struct LogWriterLoop {
     /// Whether logging has to be suspended, which a running script has delayed.
     is_suspension_due: bool,
     config: CachedConfig,
-    /// Records of the last group for which the writer had no room yet.
+    /// Records of the last record group for which the writer had no room yet.
     unappended: VecDeque<JournalRecord>,
-    /// Groups that are appended completely, but not durable yet.
+    /// Record groups that are appended completely, but not durable yet.
     record_groups: VecDeque<AppendedRecordGroup>,
-    /// The last group that was taken from the engine, and when.
+    /// The last record group that was taken from the engine, and when.
     taken: u64,
     taken_at: Instant,
     ticked: Instant,
@@ -189,8 +189,7 @@ impl LogWriterLoop {
         }
     }
 
-    /// Takes the next group of records from the engine, once the writer has taken all of the last
-    /// one.
+    /// Takes the next record group from the engine, once the writer has taken all of the last one.
     fn take(&mut self) {
         if !self.append() {
             return;
@@ -237,7 +236,7 @@ impl LogWriterLoop {
         self.disk.stats.buffer_bytes.store(bytes, Relaxed);
     }
 
-    /// Appends the remaining records of the last group; returns false if the writer is full.
+    /// Appends the remaining records of the last record group; returns false if the writer is full.
     fn append(&mut self) -> bool {
         while let Some(record) = self.unappended.front() {
             let Some(kind) = RecordKind::new(record.kind) else { break };
@@ -293,7 +292,7 @@ impl LogWriterLoop {
         Ok(())
     }
 
-    /// Handles the result of a write or sync: reports durable groups of records to the engine, and
+    /// Handles the result of a write or sync: reports durable record groups to the engine, and
     /// makes clients see errors.
     fn report_write(&mut self, written: Result<(), Fault>, now: Instant) {
         match written {

@@ -24,7 +24,7 @@ pub fn for_clients(config: &Config, address: &str) -> ClientAddress {
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     let Announce { host: announced, port, tls_port, .. } = &config.cluster_announce;
     let first = |ports: &[u16]| ports.iter().copied().find(|port| *port != 0).unwrap_or(0);
-    // As in Redis, `cluster-announce-port` may stand for the only port that there is.
+    // As in Redis, `cluster-announce-port` applies to the only open port, with TLS or without.
     let only = if config.port == 0 { *port } else { 0 };
     ClientAddress {
         host: announced.clone().unwrap_or_else(|| host.to_owned()),

@@ -50,7 +50,7 @@ impl DeferredFrames {
     /// Handles the waiting frames, if no script runs any more.
     pub fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
         let Some(beside) = link.shared.block_scripts() else {
-            // This node is held up, not the peer, so the peer does not count as silent.
+            // This node is stalled, not the peer, so the peer does not count as silent.
             return Ok(link.shared.engine(|engine, now| engine.heard(link.id, now))?);
         };
         self.bytes = 0;

@@ -115,7 +115,7 @@ fn meet_others(shared: &PeerContext, name: &str, sockets: &[SocketAddr], reached
     });
 }
 
-/// Moves the present addresses of a name to the end of `latest`, behind its earlier ones. Removes
+/// Moves the present addresses of a name to the end of `latest`, after its earlier ones. Removes
 /// the oldest ones beyond [`DIALLED_MAX`], and returns them.
 fn keep_latest(latest: &mut Vec<SocketAddr>, present: &[SocketAddr]) -> Vec<SocketAddr> {
     latest.retain(|socket| !present.contains(socket));
@@ -233,8 +233,8 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
     shared.cluster.wake.notify_one();
 }
 
-/// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is returned
-/// only if all addresses have answered it, and any other refusal if one address has.
+/// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is
+/// returned only if all addresses have answered it, and any other refusal if one address has.
 fn joint_refusal(errors: &[LinkError]) -> Option<PeerRefusal> {
     let refusals = || errors.iter().filter_map(refusal_of);
     let of_others = refusals().find(|refusal| *refusal != PeerRefusal::Myself);

@@ -1,10 +1,9 @@
 //! Connections to peers.
 //!
 //! All of this runs on one thread: the listeners of `cluster-port`, a task for each connection, and
-//! the ticks of the replication engine. (The disk's thread calls the engine too: see
-//! `replication::engine`.) Each pair of nodes has two connections, one dialled by each
-//! node. The node that has dialled sends (`outgoing`), the node that has accepted receives
-//! (`incoming`).
+//! the ticks of the replication engine. (The disk thread calls the engine too: see
+//! `replication::engine`.) Each pair of nodes has two connections, one dialled by each node. The
+//! node that has dialled sends (`outgoing`), the node that has accepted receives (`incoming`).
 
 mod announce;
 mod consensus;

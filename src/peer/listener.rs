@@ -52,8 +52,7 @@ impl PeerListener {
         poll_fn(|context| self.poll_accept(context)).await
     }
 
-    /// Gives a connection its place among the pending ones. If there are too many, the oldest is
-    /// closed.
+    /// Gives a connection a permit for its handshake. If there are too many, the oldest is closed.
     pub fn admit(
         &self,
         (stream, from): (TcpStream, SocketAddr),

@@ -29,7 +29,7 @@ struct PendingConnection {
     ousted: Rc<Notify>,
 }
 
-/// The place of a pending connection, which is free again when this value is dropped.
+/// Allows a connection to stay in its handshake, until this value is dropped.
 pub struct HandshakePermit {
     pending: Rc<PendingPeers>,
     id: u64,
@@ -37,8 +37,8 @@ pub struct HandshakePermit {
 }
 
 impl PendingPeers {
-    /// Gives a new connection a place. Also returns whether another connection loses its place for
-    /// it.
+    /// Gives a new connection a permit. Also returns whether an older connection has lost its
+    /// permit for it.
     pub fn admit(self: &Rc<PendingPeers>, from: IpAddr) -> (HandshakePermit, bool) {
         let network = network_of(from);
         let ousted = self.oust_for(network);

@@ -43,7 +43,7 @@ impl RepeatedErrors {
         self.last.get(source).map_or(0, |(_, times)| *times)
     }
 
-    /// Forgets the last error of `source`, because all is well now.
+    /// Clears the last error of `source`, because all is well now.
     pub fn clear(&mut self, source: &str) {
         self.last.remove(source);
     }

@@ -1,5 +1,5 @@
-//! What the tasks of the peers' thread share. The tasks run one at a time, and none holds a borrow
-//! or a lock across an `await`.
+//! What the tasks of the peer thread share. The tasks run one at a time, and none holds a borrow or
+//! a lock across an `await`.
 
 use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
@@ -26,7 +26,7 @@ const SCRIPT_AGAIN: Duration = Duration::from_millis(1);
 /// the end of the second.
 const JOURNAL_BYTES: usize = 8 << 20;
 
-/// What the tasks of the peers' thread share.
+/// What the tasks of the peer thread share.
 pub struct PeerContext {
     pub node: Arc<Node>,
     /// Hands the connections of nodes that forward commands over to this node's server.
@@ -44,7 +44,7 @@ pub struct PeerContext {
     /// Errors of the addresses that this node dials, and of its peers.
     pub repeated_errors: RefCell<RepeatedErrors>,
     /// Errors of connections whose peer has not been admitted, by address. They are kept apart, as
-    /// many strangers would make the node forget which errors of its peers it has logged.
+    /// many unauthenticated clients would push out the errors of its peers.
     unauthenticated: RefCell<RepeatedErrors>,
     /// Whether a long-running script kept the thread from the keys the last time.
     meets_script: Cell<bool>,
@@ -113,8 +113,8 @@ impl PeerContext {
         })
     }
 
-    /// Whether to log an error of a connection whose peer has not been admitted: it is not the last
-    /// one from that address again, and strangers have not caused too many lines.
+    /// Whether to log an error of a connection whose peer has not been admitted: it differs from
+    /// the last one from that address, and unauthenticated clients have not caused too many lines.
     pub fn should_log_unauthenticated(
         &self,
         from: SocketAddr,
@@ -134,7 +134,7 @@ impl PeerContext {
         is_admitted
     }
 
-    /// Notes that a peer at this address was admitted.
+    /// Records that a peer at this address was admitted.
     pub fn clear_unauthenticated(&self, from: SocketAddr) {
         self.unauthenticated.borrow_mut().clear(&from.ip().to_string());
     }
@@ -196,7 +196,7 @@ impl PeerContext {
         }
     }
 
-    /// Returns when more may be received. Until then, what was received before has to be written to
+    /// Waits while the node is under back-pressure, because received data has yet to be written to
     /// disk.
     pub async fn room(&self) {
         if let Some(disk) = self.node.disk() {
@@ -283,7 +283,7 @@ impl PeerLink {
         PeerLink { title, begun: Instant::now(), shared, id, peer, signals }
     }
 
-    /// Logs that the connection stands.
+    /// Logs that the connection is open.
     pub fn log_connected(&self, more: &str) {
         if self.shared.repeated_errors.borrow().times(&self.title) >= REPEATS {
             tracing::debug!("{}: connected again{more}", self.title);

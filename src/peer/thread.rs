@@ -75,7 +75,7 @@ impl PeerThread {
         Ok(Some(PeerThread { stop, thread }))
     }
 
-    /// Says goodbye to the peers, and returns when all connections are closed.
+    /// Tells the peers that this node stops, and returns when all connections are closed.
     pub fn stop(self) {
         self.stop.notify_one();
         if self.thread.join().is_err() {
@@ -143,7 +143,8 @@ impl PeerTasks {
         }
     }
 
-    /// Says goodbye, and gives the peers a moment to confirm what they were sent.
+    /// Tells the peers that this node stops, and gives the peers a moment to confirm what they were
+    /// sent.
     async fn leave(mut self) {
         self.listener.close();
         let shared = self.shared.clone();

@@ -107,7 +107,7 @@ impl Ticker {
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node
-    /// was forgotten.
+    /// was removed.
     fn keep(&mut self, identity: StoredIdentity) {
         let is_other = identity.node != self.identity.kept().node;
         // A node that keeps its data on disk records the incarnation there too, so its identity

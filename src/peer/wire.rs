@@ -83,7 +83,7 @@ impl LinkError {
 
 /// Who has dialled a connection.
 pub enum DialledBy {
-    /// A peer that wants to send its stream.
+    /// A peer that wants to send its batches.
     Peer(Box<Proven>),
     /// A node that forwards the commands of its clients.
     Forwarder(Forwarder),
@@ -146,7 +146,7 @@ impl FramedSocket {
     }
 
     /// Runs the dialler's side of the handshake. Returns the greeting of the peer that has admitted
-    /// this node, and the position from which the stream continues.
+    /// this node, and the position from which this node's batch log continues.
     pub async fn handshake(
         &mut self,
         dialler: HandshakeClient,

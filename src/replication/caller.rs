@@ -1,12 +1,12 @@
-//! What the engine and its caller tell each other besides messages: the time, connections,
-//! addresses to dial.
+//! The types that the engine and its caller exchange besides messages: the time, connection ids,
+//! and addresses to dial.
 
 /// The two clocks of a node, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
     /// Unix time, which may jump.
     pub wall_ms: u64,
-    /// Time since an arbitrary start, which only goes forward. Timers run on it.
+    /// Monotonic time since an arbitrary start. All timers use this clock.
     pub mono_ms: u64,
 }
 
@@ -24,7 +24,7 @@ pub struct Dial {
 pub enum InputFault {
     #[error("invalid data: {0}")]
     Malformed(&'static str),
-    #[error("a batch of another stream")]
+    #[error("a batch of another epoch than the one in the handshake")]
     OutOfSequence,
     #[error("there is a newer connection of the same peer")]
     Superseded,

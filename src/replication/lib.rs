@@ -2,11 +2,10 @@
 //! as arguments, and the caller asks what has to be sent or dialled. The server runs the state
 //! machine on TCP, the simulator on a virtual network in virtual time.
 //!
-//! Every node keeps a stream of the batches that it has drained from its own store. It dials every
-//! other node and sends on that connection, in order: its stream, its acknowledgements, and its
-//! answers to what the peer has asked on the peer's connection. The node that has accepted a
-//! connection sends nothing on it but its part of the handshake. docs/design/replication.md
-//! explains the algorithms.
+//! Every node keeps a *batch log*: the numbered batches that it has drained from its own store. It
+//! dials every other node, and on that connection sends its batches, its acknowledgements, and its
+//! answers to the peer's questions, in order. The node that has accepted a connection sends only
+//! its part of the handshake on it. docs/design/replication.md explains the algorithms.
 
 mod anti_entropy;
 mod caller;

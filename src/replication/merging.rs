@@ -16,30 +16,29 @@ const FETCHED_AHEAD: usize = 16;
 /// Number of states for which the buffer keeps room between frames.
 const BUFFER_KEPT: usize = 16_384;
 
-/// Merges received states, and counts what was unusual about them.
+/// Merges received states, and counts type conflicts.
 #[derive(Debug, Default)]
 pub struct Merger {
     /// Reused buffer for the states of a frame; empty in between.
     buffer: Vec<ReceivedState>,
     /// Number of merges that found a key to have two types at once.
     type_conflicts: u64,
-    /// Filled only by planted defects.
+    /// States whose merge a planted defect has delayed.
     #[cfg(debug_assertions)]
     delayed: Vec<ReceivedState>,
 }
 
-/// What has to be done after a merge.
+/// The keys of a merged frame that need further work.
 #[derive(Debug, Default)]
 pub struct MergedFrame {
-    /// The keys of which a delta did not fit the local state.
+    /// The keys whose deltas had a causal gap.
     pub gap_keys: Vec<(u16, Vec<u8>)>,
-    /// The keys that had expired and live again.
+    /// The keys that had expired and are live again.
     pub revived: Vec<(u16, Name)>,
 }
 
 impl Merger {
-    /// Lends the buffer for received states. It is reused because the system would otherwise hand
-    /// out the same memory again and again, for many large batches a second.
+    /// Lends the buffer for received states. Reusing it saves a large allocation for each batch.
     #[must_use]
     pub fn take_buffer(&mut self) -> Vec<ReceivedState> {
         std::mem::take(&mut self.buffer)
@@ -57,7 +56,7 @@ impl Merger {
     }
 
     /// Merges the states of one frame. One command may have written several of these keys, so
-    /// commands on several keys see all of the frame or nothing.
+    /// multi-key commands see all of the frame or nothing.
     pub fn merge(
         &mut self,
         keyspace: &Keyspace,
@@ -113,7 +112,7 @@ fn readers_of(name: &[u8], slots: &SlotTable) -> Readers {
     }
 }
 
-/// Has the processor load the entries, all of one database, into which states will be merged.
+/// Prefetches the entries into which these states will be merged. All must be in one database.
 fn fetch(keyspace: &Keyspace, states: &[ReceivedState]) {
     if let [first, _, ..] = states {
         let hashes: SmallVec<[u64; FETCHED_AHEAD]> =

@@ -1,11 +1,11 @@
-//! How far peers have confirmed this node's writes. WAIT and WAITAOF read this without the engine's
-//! lock.
+//! Tracks how far peers and the disk have confirmed this node's writes. WAIT and WAITAOF read this
+//! without the engine's lock.
 
 use headcount_store::Keyspace;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The last drain that a peer has whole, and the last drain that it would still have after a crash.
+/// The last drain that a peer `has` completely, and the last one that it `keeps` after a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Confirmed {
     pub node: u32,
@@ -15,8 +15,7 @@ pub(super) struct Confirmed {
     pub keeps: u64,
 }
 
-/// Progress of this node's drains, which are numbered from 1. What was written before
-/// [`DrainProgress::ticket`] was read is drained by the drain with that number at the latest.
+/// The progress of this node's drains, which are numbered from 1.
 #[derive(Debug, Default)]
 pub struct DrainProgress {
     begun: AtomicU64,
@@ -28,14 +27,14 @@ pub struct DrainProgress {
     peers: Mutex<Vec<Confirmed>>,
     /// Bytes that wait for the disk thread to take them.
     journal_bytes: AtomicU64,
-    /// Memory in which batches are encoded.
+    /// Size of the buffers in which batches are encoded.
     encoding_bytes: AtomicU64,
-    /// Number of states of keys that were merged from peers.
+    /// Number of key states that were merged from peers.
     merged: AtomicU64,
 }
 
 impl DrainProgress {
-    /// The drain that contains, at the latest, what was written before this call.
+    /// Returns the number of a drain by whose end every write made before this call is drained.
     pub fn ticket(&self) -> u64 {
         self.begun.load(Ordering::SeqCst) + 1
     }
@@ -45,11 +44,11 @@ impl DrainProgress {
         self.begun.load(Ordering::SeqCst)
     }
 
-    /// The drain that contains, at the latest, everything that can have been read in `keyspace`
-    /// before this call.
+    /// Returns the number of a drain by whose end every write is drained that a client can have
+    /// read before this call.
     pub fn seen(&self, keyspace: &Keyspace) -> u64 {
-        // The dirty marks are read first: if a drain has taken a mark away, that drain has begun
-        // and is counted below.
+        // The dirty flags are read first: a drain that has cleared one has begun, and is counted
+        // below.
         let is_dirty = keyspace.has_dirty();
         self.begun.load(Ordering::SeqCst) + u64::from(is_dirty)
     }
@@ -79,7 +78,7 @@ impl DrainProgress {
         self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.has >= drain).count()
     }
 
-    /// Whether a member, of whichever group, has yet to confirm the drain with this number.
+    /// Whether a member of any group has yet to confirm the drain with this number.
     pub fn lacks(&self, node: u32, drain: u64) -> bool {
         self.peers.lock().iter().any(|peer| peer.node == node && peer.has < drain)
     }
@@ -89,7 +88,7 @@ impl DrainProgress {
         self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.keeps >= drain).count()
     }
 
-    /// Memory of what was drained and the disk thread has not taken yet, and of the encoder.
+    /// Memory used by the encoder, and by records that the disk thread has not taken yet.
     pub fn buffer_bytes(&self) -> u64 {
         self.journal_bytes.load(Ordering::Relaxed) + self.encoding_bytes.load(Ordering::Relaxed)
     }
@@ -102,7 +101,7 @@ impl DrainProgress {
         self.encoding_bytes.store(bytes as u64, Ordering::Relaxed);
     }
 
-    /// Number of states of keys that were merged from peers.
+    /// Number of key states that were merged from peers.
     pub fn merged(&self) -> u64 {
         self.merged.load(Ordering::Relaxed)
     }

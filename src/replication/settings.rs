@@ -1,6 +1,6 @@
 //! The settings of the replication engine.
 
-/// The identity of a node, and the limits of what its engine does.
+/// The identity of a node, and the limits and intervals of its engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationSettings {
     pub node: u32,
@@ -16,30 +16,29 @@ pub struct ReplicationSettings {
     pub tick_ms: u64,
     /// Bytes of batches that are kept for peers that lag.
     pub window_bytes: usize,
-    /// Number of keys and members for which baselines of batches that have fallen out of the window
-    /// are kept. Beyond it, rejoining after the node was forgotten takes a look at every key.
+    /// Maximum number of baselines that are kept for batches that have left the window. Beyond it,
+    /// a removed node has to examine every key when it rejoins.
     pub notes_max: usize,
     /// Longest time between two anti-entropy rounds with a peer.
     pub sync_interval_ms: u64,
-    /// A member that is away for longer is forgotten.
+    /// A member that is away for longer than this is removed.
     pub forget_after_ms: u64,
-    /// Stamps that are further ahead of this node's clock are refused.
+    /// Stamps that are more than this ahead of this node's clock are refused.
     pub max_stamp_ahead_ms: u64,
-    /// How long an expired key incarnation is kept in any case. This has to be more than clocks
-    /// differ.
+    /// Minimum time for which an expired key incarnation is kept. It has to exceed the difference
+    /// between any two clocks.
     pub grace_ms: u64,
     /// The node warns of a peer's clock that is off by more than this.
     pub clock_warning_ms: u64,
-    /// A member that is silent for longer is declared down.
+    /// A member that is silent for longer than this is declared down.
     pub node_timeout_ms: u64,
     /// Number of databases, which is the same on all peers.
     pub databases: u16,
-    /// Whether the state survives a crash, as far as was reported to
-    /// [`ReplicationEngine::persisted`](super::ReplicationEngine::persisted). Otherwise a crash loses everything, and
-    /// what the node has in memory counts as durable: after a restart the node is a new
-    /// incarnation, which has confirmed nothing.
+    /// Whether the node keeps its state on disk, where it survives a crash once it is reported as
+    /// durable. Otherwise everything in memory counts as durable, because after a crash the node is
+    /// a new incarnation that has confirmed nothing.
     pub survives: bool,
-    /// Whether peers get a batch only once it is on disk here, where everything is logged.
+    /// Whether a node with a full log sends a batch to peers only once it is on disk.
     pub syncs_before_sending: bool,
 }
 

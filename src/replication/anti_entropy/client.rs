@@ -5,10 +5,10 @@
 //! One question is open at a time, and each answer is bounded, so a round leaves time for clients.
 //! Its cost depends on how many slots differ.
 //!
-//! States are the exception, because there are many of them: they are requested in small portions,
-//! several at once. A small portion is merged quickly, so the node goes on sending heartbeats while
-//! it fetches a large state; a peer that hears none closes its connections. Requesting several
-//! portions keeps a distant peer busy.
+//! States are the exception, because there are many of them: they are pulled by small requests,
+//! several at once. A small answer is merged quickly, so the node keeps sending heartbeats while it
+//! fetches a lot of data; a peer that hears none closes its connections. Several open requests keep
+//! a distant peer busy.
 
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::{SealedFrame, VersionVector};
@@ -18,9 +18,9 @@ use std::collections::{HashSet, VecDeque};
 
 /// Number of this node's own entries that one step of a round looks at.
 const WALK_SCAN: usize = 16_384;
-/// Number of states in one portion.
+/// Number of states in one request.
 const REQUEST_STATES: usize = 1_024;
-/// Maximum number of portions that are requested at once.
+/// Maximum number of requests for states that are open at once.
 const REQUESTS_MAX: usize = 16;
 
 /// An anti-entropy round, on the node that pulls.
@@ -35,8 +35,8 @@ pub struct SyncClient {
     databases: VecDeque<u16>,
     /// Whether this node had no keys and the peer had some when the round began.
     pulls_all: bool,
-    /// Number of portions that may be open. It grows while portions are answered whole, and falls
-    /// to one when the states are so large that the peer cuts its answers.
+    /// Number of requests that may be open. It grows while requests are answered completely, and
+    /// falls to one when the states are so large that the peer cuts its answers.
     requests_max: usize,
     phase: RoundPhase,
 }
@@ -57,7 +57,7 @@ enum RoundPhase {
     },
     States {
         differing: Differing,
-        /// The positions in each open portion, in the order in which the portions are answered.
+        /// The positions in each open request, in the order in which the requests will be answered.
         open: VecDeque<Vec<u32>>,
         rest: VecDeque<u32>,
         next: Option<u64>,
@@ -99,7 +99,7 @@ impl SyncClient {
         self.stepped_ms
     }
 
-    /// Records that the peer is sending, so that its answer is on the way.
+    /// Restarts the timeout, because the peer is sending and its answer may be on the way.
     pub fn extend_wait(&mut self, now_ms: u64) {
         self.stepped_ms = now_ms;
     }
@@ -113,7 +113,7 @@ impl SyncClient {
         self.pulls_all
     }
 
-    /// What the peer held when the round began, once the round is over.
+    /// Returns what the peer held when the round began; `None` until the round is over.
     pub fn finished(&self) -> Option<&VersionVector> {
         matches!(self.phase, RoundPhase::Done).then_some(&self.held)
     }
@@ -162,8 +162,8 @@ impl SyncClient {
         }
     }
 
-    /// Records that the first `answered` states of the oldest open portion are merged, and
-    /// returns the next questions.
+    /// Records that the first `answered` states of the oldest open request are merged, and returns
+    /// the next questions.
     pub fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<SealedFrame> {
         self.stepped_ms = now_ms;
         let RoundPhase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
@@ -178,8 +178,8 @@ impl SyncClient {
         self.next_states()
     }
 
-    /// Records that the latest portion of tombstones is merged, and returns the next question.
-    /// `next` is the position from which more tombstones follow.
+    /// Records that the latest page of tombstones is merged, and returns the next question. `next`
+    /// is the position from which more tombstones follow.
     pub fn tombstones_merged(&mut self, next: Option<u32>, now_ms: u64) -> Vec<SealedFrame> {
         self.stepped_ms = now_ms;
         if !matches!(self.phase, RoundPhase::Tombstones) {
@@ -194,8 +194,8 @@ impl SyncClient {
         }
     }
 
-    /// Looks through some of this node's own keys, if the round has come to that, and returns the
-    /// next questions.
+    /// Scans some of this node's own keys, if the round is in that phase, and returns the next
+    /// questions.
     pub fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64, now_ms: u64) -> Vec<SealedFrame> {
         let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
         self.stepped_ms = now_ms;

@@ -1,6 +1,6 @@
 //! Anti-entropy: a node compares digests with one peer at a time, and pulls the states that differ.
-//! So it gets whatever batches have missed, and the state of the cluster when it joins (R4).
-//! `client` describes a round.
+//! That brings it the batches that it has missed, and the state of the cluster when it joins (R4).
+//! The module `client` describes a round.
 
 mod client;
 mod peer_sync;

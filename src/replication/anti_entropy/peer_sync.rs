@@ -10,9 +10,9 @@ use crate::wire::{SealedFrame, VersionVector};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
-/// A round is given up if the peer still sends other things this long after the last step, because
-/// the answer would have come before them. (A silent peer has not come to the question yet, or its
-/// connection will be closed.)
+/// A round is given up if the peer still sends other frames this long after the last step, because
+/// the answer would have come before them. A silent peer does not count: either it has not read the
+/// question yet, or its connection will be closed.
 const STALLED_MS: u64 = 2_000;
 /// Maximum number of keys that are requested by name at a time.
 const NAMED_MAX: usize = 256;
@@ -25,7 +25,7 @@ type NamedKey = (u16, Vec<u8>);
 /// The state of anti-entropy with one peer.
 #[derive(Debug, Default)]
 pub struct PeerSync {
-    /// The round in which this node pulls from the peer, if one is under way.
+    /// The round in which this node pulls from the peer, if one is in progress.
     client: Option<SyncClient>,
     /// What this node remembers of the peer's round.
     server: SyncServer,
@@ -34,13 +34,13 @@ pub struct PeerSync {
     next_round_ms: u64,
     /// When the last completed round began (monotonic ms).
     compared_ms: Option<u64>,
-    /// Keys of which a delta did not fit the local state, so that they have to be pulled whole.
+    /// Keys whose delta had a causal gap, so that they have to be pulled whole.
     gap_keys: BTreeSet<NamedKey>,
     /// The keys in the open request by name, in the order of the request; empty if none is open.
     requested: Vec<NamedKey>,
 }
 
-/// A peer's turn for a round. The least one comes first.
+/// A peer's place in the queue for rounds. The smallest value comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RoundTurn {
     can_wait: bool,
@@ -56,7 +56,7 @@ pub struct FinishedRound {
 }
 
 impl PeerSync {
-    /// Whether a round is under way in which this node pulls from the peer.
+    /// Whether a round is in progress in which this node pulls from the peer.
     pub fn is_pulling(&self) -> bool {
         self.client.is_some()
     }
@@ -71,8 +71,8 @@ impl PeerSync {
         self.is_urgent = true;
     }
 
-    /// Records that the peer has sent all batches that it still can, and some are missing. The
-    /// round that is under way, if there is one, may bring them.
+    /// Records that batches of the peer are missing and will not be sent. This requests a round,
+    /// unless one is in progress that may bring them.
     pub fn note_gap(&mut self) {
         self.is_urgent |= !self.is_pulling();
     }
@@ -84,7 +84,7 @@ impl PeerSync {
     }
 
     /// Begins a round with this number, and returns the first question. The next round is due after
-    /// `interval_ms`. `holds` is what this node has of each stream.
+    /// `interval_ms`. `holds` is what this node has of each batch log.
     pub fn begin_round(
         &mut self,
         round: u64,
@@ -142,13 +142,14 @@ impl PeerSync {
         self.client.as_mut().filter(|client| client.round() == round)
     }
 
-    /// Records that the peer is sending something else, and that its answer comes behind it.
+    /// Restarts the round's timeout, because the peer is sending other frames that its answer has
+    /// to follow.
     pub fn extend_wait(&mut self, now: Now) {
         self.client.iter_mut().for_each(|client| client.extend_wait(now.mono_ms));
     }
 
-    /// Gives up a round that has stalled since this node was last held up, at `woke_ms`. Returns
-    /// false if there is none. `heard_ms` is when the peer was last heard.
+    /// Gives up a stalled round, and returns false if there is none. `heard_ms` is when the peer
+    /// was last heard. Time before `woke_ms`, when this node itself was stalled, does not count.
     pub fn give_up_if_stalled(&mut self, heard_ms: Option<u64>, woke_ms: u64) -> bool {
         let is_stalled = |client: &mut SyncClient| {
             let waits_since_ms = client.stepped_ms().max(woke_ms);
@@ -159,18 +160,18 @@ impl PeerSync {
         is_given_up
     }
 
-    /// Abandons the round and the open request by name, because a connection is gone.
+    /// Abandons the round and the open request by name, because a connection has closed.
     pub fn interrupt(&mut self) {
         self.client = None;
         self.end_request(0);
     }
 
-    /// Records that a batch of the peer is merged. The `gap_keys` among its keys have to be pulled
-    /// whole. `is_missing` means that the node now lacks something of the peer's stream.
+    /// Records that a batch of the peer is merged. `gap_keys` had causal gaps and have to be pulled
+    /// whole. `is_missing` means that this node now lacks something of the peer's batch log.
     pub fn batch_merged(&mut self, gap_keys: Vec<NamedKey>, is_missing: bool, now: Now) {
         self.gap_keys.extend(gap_keys);
         self.is_urgent |= is_missing;
-        // The answer that the round waits for comes behind this batch.
+        // The answer that the round waits for comes after this batch.
         self.extend_wait(now);
     }
 
@@ -184,12 +185,12 @@ impl PeerSync {
         !self.gap_keys.is_empty() || !self.requested.is_empty()
     }
 
-    /// Forgets the keys that would have to be pulled whole.
+    /// Discards the keys that are queued to be pulled whole.
     pub fn clear_gap_keys(&mut self) {
         self.gap_keys.clear();
     }
 
-    /// Records that whole states of keys have arrived. Those of them that were misfits fit now.
+    /// Records that whole states of these keys have arrived, which closes their causal gaps.
     pub fn pulled<'a>(&mut self, keys: impl Iterator<Item = (u16, &'a [u8])>) {
         if !self.gap_keys.is_empty() {
             keys.for_each(|(db, name)| {
@@ -198,8 +199,8 @@ impl PeerSync {
         }
     }
 
-    /// Requests the whole states of the next misfits, up to a limit; `None` if a request is open
-    /// already or there are none. While a round is under way, it may bring them.
+    /// Requests the whole states of the next queued keys, up to a limit. Returns `None` if there
+    /// are none, a request is open, or a round is in progress, which may bring them anyway.
     pub fn request_gap_keys(&mut self) -> Option<SealedFrame> {
         if !self.requested.is_empty() || self.gap_keys.is_empty() || self.is_pulling() {
             return None;

@@ -1,11 +1,11 @@
-//! Remembers which keys were merged together lately, so that an answer to a peer contains all of
-//! them.
+//! Remembers which keys were merged atomically recently, so that an answer to a peer contains all
+//! of them.
 //!
 //! A node that has lost its connection to a writer gets the writes from other nodes, by
 //! anti-entropy. Keys are compared before their states are read, so if one command writes two keys
-//! in between, the answer might contain only one of them. Therefore an answer that has the state of
-//! a key that was merged together with others also has the states of the others, read at the same
-//! moment, and the receiver merges an answer as a whole.
+//! in between, the answer might contain only one of them. Therefore an answer with a key that was
+//! merged atomically with others also has the states of those others, read at the same moment. The
+//! receiver merges an answer atomically.
 
 use crate::wire::batch::ReceivedState;
 use crate::wire::{VersionVector, vector};
@@ -13,8 +13,8 @@ use foldhash::fast::FixedState;
 use headcount_base::Name;
 use std::collections::{HashSet, VecDeque};
 
-/// Memory limit in bytes. Older merges are forgotten, and an answer may contain only some of their
-/// keys.
+/// Memory limit in bytes. Beyond it the oldest merges are discarded, and an answer may contain only
+/// some of their keys.
 const BYTES_MAX: usize = 1 << 20;
 
 /// The keys of recently merged batches and answers.
@@ -26,7 +26,7 @@ pub struct RecentMerges {
     bytes: usize,
 }
 
-/// Keys that were merged together.
+/// Keys that were merged atomically.
 #[derive(Debug)]
 struct MergedKeys {
     /// Upper bound of the keys' states.
@@ -34,7 +34,7 @@ struct MergedKeys {
     keys: Vec<(u16, Name)>,
 }
 
-/// Keys of which a peer may lack something.
+/// The recently merged keys whose latest changes a peer may lack.
 #[derive(Debug, Default)]
 pub struct Lacked<'a> {
     keys: HashSet<(u16, &'a [u8]), FixedState>,
@@ -52,8 +52,8 @@ impl MergedKeys {
 }
 
 impl RecentMerges {
-    /// Records the keys of states that were merged together, and takes their names out of `states`.
-    /// `within` is the upper bound of the states.
+    /// Records the keys of states that were merged atomically, and takes their names out of
+    /// `states`. `within` is the upper bound of the states.
     pub fn note(&mut self, within: &VersionVector, states: &mut [ReceivedState]) {
         if states.len() < 2 {
             return;
@@ -70,8 +70,8 @@ impl RecentMerges {
         }
     }
 
-    /// Returns the keys of which a peer may lack something that holds `held` and has already been
-    /// sent all keys up to merge number `sent`.
+    /// Returns the keys whose changes a peer may lack, given that it holds `held` and was sent the
+    /// keys of all merges up to number `sent`.
     pub fn lacked_by(&self, held: &VersionVector, sent: u64) -> Lacked<'_> {
         let first = self.last - self.merged.len() as u64 + 1;
         let new = self.merged.iter().skip(sent.saturating_sub(first - 1) as usize);

@@ -15,11 +15,11 @@ const PAGE_SCAN: usize = 16_384;
 /// Approximate maximum size of the requested states in an answer.
 const ANSWER_BYTES: usize = 1 << 20;
 /// Approximate maximum size of the states that are added to an answer because they were merged
-/// together with requested ones.
+/// atomically with requested ones.
 const ATOMIC_KEYS_BYTES: usize = 1 << 20;
-/// Maximum number of revived keys that are noted in a round. The next round finds the others.
+/// Maximum number of revived keys that are recorded in a round. The next round finds the others.
 const REVIVED_MAX: usize = 10_000;
-/// Maximum number of keys of which a round remembers that it has sent their tombstones.
+/// Maximum number of keys for which a round remembers that it has sent their tombstones.
 const SENT_MAX: usize = 65_536;
 
 /// What this node remembers between the questions of a peer.
@@ -35,14 +35,14 @@ pub struct SyncServer {
     /// The keys with tombstones that the asking node had not confirmed when it first asked for
     /// them.
     tombstones: Vec<SharedTombstones>,
-    /// Those of them that were sent. While nothing is collected, as during moves, a key that is
-    /// often deleted is listed for many GC epochs, and its first state has all its tombstones.
+    /// The keys whose tombstones were sent. While nothing is collected, as during moves, a key that
+    /// is often deleted is listed in many GC epochs, but has to be sent only once.
     sent: HashSet<(u16, Name)>,
-    /// The keys that had expired and were revived by a merge in this round. When the asking node
-    /// asked for states they had expired, and when it asks for tombstones they live.
+    /// The keys that a merge has revived during this round. The asking node would miss them: they
+    /// were expired when it asked for states, and are live when it asks for tombstones.
     revived: Vec<(u16, Name)>,
-    /// In this round, the asking node was sent all keys that were merged together up to this number
-    /// (see `recent_merges`).
+    /// In this round, the asking node has been sent the keys of all merges up to this number (see
+    /// `recent_merges`).
     sent_merges: u64,
 }
 
@@ -54,14 +54,15 @@ pub struct AnswerContext<'a> {
     pub needed: Option<&'a SlotSet>,
     /// Whether both nodes are in the same group.
     pub is_in_my_group: bool,
-    /// Whether the tokens of ONCE that a node has written are kept from the asking node, which has
-    /// to get them from its own group, together with the effects of their commands.
+    /// Tells whether the ONCE tokens written by a node are withheld from the asking node. It has to
+    /// get those from its own group, together with the effects of their commands.
     pub withholds_tokens_of: &'a dyn Fn(u32) -> bool,
     /// What the answering node holds.
     pub holds: &'a VersionVector,
     pub recent_merges: &'a RecentMerges,
     pub collector: &'a Collector,
-    /// What the asking node holds by its latest version report, as `PeerState` adds it.
+    /// What the asking node holds according to its latest version report. `PeerState::answer` fills
+    /// this in.
     pub client_holds: Option<&'a VersionVector>,
     /// Unix time in milliseconds.
     pub now_ms: u64,
@@ -81,7 +82,7 @@ pub struct FoundStates {
 
 impl FoundStates {
     /// Encodes the answer as a frame. `may` is an upper bound of the states in it. Peers must get
-    /// the frame behind all batches that were drained when the states were read. Otherwise a peer
+    /// the frame after all batches that were drained when the states were read. Otherwise a peer
     /// could learn of only one of the keys that a command wrote, and if this node died then, no
     /// peer would ever learn of the others.
     pub fn into_frame(self, round: u64, may: &VersionVector) -> SealedFrame {
@@ -121,7 +122,7 @@ impl SyncServer {
             return None;
         }
         if self.wants_tombstones(ask) {
-            // A node of another group holds batches of which it has not got the keys.
+            // A node of another group confirms batches without having received their keys.
             let nothing = VersionVector::new();
             let holds = if known.is_in_my_group { &self.holds } else { &nothing };
             self.tombstones = known.collector.unconfirmed_by(holds).cloned().collect();
@@ -139,7 +140,7 @@ impl SyncServer {
         })
     }
 
-    /// Notes keys that had expired and live again.
+    /// Records keys that had expired and are live again.
     pub fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if self.is_open {
             let room = REVIVED_MAX.saturating_sub(self.revived.len());
@@ -167,7 +168,7 @@ impl SyncServer {
     }
 
     fn states(&mut self, positions: &[u32], known: AnswerContext<'_>) -> PreparedAnswer {
-        // A position that is not on the page is answered by nothing.
+        // A position that is not on the page gets no state.
         let named = positions.iter().map(|at| {
             let (db, name) = self.page.get(*at as usize)?;
             Some((*db, &**name))
@@ -180,7 +181,7 @@ impl SyncServer {
         })
     }
 
-    /// Sends the tombstones from the given position, and behind the last one the revived keys.
+    /// Answers with the tombstones from the given position, followed by the revived keys.
     fn tombstones(&mut self, from: u32, known: AnswerContext<'_>) -> PreparedAnswer {
         let keyspace = known.keyspace;
         let is_needed = |db: u16, name: &[u8]| known.is_needed(db, key_slot(name));
@@ -222,8 +223,8 @@ impl SyncServer {
         })
     }
 
-    /// Sends keys whether or not the asking node keeps them: a node that was forgotten compares
-    /// what it had written with the states of other groups.
+    /// Answers with these keys even if the asking node does not keep them, because a removed node
+    /// compares its own writes with the states of other groups.
     fn named(&self, keys: &[(u16, Vec<u8>)], known: AnswerContext<'_>) -> PreparedAnswer {
         let named = keys.iter().map(|(db, name)| Some((*db, &name[..])));
         let push = |deltas: &mut Deltas, db, name: &[u8]| {
@@ -250,20 +251,20 @@ struct CollectedStates {
     deltas: Deltas,
     /// Number of requested keys that were handled.
     answered: u32,
-    /// If set, the answer completes all keys that were merged together up to this number.
+    /// If set, the answer completes the keys of all merges up to this number.
     upto: Option<u64>,
 }
 
-/// Appends the whole state of a key to an answer, if there is such a key.
+/// Returns a function that appends the whole state of a key to an answer, if the key exists.
 fn whole(known: AnswerContext<'_>) -> impl Fn(&mut Deltas, u16, &[u8]) {
     move |deltas, db, name| {
         known.keyspace.read_state(db, name, |it| known.push(deltas, db, name, it))
     }
 }
 
-/// Collects the states of as many requested keys as fit. If one of them was merged together with
-/// others that the asking node lacks (`lacked`), these follow. Otherwise the asking node would see
-/// half of what a command did. A request that names no key (`None`) counts as handled.
+/// Collects the states of as many requested keys as fit. If one of them is in `lacked`, the other
+/// keys of `lacked` follow, because the asking node could otherwise see half of a command. A
+/// request that names no key (`None`) counts as handled.
 fn states<'n>(
     named: impl Iterator<Item = Option<(u16, &'n [u8])>>,
     mut lacked: Lacked<'n>,
@@ -280,7 +281,7 @@ fn states<'n>(
         let Some((db, name)) = named else { continue };
         let is_lacked = lacked.take((db, name));
         has_atomic_keys |= is_lacked;
-        // A part of a key that was merged together with others could be half of what a command did.
+        // A partial state of an atomically merged key could be half of what a command did.
         match is_lacked {
             true => whole(known)(&mut deltas, db, name),
             false => push(&mut deltas, db, name),
@@ -314,14 +315,14 @@ impl AnswerContext<'_> {
 }
 
 fn roots(known: AnswerContext<'_>) -> SyncReply {
-    // Where the asking node keeps other slots, the digests of whole databases always differ.
+    // If the asking node keeps other slots, the digests of whole databases always differ.
     let has_any = |db: &u16| known.needed.is_none() || slots(*db, known).next().is_some();
     let databases = known.keyspace.databases_in_use().into_iter().filter(has_any);
     let roots = databases.map(|db| (db, known.keyspace.root(db))).collect();
     SyncReply::Roots { roots, holds: known.holds.clone() }
 }
 
-/// The digests of the slots that have any key for the asking node.
+/// The digests of those nonempty slots that the asking node keeps.
 fn slots(db: u16, known: AnswerContext<'_>) -> impl Iterator<Item = (u16, u64)> {
     let digests = known.keyspace.slot_digests(db).into_iter();
     digests.filter(move |(slot, _)| known.is_needed(db, *slot))
@@ -334,7 +335,7 @@ mod tests {
     use headcount_base::Replica;
     use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
-    /// What a node without peers knows besides its keys.
+    /// The state of an answering node in these tests.
     #[derive(Default)]
     struct State {
         holds: VersionVector,
@@ -359,7 +360,7 @@ mod tests {
         }
     }
 
-    /// The key has expired when its fingerprint is asked for, and lives when its tombstones are.
+    /// The key is expired when its fingerprint is requested, and live when its tombstones are.
     #[test]
     fn a_key_that_is_revived_in_a_round_is_sent() {
         let (me, peer) = (Replica { node: 1, epoch: 1 }, Replica { node: 2, epoch: 2 });

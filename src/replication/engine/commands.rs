@@ -1,4 +1,4 @@
-//! What commands, the configuration and the shutdown ask of the engine.
+//! The engine's methods for commands, configuration changes and the shutdown.
 
 use super::identity::Cause;
 use super::{Departure, ReplicationEngine};
@@ -19,35 +19,35 @@ use headcount_store::Keyspace;
 use rand::RngExt;
 use std::collections::BTreeMap;
 
-/// Time between CLUSTER RESET and its effect, in which the other nodes learn that this one leaves.
+/// Delay between CLUSTER RESET and its effect, so that the other nodes learn that this one leaves.
 const FAREWELL_MS: u64 = 300;
 
 impl ReplicationEngine {
-    /// CLUSTER MEET. Returns false if the node at this address is connected already.
+    /// Dials an address for CLUSTER MEET. Returns false if the node at this address is connected
+    /// already.
     pub fn meet(&mut self, address: String) -> bool {
         self.peers.meet(&address)
     }
 
-    /// Undoes [`ReplicationEngine::meet`] for an address to which a host name no longer resolves. The address
-    /// is still dialled if the configuration names it or a member announces it.
+    /// Undoes [`ReplicationEngine::meet`] for an address to which a host name no longer resolves.
+    /// The address is still dialled if the configuration names it or a member announces it.
     pub fn unmeet(&mut self, address: &str) {
         if !self.settings().seeds.iter().any(|seed| seed == address) {
             self.peers.unmeet(address);
         }
     }
 
-    /// CLUSTER FORGET. Returns false if there is no such member. Nothing waits for the member's
-    /// confirmation any more, and the node can rejoin only as a new incarnation.
+    /// Removes a member for CLUSTER FORGET. Returns false if there is no such member. Nothing waits
+    /// for the removed node's confirmation any more, and it can rejoin only as a new incarnation.
     pub fn forget(&mut self, node: u32) -> bool {
-        node != self.settings().node
-            && self.remove_member(node, MemberState::Removed, "is forgotten")
+        node != self.settings().node && self.remove_member(node, MemberState::Removed, "is removed")
     }
 
-    /// CLUSTER RESET of a node without keys. The node leaves its peers and, a moment later, forgets
-    /// them. With `hard` it also takes a new node id.
+    /// Begins CLUSTER RESET on a node without keys. The node leaves the cluster and, a moment
+    /// later, clears its membership view. With `hard` it also takes a new node id.
     pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
-        // This is read before `leave` drains: what is not drained yet may have been written after
-        // the command found the node without keys, and such writes survive the reset.
+        // The last batch is read before `leave` drains. Undrained writes may have come after the
+        // command found the node empty, and must survive the reset.
         let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.outbound.batch_log().last());
         self.departure = Some(Departure::Reset { due_ms, hard, since });
         self.leave(keyspace, now);
@@ -64,15 +64,15 @@ impl ReplicationEngine {
             true => self.rng.random_range(1..=u32::MAX),
             false => self.settings().node,
         };
-        // Other nodes are taken to have everything up to batch `since`. So only what clients wrote
-        // after the request is kept.
+        // Treating the batches up to `since` as delivered keeps only what clients wrote after the
+        // command.
         let known = [KnownBatchLog { epoch: self.me().epoch, held: since, upto: since }];
         self.start_from_scratch(keyspace, node, &known, Cause::Reset, now.wall_ms, now);
         self.peers.remove_addresses();
     }
 
-    /// Tells the peers that this node leaves, behind all batches with its writes. The caller has to
-    /// flush the connections before closing them.
+    /// Sends all local writes to the peers, and then tells them that this node leaves. The caller
+    /// has to flush the connections before closing them.
     pub fn leave(&mut self, keyspace: &Keyspace, now: Now) {
         self.departure.get_or_insert(Departure::Shutdown);
         self.drain(keyspace, now);
@@ -93,29 +93,29 @@ impl ReplicationEngine {
         self.notices.set_clients(address);
     }
 
-    /// Records that this node is about to stop answering clients because it shuts down. The next
-    /// tick announces it to the peers.
+    /// Records that this node is about to stop serving clients because it shuts down. The next tick
+    /// announces it to the peers.
     pub fn end_service(&mut self) {
         self.notices.end_service();
     }
 
-    /// Tells all connected peers how this node is.
+    /// Sends this node's health report to all connected peers.
     pub fn send_vitals(&mut self, health_report: &Vitals) {
         self.peers.send_to_all(&health_report.to_frame());
     }
 
-    /// How the peers are that have lately said so.
+    /// The peers' recent health reports, by node id.
     pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
         self.peers.health_reports(now)
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
-    /// lately.
+    /// recently.
     pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
         self.peers.median_clock(now)
     }
 
-    /// The payload of the key that `read` returns, for DUMP. The caller must not hold any key.
+    /// Builds the DUMP payload of the key that `read` returns. The caller must not hold any key.
     pub fn dump(
         &mut self,
         keyspace: &Keyspace,
@@ -128,8 +128,8 @@ impl ReplicationEngine {
         let state = read()?;
         self.drain(keyspace, now);
         if self.journal.is_some() && !self.logs_all() {
-            // If a crash takes from the node what the backup has of it, the node must not continue
-            // in the same epoch: a restored backup would hide its new counts.
+            // If a crash loses writes that the backup has, the node must not continue in the same
+            // epoch: restoring the backup would then hide its new counts.
             self.identity.set_open(true);
         }
         let met = self.view.members().map(|entry| (entry.node, entry.incarnation)).collect();
@@ -138,7 +138,7 @@ impl ReplicationEngine {
     }
 }
 
-/// Reports.
+/// Status reports.
 impl ReplicationEngine {
     /// The status of replication.
     pub fn status(&self, keyspace: &Keyspace, now: Now) -> Status {
@@ -149,7 +149,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// The status of replication without the figures that need the locks of keys.
+    /// The status of replication, without the statistics that need shard locks.
     pub fn status_without_keys(&self, now: Now) -> Status {
         let ReplicationSettings { node, epoch, incarnation, ref address, .. } = *self.settings();
         let (notice, batch_log) = (self.notices.latest(), self.outbound.batch_log());
@@ -196,7 +196,7 @@ impl ReplicationEngine {
         self.view.others().count()
     }
 
-    /// The report of COUNTER.INFO on a key, or on a field of a hash; `None` if it does not exist or
+    /// Builds the COUNTER.INFO report for a key or a hash field; `None` if that does not exist or
     /// is not a counter.
     pub fn counter_report(
         &self,

@@ -1,5 +1,5 @@
-//! What this node records on disk, and what it may do only once that is durable (R7). The disk's
-//! thread calls most of this.
+//! The engine's methods for the disk thread: what the node records, and what it may do only once
+//! the records are durable (R7).
 
 use super::ReplicationEngine;
 use crate::caller::Now;
@@ -21,12 +21,12 @@ impl ReplicationEngine {
         self.journal.get_or_insert_default();
     }
 
-    /// Whether so much waits to be written that nothing more may be received.
+    /// Whether so many records wait for the disk that the node must not receive more.
     pub fn is_under_back_pressure(&self) -> bool {
         self.journal.as_ref().is_some_and(Journal::is_full)
     }
 
-    /// Bytes that wait to be written to disk.
+    /// Size of the records that wait to be written to disk.
     pub fn journal_bytes(&self) -> usize {
         self.journal.as_ref().map_or(0, Journal::bytes)
     }
@@ -57,7 +57,7 @@ impl ReplicationEngine {
         Some(journal.close_record_group(replica_state, claims))
     }
 
-    /// Records that the records of all groups up to this one are durable.
+    /// Reports that all record groups up to this one are durable.
     pub fn note_durable(&mut self, record_group: u64) {
         let is_alone = self.settings().is_alone();
         let Some(journal) = &mut self.journal else { return };
@@ -67,9 +67,9 @@ impl ReplicationEngine {
         self.peers.ack_all_soon();
     }
 
-    /// Returns the last batch that peers may get now. With `appendfsync always` a batch has to be
-    /// on disk first: a crash could otherwise take from this node a write that a peer already has,
-    /// and the client's retry would take effect twice.
+    /// Returns the last batch that may be sent to peers now. With `appendfsync always` a batch has
+    /// to be on disk first. Otherwise a crash could lose a write that a peer already has, and the
+    /// client's retry would take effect twice.
     pub(super) fn last_sendable(&self) -> u64 {
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::SentBeforeDurable) {
@@ -79,14 +79,14 @@ impl ReplicationEngine {
         journal.map_or(u64::MAX, |journal| journal.last_sendable(self.me()))
     }
 
-    /// Whether a batch is on its way to the disk and may not be sent to peers before it is there.
+    /// Whether a batch has to reach the disk before it may be sent to a connected peer.
     pub fn holds_back(&self) -> bool {
         self.outbound.batch_log().last() > self.last_sendable()
             && self.peers.links_out().next().is_some()
     }
 
-    /// Whether this node may connect with peers in its present epoch: only once the log has durably
-    /// recorded that the epoch is open.
+    /// Opens the current epoch, and returns whether that is durable. Until it is, this node must
+    /// not connect with peers.
     pub(super) fn may_connect(&mut self) -> bool {
         self.identity.set_open(true);
         self.is_announced()
@@ -97,8 +97,8 @@ impl ReplicationEngine {
         self.journal.as_ref().is_none_or(|journal| journal.is_announced(me, incarnation))
     }
 
-    /// Whether this node may send to a peer: only once the log durably names the peer as a member.
-    /// After a crash this node would otherwise not ask that peer how much it has of the stream.
+    /// Whether the log durably names a peer as a member. Until it does, this node must send nothing
+    /// to the peer, because after a crash it would not ask that peer which batches it has.
     pub(super) fn may_send_to(&self, node: u32) -> bool {
         self.journal.as_ref().is_none_or(|journal| journal.is_known(node))
     }
@@ -112,34 +112,36 @@ impl ReplicationEngine {
 
 /// Snapshots.
 impl ReplicationEngine {
-    /// The current [`ReplicaState`], for a snapshot of everything that was taken so far. To be
-    /// called right after [`ReplicationEngine::take_record_group`].
+    /// Encodes the current [`ReplicaState`] for a snapshot. Call this right after
+    /// [`ReplicationEngine::take_record_group`].
     pub fn replica_state_record(&self) -> JournalRecord {
         self.replica_state().record()
     }
 
-    /// Stops logging states of keys. To be called right after [`ReplicationEngine::take_record_group`].
+    /// Stops logging the states of keys. Call this right after
+    /// [`ReplicationEngine::take_record_group`].
     pub fn suspend_journal(&mut self, at_ms: u64) {
         if let Some(journal) = &mut self.journal {
             journal.suspend(at_ms);
         }
     }
 
-    /// Records that everything is logged from here on. To be called at each start with a log: an
-    /// earlier run may have suspended the journal, even before it had recorded any state.
+    /// Records that the log is complete from here on. Call this at every start with a log, because
+    /// an earlier boot may have suspended the journal, even before it recorded any state.
     pub fn resume_journal(&mut self) {
         if let Some(journal) = &mut self.journal {
             journal.resume();
         }
     }
 
-    /// Whether a start would read everything that is logged.
+    /// Whether the journal is complete, so that a restart would recover every logged write.
     pub fn logs_all(&self) -> bool {
         self.journal.as_ref().is_some_and(Journal::is_whole)
     }
 
-    /// Logs states of keys while a snapshot is taken, and drops no tombstones: they delete what is
-    /// logged at the same time. To be called before [`ReplicationEngine::take_record_group`].
+    /// Prepares for a snapshot: the journal records the states of keys, and no tombstones are
+    /// dropped, because they have to cancel logged writes at a restart. Call this before
+    /// [`ReplicationEngine::take_record_group`].
     pub fn begin_snapshot(&mut self) {
         self.collector.hold_drops(true);
         if let Some(journal) = &mut self.journal {
@@ -147,22 +149,23 @@ impl ReplicationEngine {
         }
     }
 
-    /// Ends a snapshot. If the snapshot `exists`, all that was logged since it began counts.
+    /// Ends a snapshot. If the snapshot `exists`, everything logged since it began survives a
+    /// crash.
     pub fn end_snapshot(&mut self, exists: bool) {
         self.collector.hold_drops(false);
         let Some(journal) = &mut self.journal else { return };
         if exists && let Some(logged) = journal.complete_snapshot() {
             self.note_durable(logged);
             if self.settings().is_alone() {
-                // The snapshot has all that backups may have of this epoch.
+                // The snapshot has every write of this epoch that a backup may have.
                 self.identity.set_open(false);
             }
         }
     }
 
-    /// Makes a node that kept its data in memory only keep it on disk, beginning with the next
-    /// snapshot. Peers may already have dropped tombstones that this node has confirmed, so it
-    /// never reports to hold less.
+    /// Switches an in-memory node to persistence, beginning with the next snapshot. The node goes
+    /// on reporting all that it has confirmed, because peers may have dropped tombstones on that
+    /// basis.
     pub fn begin_journal(&mut self, at_ms: u64) {
         self.identity.set_survives(true);
         self.versions.persisted(self.versions.holds().clone());
@@ -177,9 +180,9 @@ impl ReplicationEngine {
     }
 }
 
-/// Starts with data from the disk.
+/// Startup with data from the disk.
 impl ReplicationEngine {
-    /// Describes the state that the store has now. To be called after a drain.
+    /// Describes the store's current state. Call this after a drain.
     pub fn replica_state(&self) -> ReplicaState {
         let ReplicationSettings { node, incarnation, .. } = *self.settings();
         ReplicaState {
@@ -202,13 +205,14 @@ impl ReplicationEngine {
         }
     }
 
-    /// Records that the state that `replica_state` describes would survive a crash from now on.
+    /// Reports that the state described by `replica_state` is durable.
     pub fn persisted(&mut self, replica_state: &ReplicaState) {
         self.versions.persisted(replica_state.holds.clone());
     }
 
-    /// Starts a node with the state that `replica_state` describes. The node keeps its incarnation,
-    /// and writes in the epoch of `settings` or in one of its own of which no other node has more.
+    /// Starts a node with the state described by `replica_state`. The node keeps its incarnation.
+    /// It writes in the epoch of `settings`, or reuses an earlier epoch of which no other node has
+    /// more.
     pub fn restore(
         settings: ReplicationSettings,
         replica_state: ReplicaState,
@@ -259,11 +263,12 @@ impl ReplicationEngine {
         engine
     }
 
-    /// Goes on from `replica_state`, which was read together with the store's state. To be called
-    /// before anything is written or connected.
+    /// Continues from `replica_state`, which was loaded together with the store. Call this before
+    /// anything is written or connected.
     ///
     /// # Errors
-    /// The settings say that this node has had a later incarnation since, or is in another group.
+    /// According to the settings, this node has had a later incarnation since, or is in another
+    /// group.
     pub fn resume(
         &mut self,
         keyspace: &Keyspace,

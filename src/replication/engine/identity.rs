@@ -1,5 +1,5 @@
 //! Changes of this node's identity: the choice of its epoch after a start (R1), and its return as a
-//! new incarnation after it was forgotten or reset (R8).
+//! new incarnation after it was removed or reset (R8).
 
 use super::ReplicationEngine;
 use crate::caller::Now;
@@ -18,19 +18,19 @@ use rand::RngExt;
 /// Why a node continues as a new incarnation.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cause {
-    /// The members have removed it.
+    /// The members have removed the node.
     Removed,
-    /// CLUSTER RESET.
+    /// An operator has run CLUSTER RESET.
     Reset,
 }
 
 impl ReplicationEngine {
-    /// Returns the replica id that the store is to use.
+    /// Returns the replica id under which the store has to write.
     pub fn writes_as(&self) -> Replica {
         self.identity.writes_as()
     }
 
-    /// Continues this node's stream after the last batch of an earlier run in the same epoch.
+    /// Continues this node's batch log after the last batch of an earlier boot in the same epoch.
     pub(super) fn restart_batch_log(&mut self) {
         self.outbound.restart(self.versions.last_of(self.me()), self.identity.confirmed());
     }
@@ -62,8 +62,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Handles a peer's message that it has met a later run of this incarnation, so this node's
-    /// disk has gone back. The node lacks what it had confirmed.
+    /// Handles a peer's report that it has met a later boot of this incarnation. This node's disk
+    /// is then an old copy, and lacks data that the node had confirmed.
     pub(super) fn mark_outdated(&mut self, address: &str, now: Now) {
         if self.ask_to_be_removed(now) {
             self.identity.note_witness(address, now);
@@ -74,8 +74,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Has all members forget this incarnation, whose data is out of date. Returns false if the
-    /// node is leaving or has asked already.
+    /// Asks the members to remove this incarnation, because its data is out of date. Returns false
+    /// if the node is leaving or has asked already.
     pub(super) fn ask_to_be_removed(&mut self, now: Now) -> bool {
         if self.departure.is_some() || !self.identity.mark_outdated() {
             return false;
@@ -87,8 +87,8 @@ impl ReplicationEngine {
         true
     }
 
-    /// Handles a peer's message that this incarnation is forgotten, and rejoins as a new one if
-    /// possible. `away` are the members that the others cannot reach.
+    /// Handles a peer's notice that this incarnation was removed, and rejoins as a new incarnation
+    /// if possible. `away` are the members that the others cannot reach.
     pub(super) fn rejoin_if_possible(
         &mut self,
         keyspace: &Keyspace,
@@ -102,7 +102,8 @@ impl ReplicationEngine {
         if !is_about_me || self.departure.is_some() {
             return;
         }
-        // If the others lack what all members had confirmed, only an absent one knows its fate.
+        // If the connected members lack batches that all had confirmed, only an absent member knows
+        // what became of those writes.
         let is_lacking = |known: &KnownBatchLog| known.upto < self.confirmed(known.epoch).last();
         let is_informed = away.is_empty() || !refusal.batch_logs.iter().any(is_lacking);
         let refusal = &RemovalNotice { settled: refusal.settled && is_informed, ..refusal.clone() };
@@ -116,7 +117,7 @@ impl ReplicationEngine {
         match how {
             RejoinMode::FromScratch => {
                 tracing::warn!(
-                    "The cluster had forgotten this node. The node rejoins: it fetches the others' \
+                    "The cluster had removed this node. The node rejoins: it fetches the others' \
                      data, and adds what only it had written"
                 );
                 self.gate.close(false, now);
@@ -129,7 +130,7 @@ impl ReplicationEngine {
             }
             RejoinMode::WithData => {
                 tracing::warn!(
-                    "The cluster had forgotten this node, and no member is known to have its keys. \
+                    "The cluster had removed this node, and no member is known to have its keys. \
                      The node rejoins and keeps them. Those that were deleted meanwhile may come back"
                 );
                 self.drain(keyspace, now);
@@ -138,7 +139,7 @@ impl ReplicationEngine {
                 self.collector.doubt_confirmations();
                 self.identity.renew_incarnation(latest);
                 self.clear_members();
-                // No member has these keys before the next exchange.
+                // No member is known to have this node's keys until the next exchange.
                 self.view.restore_in_sync_replicas(Some(Vec::new()));
             }
         }
@@ -146,8 +147,9 @@ impl ReplicationEngine {
         refusal.members.iter().for_each(|entry| self.admit(entry, now));
     }
 
-    /// Limits what is `known` to members of this node's streams to what all had confirmed. Members
-    /// without a majority may have been removed, too, by the ones that they cannot reach.
+    /// Lowers what the members claim to hold of this node's batch logs to what all had confirmed.
+    /// This is for a minority of the members, which the unreachable majority may have removed as
+    /// well.
     fn confirmed_by_all(&self, known: &[KnownBatchLog]) -> Vec<KnownBatchLog> {
         let limited = |known: &KnownBatchLog| KnownBatchLog {
             held: known.held.min(self.confirmed(known.epoch).last()),
@@ -156,7 +158,7 @@ impl ReplicationEngine {
         known.iter().map(limited).collect()
     }
 
-    /// How much of this node's stream in an epoch all members had confirmed.
+    /// The prefix of this node's batch log in an epoch that all members have confirmed.
     fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
         match epoch == self.me().epoch {
             true => self.outbound.batch_log().confirmed(),
@@ -164,7 +166,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// Continues without knowing any other node.
+    /// Resets the membership view to this node alone.
     fn clear_members(&mut self) {
         self.peers.start_from_scratch();
         self.view = MembershipView::new(self.identity.entry(), &self.settings().group);
@@ -172,9 +174,9 @@ impl ReplicationEngine {
         self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());
     }
 
-    /// Continues as a new incarnation, under a new epoch as `node`, that knows no other node. Of
-    /// this node's writes only those remain that others lack, by what is `known` to them. The
-    /// incarnation is `latest` or a later one.
+    /// Empties the store and continues as a new incarnation of `node`, in a new epoch and without
+    /// members. The node keeps only those of its writes that the others lack, according to `known`.
+    /// The new incarnation is at least `latest`.
     pub(super) fn start_from_scratch(
         &mut self,
         keyspace: &Keyspace,
@@ -214,8 +216,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Merges and sends the undelivered writes from before this node was removed, as soon as it has
-    /// the members' data to compare them with.
+    /// Merges and sends the undelivered writes from before this node was removed, once it has
+    /// fetched the members' data to compare them with.
     pub(super) fn merge_undelivered(&mut self, keyspace: &Keyspace, now: Now) {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
@@ -233,12 +235,13 @@ impl ReplicationEngine {
             let frame = self.outbound.append_atomic(&context, deltas);
             self.record_batches(&[frame]);
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
-            // No group may drop a key before its new one has this batch.
+            // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();
         }
     }
 
-    /// Whether this node has compared itself with the other nodes of its group, if there are any.
+    /// Whether this node has finished the anti-entropy rounds with its group that it needs after a
+    /// rejoin. A node that is alone in its group needs none.
     fn has_fetched(&self) -> bool {
         let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
         let compared_ms = |node| self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());

@@ -1,5 +1,5 @@
-//! Handles what peers send: batches, pulled states and control messages. The peers' thread calls
-//! this.
+//! Handles what peers send: batches, pulled states and control messages. The peer thread calls
+//! these methods.
 
 use super::ReplicationEngine;
 use crate::anti_entropy::{AnswerContext, PreparedAnswer};
@@ -53,8 +53,8 @@ impl ReplicationEngine {
         Ok(())
     }
 
-    /// Handles a message that concerns neither keys nor anything that was sent before it. Returns
-    /// false if the frame is not such a message, and has to wait for the end of the script.
+    /// Handles a frame while a script runs, if it concerns neither keys nor any earlier frame.
+    /// Returns false if the frame has to wait for the end of the script.
     ///
     /// # Errors
     /// The connection was superseded.
@@ -68,7 +68,7 @@ impl ReplicationEngine {
         let message =
             (frame.kind == KIND_CONTROL).then(|| ControlMessage::read(&frame.payload)).flatten();
         let message = match message {
-            // A slot map may have this node drop keys.
+            // A new slot map may make this node drop keys.
             Some(ControlMessage::Gossip(packet)) if SlotMap::is_in(&packet) => return Ok(false),
             Some(message @ (ControlMessage::Ack(_) | ControlMessage::Gossip(_))) => message,
             _ => return Ok(false),
@@ -78,7 +78,7 @@ impl ReplicationEngine {
         Ok(true)
     }
 
-    /// Records a frame that is not for the engine, as a sign of life.
+    /// Counts a frame that bypasses the engine as a sign of life.
     ///
     /// # Errors
     /// The connection was superseded.
@@ -111,7 +111,7 @@ impl ReplicationEngine {
         self.merger.delay_if_planted(deltas);
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         let marks = marks.unwrap_or_default();
-        // The upper bound has to cover what the sender forwards before it is in the store.
+        // This node's upper bound has to cover forwarded states before they enter the store.
         self.versions.expect(&marks.may);
         let gap_keys = self.merge(keyspace, deltas, now);
         let within = VersionVector::from([(sender, head.seq)]);
@@ -161,9 +161,9 @@ impl ReplicationEngine {
         Ok(())
     }
 
-    /// Notes that this node has everything that a peer held, as far as both keep the same keys. Of
-    /// other groups' streams a peer holds empty batches only, so those of a peer abroad prove
-    /// nothing, except for its own. Returns whether this node has enough to answer clients.
+    /// Records that a round has ended, so this node has everything that the peer `held` in the
+    /// slots that both keep. A peer of another group gets batches without this group's keys, so
+    /// only its own batch logs count. Returns whether this node has enough data to serve clients.
     fn note_compared(&mut self, node: u32, mut held: VersionVector) -> bool {
         let is_in_my_group = self.view.is_in_my_group(node);
         if !is_in_my_group {
@@ -175,8 +175,8 @@ impl ReplicationEngine {
         (is_in_my_group || is_alone) && !self.awaits_comparison()
     }
 
-    /// Whether this node can reach one of its group that answers clients, and has not compared
-    /// itself with it. That node may have what the others lack: they may have just started, too.
+    /// Whether this node has yet to compare itself with a connected node of its group that serves
+    /// clients. That node may have data that the others lack, since they may have just started too.
     pub fn awaits_comparison(&self) -> bool {
         let mut peers = self.peers.iter().filter(|(_, peer)| peer.is_up());
         peers.any(|(node, peer)| {
@@ -185,7 +185,7 @@ impl ReplicationEngine {
         })
     }
 
-    /// Refuses states that cannot be merged, before any of them is.
+    /// Checks the stamps and databases of all states, so that none is merged if one is invalid.
     fn check_states(
         &mut self,
         keyspace: &Keyspace,
@@ -204,8 +204,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// Merges the states of one frame. Returns the keys of which a delta did not fit the local
-    /// state.
+    /// Merges the states of one frame. Returns the keys whose deltas had a causal gap.
     fn merge(
         &mut self,
         keyspace: &Keyspace,
@@ -220,9 +219,9 @@ impl ReplicationEngine {
         gap_keys
     }
 
-    /// Remembers which keys were merged together: their states, in case this node writes to one of
-    /// them before all members have the rest, and their names, for peers that may pull them from
-    /// here. `within` is the upper bound of the states.
+    /// Remembers that these keys were merged atomically. The states are needed if this node writes
+    /// to one of the keys before all members have the rest. The names are needed when peers pull
+    /// one of the keys. `within` is the upper bound of the states.
     fn note_atomic_write(
         &mut self,
         within: &VersionVector,
@@ -281,10 +280,11 @@ impl ReplicationEngine {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let met = std::mem::take(&mut peer.met);
         let is_first = !std::mem::replace(&mut peer.has_sent_view, true);
-        // The peer has admitted this node by a greeting from before it met that incarnation.
+        // The peer admitted this node on a greeting that was sent before this node met the removed
+        // incarnation.
         if is_first && self.view.has_met_removed(entries) && self.ask_to_be_removed(now) {
             tracing::warn!(
-                "This node has met one that the cluster has forgotten, and may have deleted data of \
+                "This node has met one that the cluster has removed, and may have deleted data of \
                  it. This node now fetches the others' data"
             );
             return;
@@ -294,7 +294,7 @@ impl ReplicationEngine {
     }
 
     fn receive_report(&mut self, node: u32, report: VersionReport, now: Now) {
-        // The peer may lose what it remembers of ended streams in a crash.
+        // Every member keeps a copy of these positions, because the peer may lose them in a crash.
         for (batch_log, held) in &report.ends {
             if !self.view.is_member(batch_log.node)
                 && self.view.are_in_one_group(node, batch_log.node)
@@ -309,8 +309,8 @@ impl ReplicationEngine {
                 peer.sync.note_gap();
             }
             if peer.reported(report, self.view.hash(), now) {
-                // From now on the member collects only with this node's consent, so there is
-                // nothing more to learn.
+                // From now on the member collects only with this node's consent, so later reports
+                // add nothing.
                 self.collector.record().learn(&collected);
             }
         }
@@ -323,7 +323,8 @@ impl ReplicationEngine {
         self.report_progress();
     }
 
-    /// Handles a packet of the failure detector, or what travels as one.
+    /// Handles a gossip packet: a slot map, notice, marks or health report, or a packet of the
+    /// failure detector.
     fn receive_packet(&mut self, keyspace: &Keyspace, node: u32, packet: &[u8], now: Now) {
         if let Some(slot_map) = SlotMap::of_packet(packet) {
             return self.learn_slot_map(keyspace, &slot_map);
@@ -345,8 +346,8 @@ impl ReplicationEngine {
     fn answer(&mut self, keyspace: &Keyspace, node: u32, ask: &SyncRequest, now: Now) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         if peer.sync.server().wants_tombstones(ask) {
-            // Keys that were deleted since the round began count too: the peer may not have pulled
-            // them before.
+            // The answer must include keys that were deleted since the round began, because the
+            // peer may not have pulled them before.
             self.close_gc_epoch(keyspace, now);
         }
         let (view, slot_map) = (&self.view, self.view.slot_map());
@@ -355,7 +356,7 @@ impl ReplicationEngine {
             .moves
             .division()
             .map(|_| slot_map.slots(|assignment| assignment.is_kept_by(group)));
-        // A group that is getting slots needs their tokens, even if it has written them earlier.
+        // A group that is getting slots needs their ONCE tokens, even those that it wrote itself.
         let gets_slots = slot_map.is_moving_to(group);
         let withholds =
             |writer| !is_in_my_group && !gets_slots && view.are_in_one_group(writer, node);
@@ -379,8 +380,7 @@ impl ReplicationEngine {
                 peer.send_digests(self.outbound.batch_log().last(), frame);
             }
             Some(PreparedAnswer::States(states)) => {
-                // States contain writes that were not drained when they were read. `may` has to
-                // cover these.
+                // The states may contain undrained writes, which `may` has to cover.
                 self.drain(keyspace, now);
                 let frame = states.into_frame(ask.round, self.versions.may());
                 let last = self.outbound.batch_log().last();

@@ -1,5 +1,5 @@
 //! Connections with other nodes, the membership, and the reports that every tick sends to peers.
-//! The peers' thread calls this.
+//! The peer thread calls these methods.
 
 use super::{REPLACED_AFTER_MS, ReplicationEngine};
 use crate::caller::{Dial, LinkId, Now};
@@ -15,8 +15,8 @@ use crate::wire::{
 };
 use headcount_store::Keyspace;
 
-/// A connection is closed after this time without a sign of life, in which the peer has missed
-/// several heartbeats. If a third of `cluster-node-timeout` is longer, that counts instead.
+/// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
+/// of `cluster-node-timeout` is longer, that applies.
 const SILENT_MS_MIN: u64 = 1_500;
 
 /// Connections.
@@ -36,7 +36,8 @@ impl ReplicationEngine {
         dials
     }
 
-    /// Whether this node may greet the peer at an address. That can change while it is dialled.
+    /// Whether this node may greet the peer at an address. The answer can change while the address
+    /// is being dialled.
     pub fn may_dial(&self, address: &str, now: Now) -> bool {
         self.identity.may_dial(address, now)
     }
@@ -66,7 +67,7 @@ impl ReplicationEngine {
             }
             return Err(refusal);
         }
-        // The peer has not seen that this node asks to be forgotten. The next greeting tells it.
+        // This connection's greeting did not yet ask for this node's removal. The next one will.
         if self.identity.is_outdated() {
             self.not_reached(address, now);
             return Err(PeerRefusal::NotReady);
@@ -77,8 +78,8 @@ impl ReplicationEngine {
         self.meet_peer(&peer, now);
         self.journal.iter_mut().for_each(Journal::note_admitted);
         let delivered = resume.delivered.min(self.outbound.batch_log().last());
-        // The notice goes first, because a peer that begins with another frame is taken for an
-        // older release.
+        // The notice goes first, because the peer takes a node that begins with any other frame for
+        // an older release.
         let slot_map = self.moves.division().is_some().then(|| self.view.slot_map().to_frame());
         let first = [
             self.notices.latest().to_frame(),
@@ -111,7 +112,7 @@ impl ReplicationEngine {
         }
         if let Err(refusal) = self.check(&peer, now) {
             if matches!(refusal, PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)) {
-                // All members have to know that this incarnation is forgotten.
+                // All members have to know that this incarnation is removed.
                 let entry = ViewEntry::member(peer.node, peer.incarnation, &peer.address);
                 self.admit(&entry.removed(), now);
                 self.remove_if_set_back(&peer, now);
@@ -156,9 +157,9 @@ impl ReplicationEngine {
         self.peers.not_reached(address, now, &mut self.rng);
     }
 
-    /// Records that a connection is gone.
+    /// Records that a connection has closed.
     pub fn closed(&mut self, link: LinkId, now: Now) {
-        // Batches that a planted defect has acknowledged before it merges them are lost.
+        // With the planted defect, batches that were acknowledged but not merged are lost here.
         #[cfg(debug_assertions)]
         self.merger.take_delayed();
         self.peers.closed(link, now, &mut self.rng);
@@ -196,8 +197,8 @@ impl ReplicationEngine {
         self.peers.transferred(link, bytes, now);
     }
 
-    /// Closes the connections of silent peers, because connections over a cut network report no
-    /// error. New ones succeed as soon as the network is back.
+    /// Closes the connections of silent peers, because a connection across a network partition
+    /// reports no error. A new connection succeeds as soon as the network is back.
     pub(super) fn close_silent_links(&mut self, now: Now) {
         let silent_ms = SILENT_MS_MIN.max(self.settings().node_timeout_ms / 3);
         self.peers.close_silent(silent_ms, self.ticks.woke_ms(), now);
@@ -209,7 +210,8 @@ impl ReplicationEngine {
             known.check_duplicate(peer.boot_id, now)?;
         }
         rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
-            // A node that is still fetching its data has not reached the members that seem away.
+            // This node is still fetching its data, so it may just not have reached the members
+            // that seem to be away.
             PeerRefusal::Awaiting(awaiting) if !self.gate.is_open() => {
                 PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..awaiting.refusal }))
             }
@@ -272,24 +274,25 @@ impl ReplicationEngine {
         self.send_view();
     }
 
-    /// Forgets a member that is down, if an earlier incarnation of it runs at its address from an
-    /// old copy of its directory. That copy may not be able to rejoin while the member is awaited.
+    /// Removes a member that is down if an earlier incarnation of it runs at its address, from an
+    /// old copy of its directory. That copy may be unable to rejoin while the cluster waits for the
+    /// member.
     fn remove_if_set_back(&mut self, copy: &Greeting, now: Now) {
         let Greeting { node, incarnation, address, .. } = copy;
         let is_later =
             |known: &ViewEntry| known.incarnation > *incarnation && known.address == *address;
         if self.view.get(*node).is_some_and(is_later)
             && self.peers.get(node).is_some_and(|peer| peer.away_ms(now) > REPLACED_AFTER_MS)
-            && self.remove_member(*node, MemberState::Removed, "is forgotten")
+            && self.remove_member(*node, MemberState::Removed, "is removed")
         {
             tracing::warn!(
-                "Forgot node {node:08x}, which is down: an old copy of it runs at its address {address}"
+                "Removed node {node:08x}, which is down: an old copy of it runs at its address {address}"
             );
         }
     }
 
-    /// Ends the membership of a node that has left or is forgotten. Returns false if it was no
-    /// member.
+    /// Ends the membership of a node that has left or is being removed. Returns false if it was not
+    /// a member.
     pub(super) fn remove_member(&mut self, node: u32, state: MemberState, why: &str) -> bool {
         let is_removed = self.view.set_state(node, state);
         if is_removed {
@@ -300,8 +303,8 @@ impl ReplicationEngine {
         is_removed
     }
 
-    /// Notes that a node is no longer a member. It may have more of this node's open epochs, and
-    /// will not be asked.
+    /// Ends the batch logs of a former member. Also abandons this node's open epochs, because the
+    /// former member may have more of them and will not be asked.
     fn end_batch_logs(&mut self, node: u32) {
         self.identity.abandon_open_epochs();
         self.versions.note_ends_of(node);
@@ -312,23 +315,23 @@ impl ReplicationEngine {
     }
 }
 
-/// The reports of every tick: to peers, and to the commands and clients of this node.
+/// What every tick reports to peers, and publishes to this node's commands.
 impl ReplicationEngine {
-    /// Answers clients if there is no other node to compare with, or none was reached in time.
+    /// Serves clients if there is no other node to compare with, or none was reached in time.
     pub(super) fn open_if_alone(&mut self, now: Now) {
         let (is_alone, is_syncing) = (!self.peers.has_addresses(), self.peers.are_syncing());
         let timeout_ms = self.settings().node_timeout_ms;
         self.gate.open_without_peers(is_alone, is_syncing, timeout_ms, now);
     }
 
-    /// Sends the peers what has changed for clients since the last call.
+    /// Sends this node's service notice to the peers if it has changed.
     pub(super) fn send_notice(&mut self, now: Now) {
         if let Some(frame) = self.notices.take_changed(self.gate.is_open(), now) {
             self.peers.send_to_all(&frame);
         }
     }
 
-    /// Sends acknowledgements, and behind them version reports, to the peers that are due for them.
+    /// Sends an acknowledgement, followed by a version report, to each peer that is due for one.
     pub(super) fn send_acks(&mut self, now: Now) {
         if !self.peers.values().any(|peer| peer.is_ack_due(now)) {
             return;
@@ -343,7 +346,7 @@ impl ReplicationEngine {
 
     fn version_report(&self) -> VersionReport {
         let holds = self.reports().certain().clone();
-        // With a journal, only what is durable is announced as sealed.
+        // With a journal, incarnations are announced as causally stable only once that is durable.
         let collected_here = self.collector.stable();
         let (stable, swept_ms) = self.journal.as_ref().map_or(collected_here, Journal::stable);
         VersionReport {
@@ -362,7 +365,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// Updates what WAIT and WAITAOF see of the peers.
+    /// Publishes what each peer has confirmed, for WAIT and WAITAOF.
     pub(super) fn report_progress(&mut self) {
         let (me, batch_log) = (self.me(), self.outbound.batch_log());
         let drain_of = |seq: u64| match self.rejoining.is_delivered_by(me, seq) {
@@ -381,7 +384,7 @@ impl ReplicationEngine {
         self.progress.set_confirmed(members.map(confirmed).collect());
     }
 
-    /// Updates what DUMP and RESTORE see of the members.
+    /// Publishes the facts about the members that DUMP and RESTORE need.
     pub(super) fn report_collected(&self) {
         let has_reported =
             |node| self.peers.get(&node).is_some_and(PeerState::has_reported_collected);

@@ -1,6 +1,6 @@
-//! The replication engine. It owns the parts of this folder and wires them together: it forwards
-//! to each what the others have found out, and to the caller what is to be sent, dialled, closed
-//! and written. The rules of replication are the parts' business.
+//! The replication engine owns the parts of this crate and wires them together. It gives each part
+//! what the others have found out, and tells the caller what to send, dial, close and write. The
+//! rules of replication are in the parts.
 //!
 //! The caller holds a lock around the engine, as several threads call it:
 //!
@@ -8,11 +8,11 @@
 //! |---|---|---|
 //! | peers | [`ReplicationEngine::tick`], and what is in `links` and `incoming` | runs the protocol |
 //! | disk | [`ReplicationEngine::flush`], and what is in `disk` | takes records, and tells which are durable |
-//! | those of commands | what is in `commands` | CLUSTER, INFO, DUMP |
+//! | commands | what is in `commands` | CLUSTER, INFO, DUMP |
 //!
-//! Both the peers' thread and the disk's drain the store. A client that waits for the disk would
-//! otherwise wait for the peers' thread too, which may be busy with a large merge. On a node
-//! without peers, the disk's thread ticks the engine as well.
+//! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
+//! disk would also wait for the peer thread, which may be busy with a large merge. On a node
+//! without peers, the disk thread also ticks the engine.
 
 mod commands;
 mod disk;
@@ -49,8 +49,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
 
-/// How long a member has to be away before it is forgotten because another node runs at its
-/// address. A member that has moved to another address connects sooner.
+/// How long a member has to be away before it is removed because another node runs at its address.
+/// A member that has moved to another address connects sooner.
 const REPLACED_AFTER_MS: u64 = 60_000;
 
 /// One node's side of replication. The module of each part explains what it is for.
@@ -71,13 +71,13 @@ pub struct ReplicationEngine {
     merger: Merger,
     recent_merges: RecentMerges,
     collector: Collector,
-    /// When this node's group started from nothing; `None` if the group may have earlier data.
+    /// When this node's group started without any data; `None` if the group may have earlier data.
     empty_start: Option<EmptyStart>,
     rejoining: Rejoining,
     /// Records for the disk; `None` on a node that keeps nothing on disk.
     journal: Option<Journal>,
     moves: Moves,
-    /// Whether clients are answered.
+    /// Decides whether clients are served.
     gate: Gate,
     notices: ServiceNotices,
 }
@@ -140,7 +140,7 @@ impl ReplicationEngine {
         self.progress.clone()
     }
 
-    /// Returns the record of collected garbage that DUMP and RESTORE consult.
+    /// Returns the record of garbage collection that DUMP and RESTORE consult.
     pub fn collected(&self) -> Arc<GcRecord> {
         self.collector.record().clone()
     }
@@ -150,12 +150,12 @@ impl ReplicationEngine {
         self.peers.known_types()
     }
 
-    /// Returns a handle by which commands learn which slots this node answers for.
+    /// Returns a handle by which commands learn which slots this node serves.
     pub fn slot_table(&self) -> Arc<SlotTable> {
         self.moves.table().clone()
     }
 
-    /// Returns a handle by which other threads learn whether clients are answered.
+    /// Returns a handle by which other threads learn whether clients are served.
     pub fn readiness(&self) -> Arc<Readiness> {
         self.gate.published()
     }
@@ -188,8 +188,8 @@ impl ReplicationEngine {
         self.report_collected();
     }
 
-    /// Does as much as possible while a script runs, so that this node still sends heartbeats.
-    /// Takes the place of [`ReplicationEngine::tick`].
+    /// Replaces [`ReplicationEngine::tick`] while a script runs. It does what needs no keys of the
+    /// script, so this node keeps sending heartbeats.
     pub fn tick_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
         self.begin_tick(now);
         self.detector.tick(now);
@@ -213,7 +213,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Drains as much as possible while a script runs; takes the place of [`ReplicationEngine::flush`].
+    /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
+    /// script does not hold.
     pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
         if !self.is_under_back_pressure() {
             // This drain is never marked as finished, as dirty keys may be left. Clients wait for
@@ -228,34 +229,34 @@ impl ReplicationEngine {
         self.identity.replica()
     }
 
-    /// What this node knows of the cluster, to ask what the members have.
+    /// Returns a view of the members' version reports and this node's own versions.
     fn reports(&self) -> VersionReports<'_> {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         VersionReports { identity, versions, view, peers }
     }
 
-    /// Records a tick. If it comes late, this node itself was held up, perhaps by a merge.
-    /// What its peers have sent meanwhile is still unread, so they must not be taken for silent.
+    /// Records a tick. A late tick means that this node was stalled, perhaps by a merge. Its peers'
+    /// messages are still unread then, so the peers must not count as silent.
     fn begin_tick(&mut self, now: Now) {
         if self.ticks.begin(now) {
             self.gate.restart_wait(now);
         }
     }
 
-    /// Tells the store whether it needs tombstones at all.
+    /// Tells the store that it needs no tombstones, if no other node can have its data.
     fn note_unshared(&self, keyspace: &Keyspace) {
         if self.settings().is_alone() && self.view.others().next().is_none() {
             keyspace.note_unshared();
         }
     }
 
-    /// Drains all dirty keys into batches of the stream.
+    /// Drains all dirty keys into the batch log.
     fn drain(&mut self, keyspace: &Keyspace, now: Now) {
         self.note_unshared(keyspace);
         let drain = self.progress.begin();
         self.drain_to_batch_log(keyspace, DrainExtent::Whole, now);
-        // The drained batches contain the payloads that were merged, so the upper bound has to
-        // cover them.
+        // The new batches contain the backup payloads that RESTORE has merged, so the upper bound
+        // has to cover these.
         let mut merged = self.collector.record().take_merged();
         merged.remove(&self.me());
         self.versions.expect(&merged);
@@ -282,11 +283,11 @@ impl ReplicationEngine {
             self.outbound.free_buffers();
         }
         self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
-        // Batches of peers may have been added since the last drain.
+        // The journal may also have grown by batches of peers.
         self.progress.set_journal_bytes(self.journal_bytes() as u64);
     }
 
-    /// Records new batches of this node in the journal and in what the node has.
+    /// Records new batches of this node in the journal and in its version vectors.
     fn record_batches(&mut self, frames: &[SealedFrame]) {
         if let Some(journal) = &mut self.journal {
             let node = self.identity.settings().node;
@@ -320,11 +321,11 @@ impl ReplicationEngine {
         self.peers.warn_of_clocks(self.settings().clock_warning_ms);
     }
 
-    /// Closes the current GC epoch. The drain puts all of its tombstones into the stream, so the
+    /// Closes the current GC epoch. The drain puts all of its tombstones into the batch log, so the
     /// upper bound `may` that is kept with the GC epoch covers them.
     fn close_gc_epoch(&mut self, keyspace: &Keyspace, now: Now) {
-        // Peers wait until this node has sealed what had expired by now, so all of it has to be
-        // noted. CLIENT PAUSE prevents that.
+        // Peers wait until everything that has expired by now is causally stable here, so the GC
+        // epoch has to list all of it. During CLIENT PAUSE it cannot.
         let is_swept = keyspace.expire_all(now.wall_ms);
         let (gc_epoch, keys) = keyspace.close_gc_epoch(now.wall_ms);
         self.drain(keyspace, now);
@@ -343,7 +344,8 @@ impl ReplicationEngine {
     /// Drops the garbage that all members have confirmed.
     fn collect(&mut self, keyspace: &Keyspace, now: Now) {
         if self.view.others().next().is_none() && self.collector.has_garbage() {
-            // By R4, later members must not get the batches with what is about to be collected.
+            // By R4, nodes that join later must not get batches with data that is about to be
+            // collected.
             self.outbound.note_sent(self.outbound.batch_log().last());
         }
         let ReplicationEngine { identity, versions, view, peers, journal, .. } = self;
@@ -358,7 +360,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// Closes the gaps in ended streams of which this node has all that is left.
+    /// Closes the gaps in ended batch logs once this node has everything that is left of them.
     fn close_ended_gaps(&mut self, now: Now) {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
@@ -374,8 +376,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Closes the epochs of earlier runs of which no member has more than this node, and drops the
-    /// abandoned ones that all members have as far as this node.
+    /// Closes an epoch of an earlier boot if no member has more of it than this node. Drops an
+    /// abandoned epoch once all members have as much of it as this node.
     fn review_epochs(&mut self) {
         if !self.reports().settled() {
             return;
@@ -401,7 +403,7 @@ impl ReplicationEngine {
         }
         if possible_ends.is_empty() && self.identity.has_greeted() {
             // A node may have admitted this one and lost the connection before it could reply. If
-            // it removes this node, all writes are undelivered.
+            // it removes this node later, none of this node's writes count as delivered.
             possible_ends.push(0..=0);
         }
         // After CLUSTER RESET, this node keeps what clients have written since the command.
@@ -413,8 +415,8 @@ impl ReplicationEngine {
         self.outbound.trim(&possible_ends, all_hold, self.identity.settings());
     }
 
-    /// Forgets members that were away for longer than `node-forget-after`, and those whose place
-    /// another node has taken.
+    /// Removes members that have been away for longer than `node-forget-after`, and those at whose
+    /// address another node runs.
     fn remove_missing(&mut self, now: Now) {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
         let here: BTreeSet<u32> = up.chain([self.settings().node]).collect();
@@ -426,15 +428,15 @@ impl ReplicationEngine {
             }
             if is_replaced && away_ms > REPLACED_AFTER_MS {
                 tracing::warn!(
-                    "Forgot node {node:08x}, which is down: another node runs at its address {}",
+                    "Removed node {node:08x}, which is down: another node runs at its address {}",
                     peer.address()
                 );
-                self.remove_member(node, MemberState::Removed, "is forgotten");
+                self.remove_member(node, MemberState::Removed, "is removed");
             } else if away_ms > self.settings().forget_after_ms {
                 tracing::warn!(
-                    "Forgot node {node:08x}, which was away for {away_ms} ms (node-forget-after)"
+                    "Removed node {node:08x}, which was away for {away_ms} ms (node-forget-after)"
                 );
-                self.remove_member(node, MemberState::Removed, "is forgotten");
+                self.remove_member(node, MemberState::Removed, "is removed");
             }
         }
     }

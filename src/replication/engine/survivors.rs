@@ -1,11 +1,11 @@
-//! Finds out whether this node's group has lost its data, so that operators hear of it and a backup
-//! may be merged into it (`garbage::Survivors`).
+//! Finds out whether this node's group has lost its data, so that operators are told and a backup
+//! may be merged (see `garbage::Survivors`).
 //!
-//! A node that starts without data assumes that its group has started from nothing, and says so in
-//! its version reports. It stops assuming it once a node of its group says otherwise, or its group
-//! gets slots from another one; a loss that is not restored is then still shown to operators.
-//! It also stops once a backup was merged. Nothing is stored: after a restart of one of the group's
-//! nodes, the operator has to state the loss.
+//! A node that starts without data assumes that its whole group has started empty, and says so in
+//! its version reports. It drops that assumption when a node of its group contradicts it, when a
+//! backup has been merged, or when the group gets slots from another one. In the last case
+//! operators are still shown a loss that was not restored. None of this is stored: after a node of
+//! the group restarts, the operator has to state the loss.
 
 use super::ReplicationEngine;
 use crate::caller::Now;
@@ -16,7 +16,7 @@ use headcount_base::Stamp;
 use std::collections::BTreeMap;
 
 impl ReplicationEngine {
-    /// Revises whether this node's group has started from nothing, and what it has found then.
+    /// Updates whether this node's group has started empty, and whether that means a loss of data.
     pub(super) fn review_empty_start(&mut self, now: Now) {
         let Some(mut own) = self.empty_start else { return };
         let (group, slot_map) = (&self.settings().group, self.view.slot_map());
@@ -24,7 +24,8 @@ impl ReplicationEngine {
             slot_map.ranges().any(|range| is_met(range.assignment))
         };
         if own.finding == Finding::Pending && slot_map.latest() != Stamp::NEVER {
-            // Moves need the consent of all members, so one that is over preceded this node.
+            // A move needs the consent of all members, so a finished one happened before this node
+            // started.
             let is_over = |assignment: &SlotAssignment| {
                 !assignment.is_moving() && assignment.from() != assignment.to()
             };
@@ -42,7 +43,7 @@ impl ReplicationEngine {
         self.empty_start = joined.and_then(|start| {
             let finding = match (start.finding, gets_slots) {
                 (Finding::Lost, false) if has_restored => Finding::Restored,
-                // From now on the group has deletions to respect again.
+                // From now on a backup has to respect the group's deletions again.
                 (Finding::Restored, _) if has_restored && !is_merging => return None,
                 (Finding::LostBeforeMove, _) if has_restored => return None,
                 (Finding::Lost | Finding::LostBeforeMove, true) => Finding::LostBeforeMove,

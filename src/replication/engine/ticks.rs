@@ -1,12 +1,13 @@
-//! When the engine was last called, and when its housekeeping is due.
+//! Tracks when the engine was last ticked, and when its housekeeping is due.
 
 use crate::caller::Now;
 
-/// Interval of housekeeping: garbage collection, forgetting absent members, ending stalled rounds.
+/// Interval of housekeeping: collecting garbage, removing absent members, and ending stalled
+/// rounds.
 const HOUSEKEEPING_MS: u64 = 1_000;
 
-/// Time between two ticks from which on the node counts as held up. It is a third of the time after
-/// which a silent connection is closed.
+/// A longer pause between two ticks means that the node was stalled. This is a third of the time
+/// after which a silent connection is closed.
 const LATE_MS: u64 = 500;
 
 /// Times of ticks, on the monotonic clock.
@@ -23,7 +24,7 @@ impl Ticks {
         Ticks { last_ms: now.mono_ms, woke_ms: now.mono_ms, housekept_ms: now.mono_ms }
     }
 
-    /// Records a tick. Returns true if it comes late, because this node itself was held up.
+    /// Records a tick. Returns true if it is late, which means that this node was stalled.
     pub fn begin(&mut self, now: Now) -> bool {
         let is_late = now.mono_ms.saturating_sub(self.last_ms) > LATE_MS;
         if is_late {
@@ -37,7 +38,7 @@ impl Ticks {
         self.last_ms
     }
 
-    /// When this node was last held up. What its peers had sent by then was still unread.
+    /// When this node last resumed after a stall. Messages from its peers were still unread then.
     pub fn woke_ms(&self) -> u64 {
         self.woke_ms
     }
@@ -51,7 +52,7 @@ impl Ticks {
         is_due
     }
 
-    /// Lets a whole interval pass before the next housekeeping.
+    /// Postpones the next housekeeping by a whole interval.
     pub fn put_off_housekeeping(&mut self, now: Now) {
         self.housekept_ms = now.mono_ms;
     }

@@ -1,4 +1,5 @@
-//! What was garbage-collected, which decides whether RESTORE … MERGE may merge a payload of DUMP.
+//! The record of garbage collection, which decides whether RESTORE … MERGE may merge a DUMP
+//! payload.
 //!
 //! A payload carries the version vector that its node held when the key was read. If that vector
 //! covers the upper bound of a collected GC epoch, the payload reflects all of its deletions and
@@ -26,21 +27,20 @@ pub enum NotAdmitted {
     Stale,
     #[error("this node does not know yet what its peers have deleted: try again in a moment")]
     Unknown,
-    #[error("node {0:08x} was forgotten since, and may have written the same data again")]
+    #[error("node {0:08x} was removed since, and may have written the same data again")]
     Removed(u32),
 }
 
-/// Record of what was garbage-collected. The engine, which collects, shares it with commands, which
-/// hold the lock of the shard that they ask about. No other lock may be taken while this one is
-/// held.
+/// Records what was garbage-collected. The engine shares it with commands, which hold the lock of
+/// the shard that they ask about. No other lock may be taken while this one is held.
 #[derive(Debug, Default)]
 pub struct GcRecord(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The latest forgotten incarnation of each node.
+    /// The latest removed incarnation of each node.
     removed: BTreeMap<u32, u64>,
-    /// Upper bound of the payloads that were merged since the engine last looked.
+    /// Upper bound of the payloads that were merged since the engine last took this vector.
     merged: VersionVector,
     /// Whether all members have reported what they had collected before they needed this node's
     /// consent.
@@ -49,7 +49,8 @@ struct Inner {
     /// Upper bound of what other members had collected without this node's consent, and of what
     /// this node had collected before it started.
     floor: VersionVector,
-    /// For each GC epoch that was collected here, the upper bound of it and all earlier ones.
+    /// For each GC epoch that was collected here, an upper bound of that epoch and all earlier
+    /// ones.
     gc_epochs: VecDeque<(GcEpoch, VersionVector)>,
     /// Monotonic time at which a payload was last merged.
     merged_ms: Option<u64>,
@@ -72,9 +73,9 @@ impl GcRecord {
         self.0.lock().survivors.have_lost(payload, loss)
     }
 
-    /// Returns the replica ids under which the connected members write. What these have counted has
-    /// been sent to this node; a payload may be the only source of what another replica has
-    /// counted. `has_lost` is the result of [`GcRecord::has_lost`].
+    /// Returns the replica ids under which the connected members write. Their counts have all been
+    /// sent to this node, whereas a payload may be the only source of another replica's counts.
+    /// `has_lost` is the result of [`GcRecord::has_lost`].
     pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
         self.0.lock().survivors.writers(has_lost)
     }
@@ -90,7 +91,7 @@ impl GcRecord {
     /// collected. The caller holds the shard's lock until it has merged the payload.
     ///
     /// # Errors
-    /// Returns why the payload may not be merged.
+    /// The payload could bring back deleted data, or this node cannot tell yet.
     pub fn admit(
         &self,
         origin: &PayloadOrigin,
@@ -125,8 +126,8 @@ impl GcRecord {
         self.0.lock().has_restored
     }
 
-    /// Whether a payload was merged so recently that more of the same backup may follow, which has
-    /// to find the conditions that its first keys found.
+    /// Whether a payload was merged so recently that more keys of the same backup may follow. They
+    /// must be admitted under the same conditions as the first ones.
     pub(crate) fn is_merging(&self, now: Now) -> bool {
         let merged_ms = self.0.lock().merged_ms;
         merged_ms.is_some_and(|merged_ms| now.mono_ms < merged_ms.saturating_add(MERGING_MS))
@@ -143,8 +144,8 @@ impl GcRecord {
         }
     }
 
-    /// Returns the upper bound of all that was ever collected, here or, as far as is known,
-    /// elsewhere.
+    /// Returns the upper bound of everything that this node has collected or knows others to have
+    /// collected.
     pub(crate) fn all(&self) -> VersionVector {
         let inner = self.0.lock();
         let mut all = inner.floor.clone();
@@ -162,9 +163,9 @@ impl GcRecord {
         std::mem::take(&mut self.0.lock().merged)
     }
 
-    /// Updates what commands see of the other members. `is_known` indicates whether all of them
-    /// have reported what they had collected. `removed` has the latest forgotten incarnation of
-    /// each node.
+    /// Publishes what commands see of the other members. `is_known` indicates whether all of them
+    /// have reported what they had collected. `removed` has the latest removed incarnation of each
+    /// node.
     pub(crate) fn note_members(
         &self,
         is_known: bool,

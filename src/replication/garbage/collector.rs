@@ -1,16 +1,17 @@
 //! Garbage collection of tombstones by causal stability (see docs/design/replication.md).
 //!
-//! The store notes which keys have tombstones. Once a second the noted keys are closed as a *GC
-//! epoch*, together with the upper bound `may` of this node's state. When every member has
+//! The store records which keys have tombstones. Once a second the recorded keys are closed as a
+//! *GC epoch*, together with the upper bound `may` of this node's state. When every member has
 //! confirmed that vector under the same membership view, the tombstones are dropped. Each member
-//! confirms on its own link, after everything that it had sent before, so nothing under way can
+//! confirms on its own link, after everything that it had sent before, so nothing in flight can
 //! still bring back what was deleted.
 //!
-//! Expired incarnations of keys take two more steps. A node that has dropped one may begin it anew
-//! under the same id, and a node that still had it would hide the new data behind the old deadline.
-//! So after a grace period longer than clocks may differ, and another confirmation, a node *seals*
-//! the incarnation: from then on an incarnation of that id with another deadline is known to be
-//! new. It is dropped when all members have sealed it.
+//! Expired incarnations of keys take two more steps. A node that has dropped one may create it
+//! again under the same id, and on a node that still had it, the old deadline would hide the new
+//! data. So a node waits for a grace period, longer than clocks may differ, and for another
+//! confirmation. Then it marks the incarnation as *causally stable*: from then on, an incarnation
+//! with that id and another deadline is known to be new. The incarnation is dropped when it is
+//! causally stable on all members.
 
 use super::collected::GcRecord;
 use crate::caller::Now;
@@ -21,7 +22,7 @@ use headcount_store::{KeyTombstones, Keyspace};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Keys that have tombstones.
+/// The keys with tombstones of one GC epoch, shared with anti-entropy rounds.
 pub type SharedTombstones = Arc<Vec<KeyTombstones>>;
 
 /// How far the collection of a GC epoch has come.
@@ -29,9 +30,9 @@ pub type SharedTombstones = Arc<Vec<KeyTombstones>>;
 enum GcPhase {
     /// The keys wait until all members have confirmed the deletions.
     Noted,
-    /// The tombstones are dropped. What is left are keys with expired incarnations.
+    /// The tombstones are dropped, and only keys with expired incarnations are left.
     Confirmed,
-    /// This node has sealed the expired incarnations, and waits until all members have.
+    /// The expired incarnations are causally stable here, and wait until they are on all members.
     Stable,
 }
 
@@ -40,10 +41,11 @@ enum GcPhase {
 struct ClosedGcEpoch {
     gc_epoch: GcEpoch,
     may: VersionVector,
-    /// What this node held. It cannot seal the expired incarnations of later batches.
+    /// What this node held when the epoch was closed. It cannot declare incarnations of later
+    /// batches causally stable.
     holds: VersionVector,
     closed: Now,
-    /// Whether everything that had expired when the GC epoch was closed is noted in it or in an
+    /// Whether everything that had expired when the GC epoch was closed is recorded in it or in an
     /// earlier one.
     is_swept: bool,
     /// Whether a peer may lack these tombstones although it holds `may`.
@@ -62,13 +64,13 @@ pub trait Confirmations {
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool;
-    /// Whether all other members have sealed the incarnations that `may` covers and that had
-    /// expired by the wall clock time `swept_ms`.
+    /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
+    /// `swept_ms`, are causally stable on all other members.
     fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool;
 }
 
-/// Expired incarnations of keys with which the collector has done something that merges do not
-/// repeat, so a node with a journal records it.
+/// A step that the collector has taken with expired incarnations. Replaying merges would not repeat
+/// it, so the journal has to record it.
 #[derive(Debug)]
 pub enum IncarnationStep {
     Stable(SharedTombstones),
@@ -81,13 +83,13 @@ pub struct Collector {
     gc_epochs: VecDeque<ClosedGcEpoch>,
     /// What was collected, for DUMP and RESTORE.
     record: Arc<GcRecord>,
-    /// Announced to peers, together with `swept_ms`: this node has sealed every incarnation that
-    /// this vector covers and that had expired by that wall clock time.
+    /// Every incarnation that this vector covers, and that had expired by the wall clock time
+    /// `swept_ms`, is causally stable here. Both are announced to peers.
     stable: VersionVector,
     swept_ms: u64,
-    /// The GC epoch at whose end that was so.
+    /// The GC epoch at whose end `stable` was taken.
     stable_upto: GcEpoch,
-    /// Whether nothing may be dropped at present, because a snapshot is being read.
+    /// Whether dropping is suspended, because a snapshot is being taken.
     holds_drops: bool,
 }
 
@@ -97,7 +99,7 @@ impl Collector {
         &self.record
     }
 
-    /// Takes the place of the collector `before`, whose record commands share already.
+    /// Takes over the record of the collector `before`, because commands hold that one already.
     pub fn replace(&mut self, before: Collector) {
         before.record.learn(&self.record.all());
         self.record = before.record;
@@ -114,8 +116,9 @@ impl Collector {
         !self.gc_epochs.is_empty()
     }
 
-    /// Has every round send the present tombstones, whatever the peer holds. Members close the gaps
-    /// in the streams of a node that they have forgotten, and then hold batches that they lack.
+    /// Makes every round send the current tombstones, whatever the peer claims to hold. Members
+    /// close the gaps in a removed node's batch logs, and then confirm batches that they never
+    /// received.
     pub fn doubt_confirmations(&mut self) {
         self.gc_epochs.iter_mut().for_each(|closed| closed.is_doubted = true);
     }
@@ -126,8 +129,9 @@ impl Collector {
     }
 
     /// Adds a closed GC epoch. The upper bound `may` covers all of its tombstones. `is_swept` means
-    /// that everything that has expired by `now` is noted; otherwise the GC epoch is not announced
-    /// as sealed, because a peer could drop an expired incarnation that is still in use here.
+    /// that everything that has expired by `now` is recorded; otherwise the GC epoch is not
+    /// announced as causally stable, because a peer could drop an expired incarnation that is still
+    /// in use here.
     pub fn close(
         &mut self,
         gc_epoch: GcEpoch,
@@ -137,7 +141,8 @@ impl Collector {
         now: Now,
     ) {
         if keys.is_empty() {
-            // No earlier GC epoch has anything left to seal, so all that has expired is sealed.
+            // No earlier GC epoch is waiting to become causally stable, so everything that has
+            // expired is.
             if is_swept && self.gc_epochs.iter().all(|closed| closed.phase == GcPhase::Stable) {
                 self.announce(gc_epoch, holds.clone(), now.wall_ms);
             }
@@ -174,9 +179,10 @@ impl Collector {
     }
 
     /// Takes every step that the members' confirmations allow, and returns those that the journal
-    /// has to record, in their order. Nothing is collected while a backup is merged. An expired
-    /// incarnation lives on for `grace_ms` at least, and until `is_durably_stable` says that a crash
-    /// cannot undo its sealing here. (Its arguments are those of [`Confirmations::stable`].)
+    /// has to record, in order. Nothing is collected while a backup is being merged. An expired
+    /// incarnation is kept for at least `grace_ms`, and until `is_durably_stable` says that a crash
+    /// cannot undo its causal stability here. That function takes the arguments of
+    /// [`Confirmations::stable`].
     #[must_use]
     pub fn advance(
         &mut self,
@@ -202,14 +208,14 @@ impl Collector {
                 steps.extend(closed.drop_incarnations(keyspace, members, now));
             }
         }
-        // An announcement covers all earlier GC epochs too, so it ends before the first one that
-        // is not sealed.
+        // An announcement covers all earlier GC epochs too, so it ends before the first one that is
+        // not causally stable.
         let is_stable =
             |closed: &&ClosedGcEpoch| closed.phase == GcPhase::Stable || closed.keys.is_empty();
         let stable = self.gc_epochs.iter().take_while(is_stable);
-        // A later GC epoch without tombstones may have been announced already. Without that, two
-        // nodes could wait for each other: each has seen a batch that the other's announcement
-        // does not cover.
+        // A later GC epoch without tombstones may have been announced already, and must stay
+        // announced. Otherwise two nodes could wait for each other, each having seen a batch that
+        // the other's announcement does not cover.
         let latest = stable.filter(|it| it.is_swept && it.gc_epoch > self.stable_upto).last();
         if let Some(ClosedGcEpoch { gc_epoch, holds, closed, .. }) = latest {
             self.announce(*gc_epoch, holds.clone(), closed.wall_ms);
@@ -222,14 +228,14 @@ impl Collector {
         (self.stable_upto, self.stable, self.swept_ms) = (upto, stable, swept_ms);
     }
 
-    /// Withdraws what was announced as sealed, because this node has fetched keys whose
-    /// incarnations it has not sealed.
+    /// Withdraws the announcement of causal stability, because this node has fetched keys whose
+    /// expired incarnations it has not marked.
     pub fn withdraw_stable(&mut self) {
         (self.stable, self.swept_ms) = (VersionVector::new(), 0);
     }
 
     /// Returns what to announce to peers: every incarnation that the vector covers and that had
-    /// expired by the wall clock time is sealed.
+    /// expired by the wall clock time is causally stable here.
     pub fn stable(&self) -> (&VersionVector, u64) {
         (&self.stable, self.swept_ms)
     }
@@ -298,12 +304,12 @@ mod tests {
     use headcount_base::{Name, Replica, Stamp, Tag};
     use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
-    /// Members that never seal anything.
-    struct Unsealed {
+    /// Members on which nothing ever becomes causally stable.
+    struct NeverStable {
         confirm: bool,
     }
 
-    impl Confirmations for Unsealed {
+    impl Confirmations for NeverStable {
         fn confirmed(&self, _: &VersionVector, _: u64) -> bool {
             self.confirm
         }
@@ -324,8 +330,9 @@ mod tests {
             let now = Now { wall_ms: gc_epoch * 1_000, mono_ms: gc_epoch * 1_000 };
             let may = VersionVector::from([(me, gc_epoch)]);
             collector.close(GcEpoch(gc_epoch as u32), keys, (&may, &may), true, now);
-            let _ = collector.advance(&keyspace, &Unsealed { confirm: true }, |_, _| true, 0, now);
-            assert_eq!(collector.gc_epochs.len(), 1, "it waits until the others have sealed it");
+            let _ =
+                collector.advance(&keyspace, &NeverStable { confirm: true }, |_, _| true, 0, now);
+            assert_eq!(collector.gc_epochs.len(), 1, "it waits until it is stable on the others");
             assert_eq!(collector.stable(), (&may, now.wall_ms));
         }
     }
@@ -349,7 +356,8 @@ mod tests {
             assert_eq!(keys.len(), 2);
             let may = VersionVector::from([(me, ms)]);
             collector.close(gc_epoch, keys, (&may, &may), true, now);
-            let _ = collector.advance(&keyspace, &Unsealed { confirm: false }, |_, _| true, 0, now);
+            let _ =
+                collector.advance(&keyspace, &NeverStable { confirm: false }, |_, _| true, 0, now);
         }
         assert!(collector.gc_epochs.len() <= WAITING_MAX);
         let keys = collector.gc_epochs.iter().map(|closed| closed.keys.len()).sum::<usize>();
@@ -361,7 +369,8 @@ mod tests {
         assert_eq!(collector.unconfirmed_by(&none).map(|keys| keys.len()).sum::<usize>(), keys);
     }
 
-    /// A node that is still fetching may get an expired incarnation that it has not sealed.
+    /// A node that is still fetching may get an expired incarnation that it has not marked as
+    /// causally stable.
     #[test]
     fn only_what_is_held_is_announced_as_stable() {
         let batch_log = headcount_base::Replica { node: 2, epoch: 1 };

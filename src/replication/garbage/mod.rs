@@ -1,5 +1,5 @@
-//! Garbage collection of tombstones, when every member has confirmed them (R3, R5, R6), and the
-//! record of what was collected, by which RESTORE … MERGE is judged.
+//! Collects tombstones once every member has confirmed them (R3, R5, R6), and keeps the record that
+//! decides whether RESTORE … MERGE is safe.
 
 mod collected;
 mod collector;

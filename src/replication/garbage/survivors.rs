@@ -1,7 +1,8 @@
 //! Tells whether this node's group has lost its data since a payload of DUMP was written.
 //!
-//! The deletions since the payload were lost with the data, so such a group cannot respect them,
-//! and merges the payload whatever was collected. docs/design/backup.md has the argument.
+//! The deletions made since the payload were lost with the data, so such a group cannot respect
+//! them. It merges the payload regardless of what was collected. docs/design/backup.md has the
+//! argument.
 
 use crate::wire::Payload;
 use headcount_base::Replica;
@@ -9,7 +10,7 @@ use headcount_base::Replica;
 /// What the sender of a payload says about the group that is to merge it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Loss {
-    /// The sender says nothing, so the node goes by what it has seen itself.
+    /// The sender says nothing, so the node relies on what it has seen itself.
     #[default]
     Unstated,
     /// The group has lost its data since the payload was written.
@@ -34,8 +35,8 @@ pub struct Survivors {
 }
 
 impl Survivors {
-    /// Whether this node's group has lost its data since the payload was written. It has not, no
-    /// matter what the sender says, if one of its nodes was a member then.
+    /// Whether this node's group has lost its data since the payload was written. If one of its
+    /// running nodes was a member then, the answer is no, whatever the sender says.
     pub fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
         let was_member =
             |it: &LiveNode| payload.origin.met.contains(&(it.writer.node, it.incarnation));

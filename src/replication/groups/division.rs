@@ -5,7 +5,7 @@ use super::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use headcount_base::key_slot;
 use headcount_store::{SlotSet, is_hidden};
 
-/// The key slots by what this node has to do with them.
+/// The key slots that this node keeps, and those that other groups keep.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Division {
     /// The slots that this node holds or fetches.
@@ -15,7 +15,7 @@ pub struct Division {
 }
 
 impl Division {
-    /// The division for the nodes of a group; `None` if all nodes keep all keys.
+    /// Computes the division for the nodes of a group; `None` if all nodes keep all keys.
     pub fn of(map: &SlotMap, group: &str) -> Option<Division> {
         let is_remote = |assignment: &SlotAssignment| {
             assignment.to() != group
@@ -37,8 +37,8 @@ impl Division {
         is_hidden(db) || self.kept.contains(key_slot(name))
     }
 
-    /// Whether nodes of other groups need what is written to a key. All nodes keep function
-    /// libraries and the tokens of ONCE.
+    /// Whether nodes of other groups need the writes to a key. They always need function libraries
+    /// and ONCE tokens.
     pub fn is_remote(&self, db: u16, name: &[u8]) -> bool {
         is_hidden(db) || self.remote.contains(key_slot(name))
     }

@@ -1,5 +1,5 @@
-//! Groups of nodes that hold the same keys: which group has which key slots, how slots move, and
-//! what that means for this node. docs/design/groups.md explains it.
+//! Node groups, whose nodes hold the same keys: which group has which key slots, how slots move,
+//! and what follows for this node. docs/design/groups.md explains the design.
 
 mod division;
 mod moves;

@@ -1,9 +1,9 @@
 //! The protocol that moves key slots between groups, as a state machine without I/O.
 //! docs/design/groups.md explains why it is safe.
 //!
-//! All moves advance together, one *step* for each [`SlotPhase`] of a slot. A step is identified by the
-//! hash of the membership view, which includes the slot map. Once all members have agreed on that
-//! view, each member
+//! All moves advance together, one *step* for each [`SlotPhase`] of a slot. A step is identified by
+//! the hash of the membership view, which includes the slot map. Once all members have agreed on
+//! that view, each member
 //!
 //! 1. *delivers* what it had written until then,
 //! 2. *exchanges*: fetches what the others have for it, and makes both durable,

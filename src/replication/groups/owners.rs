@@ -1,4 +1,4 @@
-//! A snapshot of which group answers for each key slot, as one node sees it.
+//! A snapshot of which group serves each key slot, as one node sees it.
 
 use super::slot_map::SlotMap;
 use super::step::MoveStep;
@@ -8,8 +8,8 @@ use headcount_base::FIRST_GROUP;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sender {
     Client,
-    /// A node that forwards the requests of its clients. It may be one step of a move ahead of this
-    /// node, or behind it.
+    /// A node that forwards the requests of its clients. In a move, it may be one step ahead of
+    /// this node or one step behind.
     Peer,
 }
 
@@ -19,16 +19,16 @@ pub enum Owner {
     ThisNode,
     /// The group with this index in [`Owners::groups`].
     Group(usize),
-    /// No group answers until the new one has all that the old one had answered with.
+    /// Requests wait until the new group has every write that the old group had acknowledged.
     Settling,
 }
 
 /// The owners of all slots at one moment.
 #[derive(Debug)]
 pub struct Owners {
-    /// This node's group, and then all others that keep any slot.
+    /// The names of this node's group, and then of all others that keep any slot.
     pub groups: Vec<String>,
-    /// Rises with each snapshot.
+    /// The number of this snapshot. Later snapshots have greater numbers.
     pub version: u64,
     ranges: Vec<OwnedRange>,
 }
@@ -82,7 +82,7 @@ impl Owners {
         Owners { groups, version, ranges }
     }
 
-    /// Where the requests of this sender for a slot are executed.
+    /// Returns where a request for a slot is executed if it comes from `sender`.
     pub fn of(&self, slot: u16, sender: Sender) -> Owner {
         let range = self.ranges.get(self.ranges.partition_point(|range| range.last < slot));
         range.map_or(Owner::ThisNode, |range| match sender {

@@ -2,9 +2,8 @@
 //! to another group (see docs/design/groups.md).
 //!
 //! The nodes of a group hold the same keys. The group `main` has all slots that were never moved.
-//! Maps merge by maximum, so nodes that have heard of the same events agree. All moves take their
-//! next step together, once all members have done the present one. Any node that notices this
-//! begins the next step.
+//! Maps merge by maximum, so nodes that have heard of the same events agree. The module `moves` has
+//! the protocol that advances a move.
 
 use crate::wire::SealedFrame;
 use crate::wire::message::ControlMessage;
@@ -15,38 +14,39 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Neither a notice nor a packet of the failure detector begins with these bytes. Releases that do
-/// not know slot maps drop a packet that they cannot read.
+/// The prefix of a gossip packet with a slot map. No other packet begins with these bytes, and
+/// releases without slot maps drop a packet that they cannot read.
 const MARK: [u8; 5] = [0xfd; 5];
 
-/// How far the latest move of a slot has come.
+/// The phase of a slot's latest move.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum SlotPhase {
-    /// The old group answers clients. The new one fetches the keys, and gets all changes.
+    /// The old group serves clients. The new one fetches the keys, and gets all changes.
     Copying,
-    /// The new group answers clients. The old one hands over what it had written before it knew.
+    /// Once all members know of this phase, the new group serves clients. The old one delivers what
+    /// it had written until then.
     HandingOver,
     /// The new group has the slot. The old one drops it.
     #[default]
     Done,
 }
 
-/// Where the keys of a slot are. Of two states of one slot the greater one is the later one.
+/// The assignment of a key slot to a group. Of two assignments of one slot, the greater one wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SlotAssignment {
-    /// Number of moves of the slot that were begun, not counting those that others have replaced
-    /// while they were copying.
+    /// Number of moves of the slot that were begun. A move that was replaced while it was copying
+    /// does not count.
     turn: u32,
     phase: SlotPhase,
-    /// The time of the request to move the slot, and the node that has taken it.
+    /// The stamp of the request to move the slot, and the replica that received it.
     requested: (Stamp, Replica),
     from: String,
     to: String,
 }
 
-/// The home of slots that were never moved.
+/// The assignment of slots that were never moved.
 static NEVER_MOVED: LazyLock<SlotAssignment> = LazyLock::new(|| SlotAssignment {
     turn: 0,
     phase: SlotPhase::Done,
@@ -70,12 +70,12 @@ impl SlotAssignment {
         &self.to
     }
 
-    /// The time of the latest request to move the slot, and the node that has taken it.
+    /// The stamp of the latest request to move the slot, and the replica that received it.
     pub fn requested(&self) -> (Stamp, Replica) {
         self.requested
     }
 
-    /// The group that answers clients.
+    /// The group that serves clients.
     pub fn owner(&self) -> &str {
         if self.phase == SlotPhase::Copying { &self.from } else { &self.to }
     }
@@ -90,7 +90,7 @@ impl SlotAssignment {
         self.phase != SlotPhase::Done
     }
 
-    /// The state after the present step.
+    /// Returns this assignment in its next phase.
     fn stepped(&self) -> SlotAssignment {
         let phase = match self.phase {
             SlotPhase::Copying => SlotPhase::HandingOver,
@@ -100,7 +100,7 @@ impl SlotAssignment {
     }
 }
 
-/// Consecutive slots with the same home.
+/// Consecutive slots with the same assignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SlotRange<'a> {
     pub first: u16,
@@ -109,19 +109,19 @@ pub struct SlotRange<'a> {
 }
 
 /// The error for slots whose move can no longer be replaced, because the new group has begun to
-/// answer clients.
+/// serve clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("slot {slot} is being handed over")]
 pub struct HandingOver {
     pub slot: u16,
 }
 
-/// The slot map.
+/// Assigns each key slot and each node to a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotMap {
     /// The groups of the nodes that are not in `main`, each with the node's incarnation.
     groups: BTreeMap<u32, (u64, String)>,
-    /// By the first slot of each run with the same home. Slots before the first run were never
+    /// The assignments by the first slot of their range. Slots before the first range were never
     /// moved.
     assignments: BTreeMap<u16, SlotAssignment>,
     #[serde(skip)]
@@ -165,7 +165,7 @@ impl SlotMap {
             .map_or(&*NEVER_MOVED, |(_, assignment)| assignment)
     }
 
-    /// All slots, as runs with the same home.
+    /// Iterates over all slots, as ranges with the same assignment.
     pub fn ranges(&self) -> impl Iterator<Item = SlotRange<'_>> {
         let before = self.assignments.keys().next().copied().unwrap_or(KEY_SLOTS as u16);
         let first = (before > 0).then_some((0, &*NEVER_MOVED));
@@ -180,7 +180,7 @@ impl SlotMap {
         })
     }
 
-    /// The groups that answer for any slot.
+    /// The groups that serve any slot.
     pub fn owners(&self) -> BTreeSet<String> {
         self.ranges().map(|range| range.assignment.owner().to_owned()).collect()
     }
@@ -205,7 +205,7 @@ impl SlotMap {
         })
     }
 
-    /// The slots whose homes meet a condition.
+    /// The slots whose assignments meet a condition.
     pub fn slots(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> SlotSet {
         self.ranges()
             .filter(|range| is_met(range.assignment))
@@ -238,14 +238,14 @@ impl SlotMap {
     /// Checks that none of these slots is being handed over.
     ///
     /// # Errors
-    /// One of them is.
+    /// One of the slots is being handed over.
     pub fn check(&self, slots: &SlotSet) -> Result<(), HandingOver> {
         let is_over = |slot: &u16| self.assignment(*slot).phase == SlotPhase::HandingOver;
         slots.iter().find(is_over).map_or(Ok(()), |slot| Err(HandingOver { slot }))
     }
 
-    /// Moves slots to a group. A slot that is there already stays; one that is being copied to
-    /// another group goes to this one instead. Returns how many slots are given another home.
+    /// Moves slots to a group, and returns how many have changed their assignment. A slot that is
+    /// there already stays. A slot that is being copied to another group is redirected.
     ///
     /// # Errors
     /// One of the slots is being handed over.
@@ -280,14 +280,15 @@ impl SlotMap {
         Ok(count)
     }
 
-    /// Has all moves take their next step. To be called once all members have done the present one.
+    /// Advances all moves to their next phase. Call this once all members have finished the current
+    /// step.
     pub fn step(&mut self) {
         let assignments =
             self.assignments.iter().map(|(start, assignment)| (*start, assignment.stepped()));
         self.set_assignments(assignments.collect());
     }
 
-    /// Takes over homes, and joins runs that are equal.
+    /// Replaces the assignments, and joins adjacent ranges that are equal.
     fn set_assignments(&mut self, assignments: BTreeMap<u16, SlotAssignment>) {
         self.assignments.clear();
         let mut last = NEVER_MOVED.clone();
@@ -300,7 +301,7 @@ impl SlotMap {
         self.rehash();
     }
 
-    /// The stamp of the latest request.
+    /// The stamp of the latest request to move any slot.
     pub fn latest(&self) -> Stamp {
         self.assignments.values().map(|assignment| assignment.requested.0).max().unwrap_or_default()
     }
@@ -315,7 +316,7 @@ impl SlotMap {
         packet.starts_with(&MARK)
     }
 
-    /// Reads the map in a packet; `None` if the packet is another one.
+    /// Decodes the map in a gossip packet; `None` if the packet has none.
     pub fn of_packet(packet: &[u8]) -> Option<SlotMap> {
         SlotMap::read(packet.strip_prefix(&MARK)?)
     }

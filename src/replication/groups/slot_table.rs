@@ -1,4 +1,4 @@
-//! Which key slots a node answers for, as the command dispatcher reads it for every request,
+//! The key slots that this node serves. The command dispatcher reads them for every request,
 //! without the engine's lock.
 
 use super::owners::{Owners, Sender};
@@ -10,17 +10,17 @@ use parking_lot::RwLock;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// The slots for which a node answers.
+/// The slots that this node serves.
 #[derive(Debug)]
 pub struct SlotTable {
-    /// Whether the node answers for some slots only.
+    /// Whether the node serves some slots only.
     is_partial: AtomicBool,
     for_clients: SlotBits,
     for_peers: SlotBits,
     published: RwLock<Published>,
 }
 
-/// What the engine says of the slots besides.
+/// The slot map and the owners that belong to the current bitmaps.
 #[derive(Debug, Default)]
 struct Published {
     slot_map: Arc<SlotMap>,
@@ -60,13 +60,13 @@ impl Default for SlotTable {
 }
 
 impl SlotTable {
-    /// Whether the node answers for some slots only.
+    /// Whether the node serves some slots only.
     #[inline]
     pub fn is_partial(&self) -> bool {
         self.is_partial.load(Ordering::Acquire)
     }
 
-    /// Whether the node answers requests of this sender for a slot.
+    /// Whether this node executes a request for a slot if it comes from `sender`.
     pub fn answers(&self, slot: u16, sender: Sender) -> bool {
         match sender {
             Sender::Client => self.for_clients.has(slot),
@@ -74,24 +74,25 @@ impl SlotTable {
         }
     }
 
-    /// Which group has which keys.
+    /// The slot map, which assigns key slots to groups.
     pub fn slot_map(&self) -> Arc<SlotMap> {
         self.published.read().slot_map.clone()
     }
 
-    /// The present owners of all slots.
+    /// The current owners of all slots.
     pub fn owners(&self) -> Arc<Owners> {
         self.published.read().owners.clone()
     }
 
-    /// Tells commands for which slots a node of `group` answers.
+    /// Publishes which slots this node serves, as a member of `group` in this step.
     pub(super) fn publish(&self, slot_map: &SlotMap, step: &MoveStep, group: &str) {
         let slots = |sender| {
             slot_map
                 .slots(|assignment| step.serving_group(assignment, group, sender) == Some(group))
         };
         let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
-        // The bits change under the lock, so that no reader gets owners that are ahead of them.
+        // The bitmaps change under the lock, so that no reader gets owners that are newer than they
+        // are.
         let mut published = self.published.write();
         let owners = Owners::new(slot_map, step, group, published.owners.version + 1);
         *published = Published { slot_map: Arc::new(slot_map.clone()), owners: Arc::new(owners) };

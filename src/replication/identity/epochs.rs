@@ -1,11 +1,11 @@
-//! Which epochs a restarted node with a log may write in again.
+//! Tracks the epochs in which a restarted node with a log may write again.
 //!
-//! A replica's slot in a counter merges by maximum, so a node may continue counting in an epoch
-//! only if it has everything that any node has of it: peers may have received what a crash then
-//! took from the disk. An epoch is therefore *open* from before the node connects with peers in it
-//! until, in a later run, all members have reported how much of it they have, and this node durably
-//! has all of that. A start writes in a closed epoch if there is one, so the state per key does not
-//! grow with the number of restarts.
+//! A replica's counter cell merges by maximum, so a node may keep counting in an epoch only if it
+//! has everything that any node has of it. After a crash that is not certain: peers may have
+//! received writes that the disk has lost. An epoch therefore becomes *open* before the node
+//! connects with peers in it. It is closed in a later boot, once all members have reported how much
+//! of it they have and this node durably has all of that. A node starts in a closed epoch if it has
+//! one, so the state of a key does not grow with the number of restarts.
 //!
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
 //! writes in a closed epoch: see [`EpochProposal`](super::EpochProposal).
@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 /// The epochs of one incarnation of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epochs {
-    /// In the order in which the node last began to write in them; the last one is written now.
+    /// The epochs in the order in which the node last began to write in them. The last one is the
+    /// current one.
     known: Vec<Epoch>,
     /// How often this incarnation of the node was started.
     pub starts: u64,
@@ -28,9 +29,9 @@ struct Epoch {
     epoch: u32,
     /// Whether peers may have batches of this epoch that this node lacks.
     is_open: bool,
-    /// Whether the epoch is abandoned. No later run writes in an abandoned epoch.
+    /// Whether the epoch is abandoned. No later boot writes in an abandoned epoch.
     is_abandoned: bool,
-    /// How much of the epoch's stream all members had at some time.
+    /// The prefix of the epoch's batch log that all members have confirmed.
     confirmed: ConfirmedPrefix,
 }
 
@@ -46,29 +47,29 @@ impl Epochs {
         Epochs { known: vec![Epoch::new(epoch, is_open)], starts }
     }
 
-    /// Whether `other` allows the same epochs to be written again.
+    /// Whether `other` has the same epochs in the same states, ignoring their confirmed prefixes.
     pub fn are_like(&self, other: &Epochs) -> bool {
         let flags = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
         let (mine, others) = (self.known.iter().map(flags), other.known.iter().map(flags));
         self.starts == other.starts && mine.eq(others)
     }
 
-    /// Returns these epochs as the next run of the incarnation has them.
+    /// Returns these epochs with one more start counted.
     pub fn started_again(self) -> Epochs {
         Epochs { starts: self.starts + 1, ..self }
     }
 
-    /// Returns the epoch that was written last, if no other node can have received anything of it.
+    /// Returns the latest epoch if it is closed, so that no other node can have more of it.
     pub fn unheard(&self) -> Option<u32> {
         self.known.last().filter(|last| !last.is_open).map(|last| last.epoch)
     }
 
-    /// Returns a closed epoch, which a later run may write in again.
+    /// Returns a closed epoch, which a later boot may write in again.
     pub fn closed(&self) -> Option<u32> {
         self.known.iter().find(|known| !known.is_open).map(|known| known.epoch)
     }
 
-    /// Makes `epoch` the one that is written from now on.
+    /// Makes `epoch` the current one.
     pub fn take(&mut self, epoch: u32, is_open: bool) {
         let confirmed = self.confirmed(epoch);
         self.drop(epoch);
@@ -91,16 +92,16 @@ impl Epochs {
         self.known.iter().any(|known| known.epoch == epoch && known.is_open)
     }
 
-    /// Reviews an epoch of an earlier run. `has_all` indicates whether this node durably has all
-    /// that any member has of it. An abandoned epoch is dropped once `all_have` what this node has
-    /// of it.
+    /// Closes an epoch of an earlier boot if this node durably has all that any member has of it
+    /// (`has_all`). Drops an abandoned epoch once all members have as much of it as this node
+    /// (`all_have`).
     pub fn review(&mut self, epoch: u32, has_all: bool, all_have: bool) {
         // A closed epoch is opened again if a member has received more of it from a backup.
         self.set_open(epoch, !has_all);
         self.known.retain(|known| known.epoch != epoch || !known.is_abandoned || !all_have);
     }
 
-    /// Planted defect: the node forgets that peers may have more of an epoch.
+    /// Planted defect: the node ignores that peers may have more of an epoch.
     #[cfg(debug_assertions)]
     pub fn close_all(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_open = false);
@@ -111,25 +112,25 @@ impl Epochs {
         self.known.len()
     }
 
-    /// Abandons all open epochs. A node that has batches of them may no longer be a member, and so
-    /// would not be asked how many.
+    /// Abandons all open epochs, because a former member may have batches of them and cannot be
+    /// asked.
     pub fn abandon_open(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_abandoned |= known.is_open);
     }
 
-    /// Returns how much of an epoch's stream all members had at some time.
+    /// Returns the prefix of an epoch's batch log that all members have confirmed.
     pub fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
         let known = self.known.iter().find(|known| known.epoch == epoch);
         known.map(|known| known.confirmed).unwrap_or_default()
     }
 
-    /// Notes how much of an epoch's stream all members have had.
+    /// Records a prefix of an epoch's batch log that all members have confirmed.
     pub fn note_confirmed(&mut self, epoch: u32, confirmed: ConfirmedPrefix) {
         let known = self.known.iter_mut().find(|known| known.epoch == epoch);
         known.into_iter().for_each(|known| known.confirmed = known.confirmed.max(confirmed));
     }
 
-    /// Returns the latest stamp up to which all members had this node's writes, as far as is known.
+    /// Returns the latest stamp up to which all members have confirmed this node's writes.
     pub fn latest_confirmed(&self) -> Stamp {
         let confirmed = self.known.iter().map(|known| known.confirmed.upto(u64::MAX));
         confirmed.max().unwrap_or(Stamp::NEVER)

@@ -1,11 +1,9 @@
-//! Who this node is to the others: its settings, the run of its program, and the epoch in which it
-//! writes.
+//! This node's identity: its settings, its boot id, and the epoch in which it writes.
 //!
-//! Rule R1: a node counts in an epoch only if it has everything that any other node has of it. So
-//! a node that starts with its data on disk writes in an epoch of which that is known ([`Epochs`]).
-//! But its disk may be an older copy of what it once was. So the node first asks the members: those
-//! that have met a later run refuse it. If they do not all answer in time, it writes in a fresh
-//! epoch.
+//! Rule R1: a node counts in an epoch only if it has everything that any other node has of it. So a
+//! node that starts with data on disk chooses an epoch for which that is known ([`Epochs`]). Its
+//! disk may be an old copy, though, so the node first asks the members, and those that have met a
+//! later boot refuse it. If they do not all answer in time, it writes in a fresh epoch.
 
 mod epochs;
 
@@ -19,14 +17,14 @@ use headcount_base::planted;
 
 pub use epochs::Epochs;
 
-/// How long a starting node waits until all members have let it in.
+/// How long a starting node waits for all members to admit it.
 const ANSWERED_WITHIN_MS: u64 = 1_000;
-/// Number of epochs beyond which a node takes no fresh one and trusts its disk not to have gone
-/// back. Otherwise a node that restarts again and again while a member is down would collect ever
-/// more epochs.
+/// With more epochs than this, a node takes no fresh one and trusts that its disk is not an old
+/// copy. Otherwise a node that keeps restarting while a member is down would accumulate epochs
+/// without bound.
 const EPOCHS_MAX: usize = 16;
 
-/// How long an outdated node asks only the peer that has told it so to forget it.
+/// How long an outdated node dials only the peer that has found it to be outdated.
 const WITNESS_FIRST_MS: u64 = 20_000;
 
 /// Maximum number of earlier epochs in a greeting, which has to fit in a handshake.
@@ -35,23 +33,23 @@ const TOLD_EPOCHS_MAX: usize = 256;
 /// The identity of this node.
 pub struct ReplicaIdentity {
     settings: ReplicationSettings,
-    /// This run of the program.
     boot_id: BootId,
-    /// The epochs of this node's present incarnation.
+    /// The epochs of this node's current incarnation.
     epochs: Epochs,
     proposal: Option<EpochProposal>,
-    /// Number of record groups that this incarnation had logged when the run began.
+    /// Number of record groups that this incarnation had logged when the boot began.
     record_groups_at_start: u64,
-    /// Whether a peer has met a later run of this incarnation. This node's disk then holds an older
-    /// state than it once did.
+    /// Whether a peer has met a later boot of this incarnation, which means that this node's disk
+    /// is an old copy.
     is_outdated: bool,
-    /// The address of the peer that has said so, and until when (monotonic ms) only it is dialled.
+    /// The address of the peer that has found this node to be outdated, and the time (monotonic ms)
+    /// until which no other is dialled.
     witness: Option<(String, u64)>,
     /// Number of greetings, one for each connection that was dialled.
     connections: u64,
 }
 
-/// A closed epoch that this node is about to write in again, unless a member has met a later run.
+/// A closed epoch that this node is about to write in again, unless a member has met a later boot.
 #[derive(Clone, Copy, Debug)]
 struct EpochProposal {
     /// The epoch to write in instead if the members do not answer in time.
@@ -59,7 +57,7 @@ struct EpochProposal {
     until_ms: u64,
 }
 
-/// What has become of a proposed epoch.
+/// The outcome of a proposal to reuse an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// The members have not all answered yet.
@@ -71,7 +69,8 @@ pub enum Decision {
 }
 
 impl ReplicaIdentity {
-    /// The identity of a node that starts without data. `mark` is a random number.
+    /// Creates the identity of a node that starts without data. `mark` is the random part of its
+    /// boot id.
     pub fn new(settings: ReplicationSettings, mark: u64) -> ReplicaIdentity {
         let boot_id = BootId { start: 1, mark };
         ReplicaIdentity {
@@ -90,7 +89,7 @@ impl ReplicaIdentity {
         &self.settings
     }
 
-    /// Applies a changed configuration. Who the node is stays as it is.
+    /// Applies a changed configuration, except for the node id, epoch and incarnation.
     pub fn configure(&mut self, settings: ReplicationSettings) {
         let ReplicationSettings { node, epoch, incarnation, .. } = self.settings;
         self.settings = ReplicationSettings { node, epoch, incarnation, ..settings };
@@ -106,8 +105,8 @@ impl ReplicaIdentity {
         Replica { node: self.settings.node, epoch: self.settings.epoch }
     }
 
-    /// The replica id that the store is to use. While the members are asked whether an epoch may be
-    /// written again, the node writes nothing and presents itself under the fresh epoch.
+    /// The replica id under which the store has to write. While the members are asked whether an
+    /// epoch may be reused, this has the fresh epoch, and the node writes nothing.
     pub fn writes_as(&self) -> Replica {
         let fresh = self.proposal.map(|proposal| proposal.fresh);
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
@@ -117,7 +116,7 @@ impl ReplicaIdentity {
         self.boot_id
     }
 
-    /// Number of record groups that this incarnation had logged when the run began.
+    /// Number of record groups that this incarnation had logged when the boot began.
     pub fn record_groups_at_start(&self) -> u64 {
         self.record_groups_at_start
     }
@@ -154,7 +153,7 @@ impl ReplicaIdentity {
         self.connections > 0
     }
 
-    /// Continues the count of connections of the identity that this one replaces.
+    /// Takes over the number of connections from the identity that this one replaces.
     pub fn continue_count(&mut self, before: &ReplicaIdentity) {
         self.connections = before.connections;
     }
@@ -166,19 +165,19 @@ impl ReplicaIdentity {
         &self.epochs
     }
 
-    /// How much of this node's present stream all members had in earlier runs.
+    /// The prefix of the current batch log that all members had confirmed in earlier boots.
     pub fn confirmed(&self) -> ConfirmedPrefix {
         self.epochs.confirmed(self.settings.epoch)
     }
 
-    /// Notes how much of this node's present stream all members have had.
+    /// Records a prefix of the current batch log that all members have confirmed.
     pub fn note_confirmed(&mut self, confirmed: ConfirmedPrefix) {
         self.epochs.note_confirmed(self.settings.epoch, confirmed);
     }
 
-    /// Continues the incarnation that has written in `epochs` and logged `record_groups` of records.
+    /// Continues an incarnation that has written in `epochs` and logged this many `record_groups`.
     /// `is_stale` means that some of its latest writes are lost, and `has_met` that it has members
-    /// to ask. The epoch in the settings is a fresh one.
+    /// to ask. The epoch in the settings must be a fresh one.
     pub fn restart(
         &mut self,
         epochs: Epochs,
@@ -208,7 +207,7 @@ impl ReplicaIdentity {
         self.epochs.take(self.settings.epoch, !self.settings.is_alone());
     }
 
-    /// Returns an epoch of an earlier run that this run may write in, or ask the members about.
+    /// Returns an epoch of an earlier boot that this boot may write in, or ask the members about.
     fn reusable_epoch(&self, has_met: bool) -> Option<u32> {
         let is_alone = self.settings.is_alone();
         // Without members, nobody can be asked whether the directory is an old copy.
@@ -218,14 +217,14 @@ impl ReplicaIdentity {
         }
     }
 
-    /// Whether the node writes nothing yet, because it asks the members whether it may write in its
-    /// epoch.
+    /// Whether the node is still asking the members if it may reuse its epoch. It writes nothing
+    /// meanwhile.
     pub fn is_asking(&self) -> bool {
         self.proposal.is_some()
     }
 
-    /// Decides whether to write in the proposed epoch. `is_agreed` means that every member has let
-    /// this node in, and that the node has all that any of them has of the epoch.
+    /// Decides whether to write in the proposed epoch. `is_agreed` means that every member has
+    /// admitted this node, and that the node has all that any of them has of the epoch.
     pub fn decide(&mut self, is_agreed: bool, now: Now) -> Decision {
         let Some(proposal) = self.proposal else { return Decision::Pending };
         if !is_agreed && now.mono_ms < proposal.until_ms {
@@ -239,9 +238,9 @@ impl ReplicaIdentity {
         Decision::Accepted
     }
 
-    /// Gives up the proposed epoch, in which this run has written nothing, and writes in the fresh
-    /// one. `has_all` indicates whether this node has all that any member has of the proposed one.
-    /// Returns false if no epoch was proposed.
+    /// Gives up the proposed epoch, in which this boot has written nothing, and switches to the
+    /// fresh one. `has_all` says whether this node has all that any member has of the proposed
+    /// epoch. Returns false if no epoch was proposed.
     pub fn write_fresh(&mut self, has_all: bool) -> bool {
         let Some(proposal) = self.proposal.take() else { return false };
         self.epochs.set_open(self.settings.epoch, !has_all);
@@ -250,8 +249,8 @@ impl ReplicaIdentity {
         true
     }
 
-    /// The streams that this incarnation has written in earlier runs, unless it is not certain yet
-    /// in which epoch it writes now.
+    /// The batch logs that this incarnation has written in earlier boots. The list is empty while
+    /// the current epoch is not decided.
     pub fn earlier_batch_logs(&self) -> Vec<Replica> {
         if self.proposal.is_some() || self.is_outdated {
             return Vec::new();
@@ -260,18 +259,18 @@ impl ReplicaIdentity {
         self.epochs.others_than(epoch).map(|epoch| Replica { node, epoch }).collect()
     }
 
-    /// Reviews an epoch of an earlier run; see [`Epochs::review`].
+    /// Reviews an epoch of an earlier boot; see [`Epochs::review`].
     pub fn review_epoch(&mut self, epoch: u32, has_all: bool, all_have: bool) {
         self.epochs.review(epoch, has_all, all_have);
     }
 
-    /// Opens or closes the present epoch: while it is open, others may have more of it than this
+    /// Opens or closes the current epoch: while it is open, others may have more of it than this
     /// node would have after a crash.
     pub fn set_open(&mut self, is_open: bool) {
         self.epochs.set_open(self.settings.epoch, is_open);
     }
 
-    /// Whether others may have more of the present epoch than this node would have after a crash.
+    /// Whether others may have more of the current epoch than this node would have after a crash.
     pub fn is_open(&self) -> bool {
         self.epochs.is_open(self.settings.epoch)
     }
@@ -281,8 +280,8 @@ impl ReplicaIdentity {
         self.epochs.abandon_open();
     }
 
-    /// Records that a peer has met a later run of this incarnation. Returns false if that was
-    /// known.
+    /// Records that a peer has met a later boot of this incarnation. Returns false if that was
+    /// known already.
     pub fn mark_outdated(&mut self) -> bool {
         !std::mem::replace(&mut self.is_outdated, true)
     }
@@ -297,20 +296,20 @@ impl ReplicaIdentity {
         self.witness.as_ref().is_some_and(|(witness, _)| witness == address)
     }
 
-    /// Whether this node may dial an address. An outdated node first turns to the peer that has
-    /// later data. Other peers may run on old copies, too: if they forgot this node, they would
-    /// refuse the members that have joined since, and these would drop their data.
+    /// Whether this node may dial an address. At first an outdated node dials only the peer that
+    /// has later data. Other peers may run on old copies too. If those removed this node, they
+    /// would refuse the members that have joined since, which would then drop their data.
     pub fn may_dial(&self, address: &str, now: Now) -> bool {
         let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
         witness.is_none_or(|(witness, _)| witness == address)
     }
 
-    /// Whether this incarnation asks the members to forget it.
+    /// Whether this incarnation asks the members to remove it.
     pub fn is_outdated(&self) -> bool {
         self.is_outdated
     }
 
-    /// Continues as a new incarnation, which is later than `latest`, with the same data and stream.
+    /// Continues with the same data and batch log, as a new incarnation that is at least `latest`.
     pub fn renew_incarnation(&mut self, latest: u64) {
         match self.is_outdated {
             // The node writes in a fresh epoch already, and must never return to an earlier one.
@@ -319,7 +318,7 @@ impl ReplicaIdentity {
         }
     }
 
-    /// Continues as a new incarnation, which is later than `latest`, and writes as `replica`.
+    /// Continues as a new incarnation that is at least `latest`, and writes as `replica`.
     pub fn renew(&mut self, replica: Replica, latest: u64) {
         (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);

@@ -1,9 +1,10 @@
-//! The journal of a node that survives a crash. Its records are drained batches, merged batches and
-//! states, sealed and dropped key incarnations, and the node's [`ReplicaState`], in the order in
-//! which they entered the store. Replaying them repeats the same merges.
+//! The journal of a node that keeps its data on disk. It records drained batches, merged batches
+//! and states, the steps in collecting expired key incarnations, and the node's [`ReplicaState`],
+//! in the order in which they reached the store. Replaying the records repeats the same merges.
 //!
-//! Records are handed to the disk in groups. The node confirms nothing to its peers before the
-//! group is durable. docs/design/file-format.md describes the payloads.
+//! Records are handed to the disk in *record groups*, as in a group commit. The node confirms
+//! nothing to its peers before the record group is durable. docs/design/file-format.md describes
+//! the payloads.
 
 mod coverage;
 mod record_group_count;
@@ -32,17 +33,18 @@ pub const STATES: u8 = 2;
 /// Record kind: a [`ReplicaState`], which is all that the node knows besides the states of its
 /// keys.
 pub const REPLICA_STATE: u8 = 3;
-/// Record kind: key incarnations that were sealed, as [`ExpiredIncarnations`].
+/// Record kind: key incarnations that have become causally stable, as [`ExpiredIncarnations`].
 pub const STABLE: u8 = 4;
 /// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`].
 pub const DROPPED: u8 = 5;
 /// Record kind: the node has dropped its whole state and continues as a new incarnation, with the
 /// states in this record ([`FreshState`]).
 pub const FRESH_STATE: u8 = 6;
-/// Record kind: keys that were removed, together with all that was known about them ([`Removed`]).
-/// Only earlier builds wrote this kind and the next one: a batch has removed keys among its deltas.
+/// Record kind: keys that were removed without tombstones ([`Removed`]). Only earlier builds wrote
+/// this kind and [`REMOVED_AND_BATCH`]; now a batch has the removals among its deltas.
 pub const REMOVED: u8 = 7;
-/// Record kind: keys that were removed in the same way, then the payload of a batch of this node.
+/// Record kind: keys that were removed without tombstones, then the payload of a batch of this
+/// node.
 pub const REMOVED_AND_BATCH: u8 = 11;
 /// Record kind: no states are recorded from here on. The payload is the time (Unix ms); see
 /// [`super::coverage`].
@@ -51,16 +53,16 @@ pub const SUSPENDED: u8 = 9;
 /// everything again.
 pub const RESUMED: u8 = 10;
 /// Record kind: a [`ReplicaState`], then the slot map. It takes the place of [`REPLICA_STATE`] once
-/// there is more than one group, so that releases without groups refuse the log.
+/// there is more than one node group, so that releases without groups refuse the log.
 pub const DIVIDED_STATE: u8 = 12;
 /// Record kind: the node has dropped all keys in these key slots, because other groups have them.
 /// The payload is a list of slots.
 pub const DROPPED_SLOTS: u8 = 13;
-/// Record kind: a [`ReplicaState`] with the same slot map and replicas of the node's group as the
-/// previous one. The slot map grows with each move, and rarely changes.
+/// Record kind: a [`ReplicaState`] that omits the slot map and the in-sync replicas, because they
+/// are those of the previous one. The slot map grows with each move, but rarely changes.
 pub const STATE_IN_SAME_GROUPS: u8 = 14;
-/// Record kind: like [`STATE_IN_SAME_GROUPS`], and with the same undelivered writes of a rejoining
-/// node. These may be many, and stay until all members hold them.
+/// Record kind: like [`STATE_IN_SAME_GROUPS`], but it also omits the unchanged undelivered writes
+/// of a rejoining node. There may be many, and they stay until all members hold them.
 pub const STATE_WITH_SAME_WRITES: u8 = 15;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub const OWN: u8 = 32;
@@ -73,9 +75,9 @@ const FULL_BYTES: usize = 64 << 20;
 /// How far stamps are reserved ahead of the wall clock. The reservation is renewed when half of it
 /// is used.
 pub const RESERVED_MS: u64 = 3_000;
-/// How far stamps are reserved if they are ahead of the wall clock already. They then advance by a
-/// millisecond in thousands of writes, and with a longer reservation a node that restarts again and
-/// again would run further and further ahead.
+/// How far stamps are reserved if they are already ahead of the wall clock. They then advance by
+/// only a millisecond in thousands of writes, so with a longer reservation, each restart would push
+/// the node further ahead.
 const RESERVED_AHEAD_MS: u64 = 100;
 
 /// A record of the journal.
@@ -86,8 +88,8 @@ pub struct JournalRecord {
     pub payload: Vec<u8>,
 }
 
-/// Whether records of this kind concern single keys. Such records only count on top of a state that
-/// has the other keys.
+/// Whether records of this kind change keys. Recovery may apply such records only if it has all
+/// earlier changes.
 pub fn has_states(kind: u8) -> bool {
     let kind = kind & !(COMPRESSED | OWN);
     !matches!(
@@ -105,8 +107,7 @@ pub fn has_states(kind: u8) -> bool {
 /// Records that are appended to the log together, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordGroup {
-    /// Identifies the group in [`ReplicationEngine::note_durable`](crate::ReplicationEngine::note_durable). Numbers are
-    /// consecutive.
+    /// Identifies the record group when the disk reports it as durable. Numbers are consecutive.
     pub number: u64,
     pub records: Vec<JournalRecord>,
 }
@@ -114,8 +115,8 @@ pub struct RecordGroup {
 /// Expired incarnations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ExpiredIncarnations {
-    /// When the incarnations were sealed or dropped (Unix ms). All their deadlines had passed by
-    /// then.
+    /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
+    /// had passed by then.
     pub at_ms: u64,
     of_keys: Vec<OfKey>,
 }
@@ -153,8 +154,8 @@ impl ExpiredIncarnations {
 /// Databases and names of removed keys.
 pub type Removed<'a> = Vec<(u16, &'a [u8])>;
 
-/// Payload of an [`FRESH_STATE`] record: the state with which the node continues after it has dropped
-/// everything.
+/// Payload of a [`FRESH_STATE`] record: the state with which the node continues after it has
+/// dropped everything.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct FreshState {
     pub replica_state: ReplicaState,
@@ -163,15 +164,15 @@ pub struct FreshState {
     pub states: Vec<u8>,
 }
 
-/// The contacts of this node that the journal has recorded: the replica and the incarnation as
-/// which it may connect, and the members with which it may.
+/// With whom the journal allows this node to connect: as which replica and incarnation (`me`), and
+/// with which `members`.
 #[derive(Clone, Debug, Default)]
 pub struct Announced {
     pub me: Option<(Replica, u64)>,
     pub members: Vec<u32>,
 }
 
-/// What the node may claim once a group of records is durable.
+/// What the node may claim once a record group is durable.
 #[derive(Debug)]
 pub struct Claims {
     pub drain: u64,
@@ -180,12 +181,12 @@ pub struct Claims {
     pub announced: Announced,
 }
 
-/// A group that was taken and is not durable yet.
+/// A record group that the disk has taken, but that is not durable yet.
 #[derive(Debug)]
 struct PendingRecordGroup {
-    /// The number of the group in this run.
+    /// The number of the record group in this boot.
     number: u64,
-    /// Number of groups that were taken over all runs, up to this one.
+    /// The number of the record group, counted over all boots.
     total: u64,
     claims: Claims,
 }
@@ -195,26 +196,26 @@ struct PendingRecordGroup {
 pub struct Journal {
     records: Vec<JournalRecord>,
     bytes: usize,
-    /// Number of the last group that was taken in this run.
+    /// Number of the last record group that was taken in this boot.
     last_taken: u64,
-    /// Number of the last group of this run whose records are durable.
+    /// Number of the last record group of this boot that is durable.
     last_logged: u64,
-    /// What the node held when the last durable group was taken.
+    /// What the node held when the last durable record group was taken.
     logged_holds: VersionVector,
     coverage: Coverage,
-    /// Marks of the groups that were taken and would not all survive a crash yet.
+    /// The record groups that were taken and whose states would not survive a crash yet.
     marks: VecDeque<PendingRecordGroup>,
     /// The [`ReplicaState`] that was recorded last.
     replica_state: Option<ReplicaState>,
     reserved: Stamp,
-    /// What may be announced as sealed, because it is durable.
+    /// The incarnations that are durably recorded as causally stable (see `Collector::stable`).
     stable: (VersionVector, u64),
-    /// Number of groups that were taken, over all runs.
+    /// Number of record groups that were taken, over all boots.
     total_taken: u64,
-    /// Number of groups that are durable, over all runs.
+    /// Number of record groups that are durable, over all boots.
     total_durable: u64,
     count: RecordGroupCount,
-    /// The contacts that are durably recorded.
+    /// With whom this node may connect, according to the durable records.
     announced: Announced,
 }
 
@@ -237,7 +238,7 @@ impl Journal {
         }
     }
 
-    /// Records which expired incarnations of keys were sealed or dropped.
+    /// Records which expired incarnations of keys have become causally stable or were dropped.
     pub fn ended(&mut self, ended: &IncarnationStep, at_ms: u64) {
         let (kind, keys) = match ended {
             IncarnationStep::Stable(keys) => (STABLE, keys),
@@ -266,7 +267,7 @@ impl Journal {
         // The record has no slot map, so the next one must have it.
         self.replica_state = None;
         self.push(FRESH_STATE, postcard::to_stdvec(fresh).unwrap_or_default());
-        // The record is a whole state, so all that follows it counts as well, until the next
+        // The record is a complete state, so recovery can use all that follows it, until the next
         // snapshot has ended.
         self.coverage = Coverage::Whole;
     }
@@ -285,12 +286,13 @@ impl Journal {
         self.bytes
     }
 
-    /// What may be announced as sealed, because it is durable (see [`Collector::stable`]).
+    /// The incarnations that are durably recorded as causally stable, in the form of
+    /// `Collector::stable`. Only these may be announced to peers.
     pub fn stable(&self) -> (&VersionVector, u64) {
         (&self.stable.0, self.stable.1)
     }
 
-    /// Withdraws what may be announced as sealed.
+    /// Withdraws all claims that incarnations are causally stable.
     pub fn withdraw_stable(&mut self) {
         let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.stable);
         claims.chain([&mut self.stable]).for_each(|stable| *stable = (VersionVector::new(), 0));
@@ -300,40 +302,42 @@ impl Journal {
         self.reserved
     }
 
-    /// Whether it is durably recorded that all incarnations are sealed that `may` covers and that
-    /// had expired by the wall clock time `swept_ms`.
+    /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
+    /// `swept_ms`, are durably recorded as causally stable.
     pub fn is_durably_stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
         let (stable, upto_ms) = &self.stable;
         *upto_ms >= swept_ms && covers(stable, may)
     }
 
-    /// Continues the count of groups of earlier runs.
+    /// Continues after the `total` record groups of earlier boots.
     pub fn continue_count(&mut self, total: u64) {
         (self.total_taken, self.total_durable) = (total, total);
         self.count = RecordGroupCount::new(total);
     }
 
-    /// Records that a peer has admitted this run, so that its further groups count.
+    /// Records that a peer has admitted this boot, so that its further record groups are counted
+    /// for peers.
     pub fn note_admitted(&mut self) {
         self.count.begin(self.total_taken);
     }
 
-    /// How many of the groups that were taken count, and how many of the durable ones.
+    /// The numbers of taken and of durable record groups, as [`RecordGroupCount`] counts them for
+    /// peers.
     pub fn counted(&self) -> (u64, u64) {
         (self.count.of(self.total_taken), self.count.of(self.total_durable))
     }
 
-    /// The number, over all runs, of the group that will have all present records.
+    /// The number, over all boots, of the record group that will contain all records so far.
     pub fn next_record_group(&self) -> u64 {
         self.total_taken + u64::from(!self.records.is_empty())
     }
 
-    /// Number of groups that were taken, over all runs.
+    /// Number of record groups that were taken, over all boots.
     pub fn total_taken(&self) -> u64 {
         self.total_taken
     }
 
-    /// Number of groups that are durable, over all runs.
+    /// Number of record groups that are durable, over all boots.
     pub fn total_durable(&self) -> u64 {
         self.total_durable
     }
@@ -345,13 +349,13 @@ impl Journal {
     }
 
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all
-    /// recorded members how much they have of its stream.
+    /// recorded members how much they have of its batch log.
     pub fn is_known(&self, node: u32) -> bool {
         self.announced.members.contains(&node)
     }
 
-    /// The last batch of `me` that is on disk, and so may be sent. Where not everything is logged,
-    /// no batch waits for the disk.
+    /// The last batch of `me` that is on disk, and so may be sent. Without a full log, batches are
+    /// sent at once.
     pub fn last_sendable(&self, me: Replica) -> u64 {
         match self.coverage {
             Coverage::Whole => self.logged_holds.get(&me).copied().unwrap_or(0),
@@ -359,8 +363,8 @@ impl Journal {
         }
     }
 
-    /// Reserves stamps ahead of the clock, so that they do not go back over a restart if the wall
-    /// clock does. `wall_ms` is the time up to which stamps follow the wall clock.
+    /// Reserves stamps ahead of the clock, so that stamps do not go back after a restart even if
+    /// the wall clock does. `wall_ms` is the time up to which stamps follow the wall clock.
     pub fn reserve(&mut self, last: Stamp, wall_ms: u64) {
         let is_ahead = last.ms() > wall_ms;
         let ahead_ms = if is_ahead { RESERVED_AHEAD_MS } else { RESERVED_MS };
@@ -375,12 +379,13 @@ impl Journal {
         self.coverage.has_states()
     }
 
-    /// Whether a start would read everything that is logged.
+    /// Whether recovery would read everything that is logged.
     pub fn is_whole(&self) -> bool {
         self.coverage == Coverage::Whole
     }
 
-    /// Whether there are no records, and everything of `replica_state` that needs to be logged is.
+    /// Whether there is nothing to write: no records wait, and the relevant parts of
+    /// `replica_state` are logged.
     pub fn is_idle(&self, replica_state: &ReplicaState) -> bool {
         let is_written = |written: &ReplicaState| match self.coverage.has_states() {
             true => written == replica_state,
@@ -389,7 +394,7 @@ impl Journal {
         self.records.is_empty() && self.replica_state.as_ref().is_some_and(is_written)
     }
 
-    /// Stops logging states of keys, after the last group that was taken.
+    /// Stops logging states of keys, after the last record group that was taken.
     pub fn suspend(&mut self, at_ms: u64) {
         let last = match self.coverage {
             Coverage::Whole => self.last_taken,
@@ -405,24 +410,24 @@ impl Journal {
         self.push(RESUMED, Vec::new());
     }
 
-    /// Logs states of keys again, which count once the snapshot that now begins is complete.
+    /// Logs states of keys again. Recovery can use them once the snapshot that now begins is
+    /// complete.
     pub fn begin_snapshot(&mut self) {
         if let Coverage::Suspended { last } = self.coverage {
             self.coverage = Coverage::Awaited { last };
-            // The next group then records what the node holds, even if that has not changed.
+            // The next record group then records what the node holds, even if that has not changed.
             self.replica_state = None;
         }
     }
 
-    /// Makes all that was logged since the snapshot began count. Returns the last group that is
-    /// durable, or `None` if everything counted already.
+    /// Records that the snapshot is complete, so recovery can use all that was logged since it
+    /// began. Returns the last durable record group, or `None` if the log was complete anyway.
     pub fn complete_snapshot(&mut self) -> Option<u64> {
         let before = std::mem::replace(&mut self.coverage, Coverage::Whole);
         (before != Coverage::Whole).then_some(self.last_logged)
     }
 
-    /// Records that nothing that was drained since the last group needs a record, so the drain
-    /// is durable once that group is.
+    /// Handles a drain that needs no records. It is durable as soon as the last record group is.
     pub fn skip_record_group(&mut self, claims: Claims, progress: &DrainProgress) {
         let Claims { drain, stable, .. } = claims;
         match self.marks.back_mut() {
@@ -437,7 +442,7 @@ impl Journal {
         }
     }
 
-    /// Takes the records as a group, with `replica_state` as the last one.
+    /// Takes the waiting records as a record group, and ends it with `replica_state`.
     pub fn close_record_group(
         &mut self,
         mut replica_state: ReplicaState,
@@ -458,8 +463,8 @@ impl Journal {
         RecordGroup { number: self.last_taken, records: std::mem::take(&mut self.records) }
     }
 
-    /// Records that the records of all groups up to this one are durable. Returns what the node
-    /// would still hold after a crash, if that has changed.
+    /// Reports that all record groups up to this one are durable. Returns what the node would now
+    /// hold after a crash, if that has changed.
     pub fn note_durable(
         &mut self,
         record_group: u64,
@@ -472,8 +477,8 @@ impl Journal {
             self.logged_holds.clone_from(&mark.claims.holds);
             progress.set_logged(mark.claims.drain);
         }
-        // Peers drop tombstones that this node has confirmed, so it confirms only what a start
-        // would read. A node without peers need not send its latest writes.
+        // Peers drop tombstones that this node has confirmed, so it confirms only what recovery
+        // would read. That limit does not apply to a node without peers.
         let last = if is_alone { record_group } else { self.coverage.survives().min(record_group) };
         let mut durable = None;
         while self.marks.front().is_some_and(|mark| mark.number <= last)

@@ -1,14 +1,15 @@
-//! The number of record groups by which peers notice an old copy of a node's directory.
+//! Counts record groups, so that peers can notice an old copy of a node's directory by its lower
+//! count.
 //!
-//! What a run logs before a peer admits it is not counted. Otherwise a copy that is started
+//! What a boot logs before a peer admits it is not counted. Otherwise a copy that is started
 //! several times would catch up with the number that the original has reported.
 
-/// Converts the journal's totals of groups into the number that is recorded and reported.
+/// Converts the journal's total of record groups into the count that is recorded and reported.
 #[derive(Debug, Default)]
 pub struct RecordGroupCount {
-    /// The total when this run began.
+    /// The total when this boot began.
     at_start: u64,
-    /// Number of groups that this run had taken when a peer first admitted it.
+    /// Number of record groups that this boot had taken when a peer first admitted it.
     skipped: Option<u64>,
 }
 
@@ -17,12 +18,12 @@ impl RecordGroupCount {
         RecordGroupCount { at_start, skipped: None }
     }
 
-    /// Counts the groups after the first `total`, unless counting has begun already.
+    /// Starts counting after the first `total` record groups, unless counting has begun already.
     pub fn begin(&mut self, total: u64) {
         self.skipped.get_or_insert(total.saturating_sub(self.at_start));
     }
 
-    /// How many of the first `total` groups count.
+    /// Returns how many of the first `total` record groups are counted.
     pub fn of(&self, total: u64) -> u64 {
         self.skipped.map_or(0, |skipped| total.saturating_sub(skipped)).max(self.at_start)
     }

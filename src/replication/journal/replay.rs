@@ -1,4 +1,4 @@
-//! Replay of the journal at startup. It repeats the recorded merges, for each key in their original
+//! Replays the journal at startup. The recorded merges of each key are repeated in their original
 //! order.
 
 use super::replica_state::ReplicaState;
@@ -23,21 +23,21 @@ const AT_ONCE: usize = 8_192;
 
 const BEYOND: &str = "a database beyond `databases`";
 
-/// The journal of a node while it is read into an empty store.
+/// Reads a node's journal into an empty store.
 ///
-/// [`JournalReplay::apply`] does all that a record needs. A caller with several threads takes records with
-/// [`JournalReplay::take`] instead, has each thread [`merge`] the states of its own part of the keys, and
-/// applies each [`RecordedChange`] once everything taken before it is merged.
+/// [`JournalReplay::apply`] does all that a record needs. A caller with several threads takes
+/// records with [`JournalReplay::take`] instead, has each thread [`merge`] the states of its own
+/// part of the keys, and applies each [`RecordedChange`] once everything taken before it is merged.
 #[derive(Default)]
 pub struct JournalReplay {
     replica_state: Option<ReplicaState>,
     /// Number of records with states that were taken.
     taken: u64,
-    /// Peers' batches since the last [`ReplicaState`] was recorded: number of the record, stream,
-    /// and number of the batch.
+    /// The peers' batches since the last recorded [`ReplicaState`], each as record number, replica
+    /// and batch number.
     batches: Vec<(u64, Replica, u64)>,
-    /// Records of which some states did not fit the local state.
-    gap_keys: BTreeSet<u64>,
+    /// The records in which a delta had a causal gap.
+    gap_records: BTreeSet<u64>,
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
     /// the node is read from it.
     suspended_ms: Option<u64>,
@@ -51,7 +51,8 @@ pub enum ReplayStep<'a> {
     Merge(RecordStates<'a>),
     /// The change has to be applied once all states before it are merged.
     Change(RecordedChange),
-    /// The change has to be applied in the same way, and then the states have to be merged.
+    /// The change has to be applied once all states before it are merged, and then the states have
+    /// to be merged.
     ChangeAndMerge(RecordedChange, RecordStates<'a>),
 }
 
@@ -85,7 +86,7 @@ impl RecordStates<'_> {
     }
 }
 
-/// Merges the states whose keys belong to `part`. Returns true if some did not fit the local state.
+/// Merges the states whose keys belong to `part`. Returns true if a delta had a causal gap.
 ///
 /// # Errors
 /// A state is malformed, or its database does not exist.
@@ -120,7 +121,7 @@ impl JournalReplay {
     #[must_use]
     pub fn into_replica_state(mut self) -> Option<ReplicaState> {
         for (record, replica, seq) in std::mem::take(&mut self.batches) {
-            let has_gap = self.gap_keys.contains(&record);
+            let has_gap = self.gap_records.contains(&record);
             self.replica_state().note_batch(replica, seq, has_gap);
         }
         Some(self.replica_state?.stale_since(self.suspended_ms))
@@ -163,7 +164,7 @@ impl JournalReplay {
     /// Reads the next record, and returns what remains to be done with the keys in it.
     ///
     /// # Errors
-    /// The same as for [`JournalReplay::apply`].
+    /// The record is malformed, or of a kind that this version does not know.
     pub fn take<'a>(
         &mut self,
         keyspace: &Keyspace,
@@ -175,10 +176,10 @@ impl JournalReplay {
         }
         if kind & !(COMPRESSED | OWN) == REMOVED_AND_BATCH {
             let (change, batch) = removed(payload)?;
-            let batch = opened(BATCH | kind & COMPRESSED, batch)?;
+            let batch = decompressed(BATCH | kind & COMPRESSED, batch)?;
             return Ok(ReplayStep::ChangeAndMerge(change, self.batch(true, batch)?));
         }
-        let payload = opened(kind, payload)?;
+        let payload = decompressed(kind, payload)?;
         Ok(match kind & !(COMPRESSED | OWN) {
             BATCH => ReplayStep::Merge(self.batch(kind & OWN != 0, payload)?),
             STATES => {
@@ -225,9 +226,9 @@ impl JournalReplay {
         })
     }
 
-    /// Records that some states of a record did not fit the local state.
+    /// Reports that a delta in this record had a causal gap.
     pub fn note_causal_gap(&mut self, record: u64) {
-        self.gap_keys.insert(record);
+        self.gap_records.insert(record);
     }
 
     /// Applies a change. All states before it have to be merged.
@@ -261,7 +262,7 @@ impl JournalReplay {
                 replica_state.stay_in_group_of(self.replica_state());
                 keyspace.change_replica_id(keyspace.me(), now_ms, |_| Vec::new());
                 self.set_replica_state(replica_state);
-                // These are the node's own states only, so none can fail to fit.
+                // These are the node's own whole states, so they cannot have a causal gap.
                 merge(
                     keyspace,
                     EncodedStates { bytes: &states, count },
@@ -304,7 +305,7 @@ impl JournalReplay {
         keyspace: &Keyspace,
         replica_state: ReplicaState,
     ) -> ReplayStep<'a> {
-        // Keys take the least memory if it is known early which replica counts.
+        // Keys take the least memory if the store knows its replica id before they are loaded.
         if let Some(me) = replica_state.continues_as().filter(|_| self.replica_state.is_none()) {
             keyspace.begin_as(me);
         }
@@ -333,23 +334,23 @@ fn incarnations(keyspace: &Keyspace, payload: &[u8]) -> Result<ExpiredIncarnatio
     are_known.then_some(key_incarnations).ok_or(InputFault::Malformed(BEYOND))
 }
 
-/// Decompresses a payload. The node id at the start of a batch record is not compressed.
-/// Reads the names of removed keys, and returns what follows them.
+/// Reads the names of removed keys, and returns the bytes that follow them.
 fn removed(payload: &[u8]) -> Result<(RecordedChange, &[u8]), InputFault> {
     let (keys, rest): (Removed<'_>, _) = postcard::take_from_bytes(payload).map_err(|_| INVALID)?;
     let keys = keys.into_iter().map(|(db, name)| (db, Name::from_slice(name)));
     Ok((RecordedChange::Removed(keys.collect()), rest))
 }
 
-fn opened(kind: u8, payload: &[u8]) -> Result<Cow<'_, [u8]>, InputFault> {
+/// Decompresses a payload. The node id at the start of a batch record is not compressed.
+fn decompressed(kind: u8, payload: &[u8]) -> Result<Cow<'_, [u8]>, InputFault> {
     if kind & COMPRESSED == 0 {
         return Ok(Cow::Borrowed(payload));
     }
     let before = if kind & !(COMPRESSED | OWN) == BATCH { 4 } else { 0 };
     let damaged = InputFault::Malformed("a payload that cannot be decompressed");
     let (node, block) = payload.split_at_checked(before).ok_or(damaged.clone())?;
-    let opened = decompress(block, FRAME_BYTES_MAX).map_err(|_| damaged)?;
-    Ok(Cow::Owned([node, &opened].concat()))
+    let batch = decompress(block, FRAME_BYTES_MAX).map_err(|_| damaged)?;
+    Ok(Cow::Owned([node, &batch].concat()))
 }
 
 fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, InputFault> {

@@ -1,5 +1,4 @@
-//! What a node that survives a crash has to keep about replication, along with the states of its
-//! keys.
+//! The replication state that a node keeps on disk beside its keys.
 
 use super::{
     DIVIDED_STATE, JournalRecord, REPLICA_STATE, RESERVED_MS, STATE_IN_SAME_GROUPS,
@@ -17,7 +16,7 @@ use headcount_base::{Replica, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a node knows about its state. It is kept together with that state.
+/// A node's identity, version vectors and membership view, stored with the keys that they describe.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReplicaState {
     pub(crate) node: u32,
@@ -31,19 +30,19 @@ pub struct ReplicaState {
     pub(crate) unreplicated: UnreplicatedKeys,
     /// Upper bound of the state that this node has collected.
     pub(crate) collected: VersionVector,
-    /// The node has given no stamp after this one.
+    /// The node has issued no stamp later than this one.
     pub(crate) reserved: Stamp,
     pub(crate) epochs: Epochs,
-    /// Number of groups of journal records that count, up to the one that contains this state.
+    /// The count of record groups for peers, up to the one that contains this state.
     pub(crate) record_groups: u64,
-    /// This and the slot map follow the other fields, in a record of its own kind.
+    /// This field and the slot map are stored after the others, in a record of the kind
+    /// [`DIVIDED_STATE`].
     #[serde(skip)]
     pub(crate) in_sync_replicas: InSyncReplicas,
-    /// Which group has which keys.
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
-    /// When the state was that of the files on disk (Unix ms), if the node keeps no log and did not
-    /// end with a snapshot. Later writes are missing.
+    /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
+    /// without a snapshot.
     #[serde(skip)]
     pub(crate) stale_since_ms: Option<u64>,
 }
@@ -69,7 +68,7 @@ impl ReplicaState {
         self.node
     }
 
-    /// The record with which a start continues from this state.
+    /// Encodes this state as a self-contained journal record.
     pub(crate) fn record(&self) -> JournalRecord {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
@@ -80,7 +79,8 @@ impl ReplicaState {
         JournalRecord { kind: DIVIDED_STATE, payload }
     }
 
-    /// Like [`ReplicaState::record`], for a log whose last record of a state is that of `before`.
+    /// Encodes this state as a journal record that may omit what has not changed since `before`,
+    /// the last recorded state.
     pub(crate) fn record_after(&self, before: Option<&ReplicaState>) -> JournalRecord {
         let has_same_groups = |before: &ReplicaState| {
             before.slot_map == self.slot_map && before.in_sync_replicas == self.in_sync_replicas
@@ -100,8 +100,7 @@ impl ReplicaState {
         JournalRecord { kind: STATE_IN_SAME_GROUPS, payload }
     }
 
-    /// Completes the state from a record of this `kind` by what the record leaves out, because it
-    /// is the same as `before`.
+    /// Fills in from `before` the fields that a record of this `kind` omits.
     pub(crate) fn completed(mut self, kind: u8, before: &ReplicaState) -> ReplicaState {
         if kind == STATE_WITH_SAME_WRITES {
             self.unreplicated = before.unreplicated.clone();
@@ -142,13 +141,13 @@ impl ReplicaState {
             && self.epochs.are_like(&later.epochs)
     }
 
-    /// Takes the identity of the node and the members from a later record. What the node held by
-    /// then is lost.
+    /// Takes the node's identity and the members from a later record, but not its version vectors,
+    /// because the data that they describe was not logged.
     pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
         let is_member = |view: &[ViewEntry], node: u32| {
             view.iter().any(|entry| entry.node == node && entry.is_member())
         };
-        // How much this state has of streams that have ended since is recorded here.
+        // For each batch log that has ended since, remember how much of it this state has.
         for (batch_log, _) in
             self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node))
         {
@@ -171,19 +170,18 @@ impl ReplicaState {
         vector::join(&mut self.may, may);
     }
 
-    /// Records that the node has added a batch to its own stream.
+    /// Records that the node has added a batch to its own batch log.
     pub(crate) fn note_own_batch(&mut self, batch_log: Replica, seq: u64) {
         vector::raise(&mut self.may, batch_log, seq);
         vector::raise(&mut self.holds, batch_log, seq);
     }
 
-    /// Records that the state may contain something of a peer's batch.
+    /// Records that the state may contain a part of a peer's batch.
     pub(crate) fn expect_batch(&mut self, batch_log: Replica, seq: u64) {
         vector::raise(&mut self.may, batch_log, seq);
     }
 
-    /// Records that a peer's batch is merged. `incomplete` means that some of its states did not
-    /// fit.
+    /// Records that a peer's batch is merged. `incomplete` means that a delta had a causal gap.
     pub(crate) fn note_batch(&mut self, batch_log: Replica, seq: u64, incomplete: bool) {
         let inbound = self.inbound.entry(batch_log).or_default();
         if inbound.is_new(seq) {
@@ -193,7 +191,7 @@ impl ReplicaState {
         }
     }
 
-    /// The same state, if writes of the node may be missing from it since `since_ms` (Unix ms).
+    /// Returns this state with the time (Unix ms) after which writes may be missing from it.
     pub(crate) fn stale_since(self, since_ms: Option<u64>) -> ReplicaState {
         ReplicaState { stale_since_ms: since_ms, ..self }
     }
@@ -204,12 +202,12 @@ impl ReplicaState {
     }
 }
 
-/// The stamp that new stamps have to exceed after a start, besides all stamps that were read.
-/// `reserved` is the limit of the last run.
+/// Returns a stamp that new stamps have to exceed after a start, in addition to all loaded ones.
+/// `reserved` is the limit of the last boot.
 ///
-/// The last run reserved stamps for [`RESERVED_MS`] ahead of its clock. Unless the clock has gone
-/// back by more than that, it is later than all that the last run had stamped. Continuing from
-/// `reserved` then would let this node's writes win over later writes of other nodes.
+/// The last boot reserved stamps up to [`RESERVED_MS`] ahead of its clock. Unless the clock has
+/// gone back by more than that, it has passed every stamp of that boot. Continuing from `reserved`
+/// would then let this node's writes win over later writes of other nodes.
 pub fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
     #[cfg(debug_assertions)]
     if planted::is(planted::Bug::ReservedStampsUsed) {

@@ -1,4 +1,5 @@
-//! The states of a snapshot, in the form in which [`JournalReplay`](super::replay::JournalReplay) reads them.
+//! The states of a snapshot, in the form in which [`JournalReplay`](super::replay::JournalReplay)
+//! reads them.
 
 use super::{ExpiredIncarnations, JournalRecord, STABLE};
 use crate::caller::InputFault;
@@ -11,15 +12,16 @@ use headcount_store::{KeyTombstones, Keyspace};
 /// database and number.
 pub const SIZES: u8 = 8;
 
-/// The record that precedes the states of a snapshot, so that a start can make room for them.
+/// The record that precedes the states of a snapshot, so that recovery can reserve capacity for
+/// them.
 pub fn sizes(keyspace: &Keyspace) -> JournalRecord {
     let databases = keyspace.databases_in_use().into_iter();
     let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.entries(db))).collect();
     JournalRecord { kind: SIZES, payload: postcard::to_stdvec(&sizes).unwrap_or_default() }
 }
 
-/// Makes room for the keys that a record of kind [`SIZES`] announces, but for `keys_max` at most,
-/// because no more can follow.
+/// Reserves capacity for the keys that a record of kind [`SIZES`] announces. `keys_max` is the most
+/// that the file can contain, and limits the reservation.
 ///
 /// # Errors
 /// The record is malformed.
@@ -55,8 +57,8 @@ impl Saving {
         Saving { base, deltas: Deltas::new(base), stable: Vec::new() }
     }
 
-    /// Adds the state of a key. `stable` has the deadlines of those of its incarnations that are
-    /// sealed. Returns false if the state is too large.
+    /// Adds the state of a key. `stable` has the deadline tags of its causally stable incarnations.
+    /// Returns false if the state is too large.
     #[must_use]
     pub fn push(&mut self, db: u16, name: &Name, state: &Key, stable: &[Tag]) -> bool {
         let before = self.deltas.count();
@@ -78,9 +80,10 @@ impl Saving {
         StateBlock { count: deltas.count(), bytes: deltas.finish(&()) }
     }
 
-    /// The record that follows the last block: the sealed incarnations, if there are any.
+    /// Returns the record that follows the last block, with the causally stable incarnations;
+    /// `None` if there are none.
     pub fn finish(self) -> Option<JournalRecord> {
-        // All incarnations had expired when they were sealed, whatever the clock says when this is
+        // Causally stable incarnations have expired, whatever the clock says when this record is
         // read.
         let key_incarnations = ExpiredIncarnations::of(&self.stable, u64::MAX)?;
         Some(JournalRecord {

@@ -22,7 +22,7 @@ use std::time::Duration;
 pub struct Id {
     pub node: u32,
     pub incarnation: u64,
-    /// Raised when the node comes back after the others had declared it down.
+    /// A counter that the node increments when it comes back after the others had declared it down.
     pub rejoin: u32,
     pub address: String,
 }
@@ -72,13 +72,13 @@ impl Runtime<Id> for &mut PendingEvents {
 /// The failure detector of one node.
 pub struct FailureDetector {
     foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
-    /// The timers, by the time at which they are due and a number that makes them distinct.
+    /// The timers, by their due time and a sequence number that breaks ties.
     timers: BTreeMap<(u64, u64), Timer<Id>>,
     timer_count: u64,
     events: PendingEvents,
 }
 
-/// Packets to send, each with the node that it is for, and members that have come up.
+/// The packets to send, each with its destination, and the members that have come up.
 pub type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
 
 impl FailureDetector {
@@ -156,8 +156,8 @@ impl FailureDetector {
     }
 }
 
-/// foca's settings for a local network, stretched so that a silent member is down after the
-/// timeout.
+/// Returns foca's settings for a local network, scaled so that a silent member is declared down
+/// after the timeout.
 fn config(node_timeout_ms: u64) -> foca::Config {
     let size = NonZeroU32::new(8).unwrap_or(NonZeroU32::MIN);
     let mut config = foca::Config::new_lan(size);

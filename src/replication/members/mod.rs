@@ -1,6 +1,6 @@
-//! The members of the cluster. The membership view ([`MembershipView`]) lists the nodes whose confirmation
-//! causal stability needs (R3). The failure detector discovers nodes, and tells which ones are
-//! down. A member that is down stays in the view until it is forgotten.
+//! The members of the cluster. The membership view ([`MembershipView`]) lists the nodes whose
+//! confirmation causal stability needs (R3). The failure detector discovers nodes, and tells which
+//! ones are down. A member that is down stays in the view until it is removed.
 
 mod detector;
 mod view;

@@ -1,9 +1,9 @@
 //! The membership view: the nodes whose confirmation is needed before tombstones are collected.
 //!
-//! The failure detector (`detector`) knows which nodes can be reached, and the view which nodes
-//! are members. A member that cannot be reached stays one until it is forgotten. Views merge by
-//! maximum, so nodes that have heard of the same events agree. Each node confirms under the hash of
-//! its view.
+//! The failure detector (`detector`) knows which nodes can be reached, and the view which nodes are
+//! members. A member that cannot be reached stays one until it is removed. Views merge by maximum,
+//! so nodes that have heard of the same events agree. Each node confirms under the hash of its
+//! view.
 
 use crate::groups::SlotMap;
 use crate::wire::{MemberState, ViewEntry};
@@ -17,27 +17,29 @@ pub struct MembershipView {
     /// This node's id.
     me: u32,
     nodes: BTreeMap<u32, ViewEntry>,
-    /// Ids of the members that last agreed on the view; empty if this node was never among any.
+    /// Ids of the members that last agreed on the view; empty if this node has never agreed with
+    /// another.
     quorum: Vec<u32>,
-    /// The latest incarnation of each node that was a member here and no longer is. This node may
-    /// have data of it that nobody else has.
+    /// The latest incarnation of each former member. This node may have data of it that nobody else
+    /// has.
     former: BTreeMap<u32, u64>,
     /// The earliest incarnation of each node that a peer had met before a later one replaced it.
     /// This node has the peer's data, and so may have what that incarnation had.
     inherited: BTreeMap<u32, u64>,
-    /// The incarnations that an earlier run had met. Every greeting of this run names them.
+    /// The incarnations that this node had met in earlier boots. Every greeting of this boot names
+    /// them.
     met_earlier: Vec<(u32, u64)>,
     slot_map: SlotMap,
     in_sync_replicas: InSyncReplicas,
 }
 
-/// The other nodes of this node's group, each with its incarnation, as of when all members had last
-/// exchanged their keys; `None` if they never have. Nodes that have joined since may lack keys that
-/// had moved to the group before.
+/// The other nodes of this node's group that are known to have its keys, each with its incarnation.
+/// They are recorded whenever all members have exchanged their keys, and are `None` before that.
+/// Nodes that have joined since may lack keys that had moved to the group.
 pub type InSyncReplicas = Option<Vec<(u32, u64)>>;
 
 impl MembershipView {
-    /// The view of a node that knows only itself, and is in this group.
+    /// Creates the view of a node that knows only itself.
     pub fn new(me: ViewEntry, group: &str) -> MembershipView {
         let mut slot_map = SlotMap::default();
         slot_map.join_group(me.node, me.incarnation, group);
@@ -54,12 +56,12 @@ impl MembershipView {
         self.me
     }
 
-    /// Which group has which keys.
+    /// The slot map, which assigns key slots to groups.
     pub fn slot_map(&self) -> &SlotMap {
         &self.slot_map
     }
 
-    /// Merges what another node knows of the slot map. Returns true if that is news.
+    /// Merges another node's slot map. Returns true if this node's map has changed.
     pub fn merge_slot_map(&mut self, slot_map: &SlotMap) -> bool {
         self.slot_map.merge(slot_map)
     }
@@ -77,7 +79,8 @@ impl MembershipView {
         &self.in_sync_replicas
     }
 
-    /// Records that all members have exchanged their keys.
+    /// Records the other nodes of this group as in-sync replicas, because all members have
+    /// exchanged their keys.
     pub fn note_exchanged(&mut self) {
         self.in_sync_replicas = Some(self.own_group().collect());
     }
@@ -87,7 +90,8 @@ impl MembershipView {
         let it = (entry.node, entry.incarnation);
         match &self.in_sync_replicas {
             Some(in_sync_replicas) => in_sync_replicas.contains(&it),
-            // A node that has lost its data since this one heard of it may not have got them again.
+            // A node that has lost its data since this one met it may not have fetched the keys
+            // again.
             None => {
                 self.own_group().any(|known| known == it) && !self.former.contains_key(&entry.node)
             }
@@ -99,7 +103,7 @@ impl MembershipView {
         own_group.map(|entry| (entry.node, entry.incarnation))
     }
 
-    /// Takes over the keepers of an earlier run or incarnation.
+    /// Takes over the in-sync replicas of an earlier boot or incarnation.
     pub fn restore_in_sync_replicas(&mut self, in_sync_replicas: InSyncReplicas) {
         self.in_sync_replicas = in_sync_replicas;
     }
@@ -112,8 +116,8 @@ impl MembershipView {
         members.chain(former).filter(|(node, _)| *node != self.me).chain(inherited)
     }
 
-    /// Whether a peer's view, `entries`, has forgotten an incarnation that this node has met in
-    /// this run, while this node has never agreed on the view with anybody.
+    /// Whether this boot has met an incarnation that a peer's view (`entries`) lists as removed.
+    /// That matters only if this node has never agreed on the view with anybody.
     pub fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
         let is_removed = |(node, incarnation): (u32, u64)| {
             self.get(node).is_none_or(|known| known.removed < incarnation)
@@ -123,8 +127,9 @@ impl MembershipView {
             && self.met().filter(|it| !self.met_earlier.contains(it)).any(is_removed)
     }
 
-    /// Counts as met what a peer has `met` and its view, `entries`, no longer shows. An incarnation
-    /// that the peer knows to be forgotten is left out: the peer is among those who forgot it.
+    /// Treats as met the incarnations that a peer has `met` and that later ones have replaced in
+    /// its view (`entries`). Incarnations that the peer knows to be removed are left out, because
+    /// the peer took part in removing them.
     pub fn inherit(&mut self, met: &[(u32, u64)], entries: &[ViewEntry]) {
         for &(node, incarnation) in met {
             let is_replaced = |it: &ViewEntry| {
@@ -142,27 +147,27 @@ impl MembershipView {
         &self.quorum
     }
 
-    /// Whether the present members are those that last agreed on the view.
+    /// Whether the current members are those that last agreed on the view.
     pub fn is_quorum(&self) -> bool {
         self.members().map(|entry| &entry.node).eq(&self.quorum)
     }
 
-    /// Records that the present members agree on the view.
+    /// Records that the current members agree on the view.
     pub fn note_agreed(&mut self) {
         if self.others().next().is_some() {
             self.quorum = self.members().map(|entry| entry.node).collect();
         }
     }
 
-    /// Takes over the quorum of an earlier run, after the entries of its view.
+    /// Restores the quorum of an earlier boot. Call this after the entries of its view are merged.
     pub fn restore_quorum(&mut self, quorum: Vec<u32>) {
         (self.quorum, self.met_earlier) = (quorum, self.met().collect());
     }
 
-    /// Whether this side of a network partition may decide which members are forgotten: the side of
-    /// the majority or, of two halves, the one with the lowest node id. Otherwise both sides would
-    /// forget each other. This has to hold among the members that last agreed on the view, and also
-    /// among the present ones, some of which may have joined on this side since.
+    /// Whether this side of a network partition may remove members. Only the majority may or, of
+    /// two halves, the one with the lowest node id; otherwise each side would remove the other. The
+    /// condition has to hold both among the members that last agreed on the view and among the
+    /// current ones, some of which may have joined on this side since.
     fn decides(&self, is_here: impl Fn(&u32) -> bool) -> bool {
         let members: Vec<u32> = self.members().map(|entry| entry.node).collect();
         let decides = |members: &[u32]| {
@@ -178,9 +183,9 @@ impl MembershipView {
         decides(&voters) && decides(&members)
     }
 
-    /// The members that are not `here`, if this side of a network partition may forget them. Each
-    /// comes with whether another member runs at its address: then it has lost its data, and was
-    /// started again with an empty `dir`.
+    /// Returns the members that are not `here`, if this side of a network partition may remove
+    /// them. The flag says whether another member runs at the same address, which means that the
+    /// node has lost its data and was restarted with an empty `dir`.
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
     pub fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
@@ -201,9 +206,9 @@ impl MembershipView {
         }
     }
 
-    /// Merges what is known of one node. The later incarnation wins; if they are equal, the later
-    /// standing does, and the latest run with its address. The latest incarnation that was
-    /// forgotten is kept in any case. Returns true if the view has changed.
+    /// Merges the entry of one node, and returns true if the view has changed. The later
+    /// incarnation wins. For the same incarnation, the later membership state wins, and so does the
+    /// later boot with its address. The latest removed incarnation is kept in any case.
     pub fn merge(&mut self, entry: &ViewEntry) -> bool {
         match self.nodes.get_mut(&entry.node) {
             None => {
@@ -216,7 +221,7 @@ impl MembershipView {
                     Ordering::Less => *known = entry.clone(),
                     Ordering::Equal => {
                         known.state = known.state.max(entry.state);
-                        // A node that has moved has restarted, so its latest run has the present
+                        // A node that has moved has restarted, so its latest boot has the current
                         // address.
                         if (known.boot_id, &known.address) < (entry.boot_id, &entry.address) {
                             (known.boot_id, known.address) = (entry.boot_id, entry.address.clone());
@@ -235,8 +240,8 @@ impl MembershipView {
         }
     }
 
-    /// Raises the standing of a node. Returns false if the node is not in the view, or had this
-    /// standing or a later one.
+    /// Advances the membership state of a node. Returns false if the node is not in the view, or
+    /// already had this state or a later one.
     pub fn set_state(&mut self, node: u32, state: MemberState) -> bool {
         match self.nodes.get_mut(&node) {
             Some(entry) if entry.state < state => {
@@ -281,7 +286,7 @@ impl MembershipView {
         self.nodes.values().cloned().collect()
     }
 
-    /// Records that an incarnation of a node was forgotten. Returns true if that is news.
+    /// Records that an incarnation of a node was removed. Returns true if that was not known.
     pub fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
         let Some(entry) = self.nodes.get_mut(&node) else { return false };
         let is_new = incarnation > entry.removed;
@@ -289,8 +294,8 @@ impl MembershipView {
         is_new
     }
 
-    /// All members, and at most `others_max` of the other nodes, which are those with the latest
-    /// incarnations, without their addresses.
+    /// Returns the entries of all members, and of the `others_max` former members with the latest
+    /// incarnations. The latter come without their addresses.
     pub fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
         let (mut brief, mut others): (Vec<ViewEntry>, Vec<ViewEntry>) =
             self.nodes.values().cloned().partition(ViewEntry::is_member);
@@ -300,7 +305,7 @@ impl MembershipView {
         brief
     }
 
-    /// Hash of the membership and the slot map. It leaves out addresses and runs, which do not
+    /// Hash of the membership and the slot map. It leaves out addresses and boot ids, which do not
     /// matter for confirmations.
     pub fn hash(&self) -> u64 {
         self.hash_of_members() ^ self.slot_map.hash()
@@ -334,7 +339,7 @@ mod tests {
         let mut view = MembershipView::default();
         assert!(view.merge(&entry(1, 5, MemberState::Member)));
         assert!(view.merge(&entry(1, 5, MemberState::Removed)));
-        assert!(!view.merge(&entry(1, 5, MemberState::Member)), "forgotten is for good");
+        assert!(!view.merge(&entry(1, 5, MemberState::Member)), "a removal is for good");
         assert!(!view.is_member(1));
         assert!(view.merge(&entry(1, 6, MemberState::Member)));
         assert!(view.is_member(1));

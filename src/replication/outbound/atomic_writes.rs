@@ -1,19 +1,17 @@
-//! Keeps the effects of a command on several keys together where a third node passes some of them
-//! on.
+//! Keeps the effects of a multi-key command atomic when a third node forwards some of them.
 //!
-//! A batch has all that a command has changed. But a node that later writes to one of these keys
-//! sends the state of that key, with what others have written in it. A peer that has not received
-//! the first batch, perhaps because its connection with the writer is cut, would see half of the
-//! command.
+//! A batch has all changes of a command. But a node that later writes to one of these keys sends
+//! that key's state, which includes the earlier writer's change. A peer that has not received the
+//! first batch, perhaps because it is cut off from its writer, would see half of the command.
 //!
-//! Therefore a node announces ahead of each batch which of its keys such commands have changed
-//! ([`Marks`]). The others remember these keys until all members have the batch, and likewise all
-//! keys that they have pulled from a peer at once. A node that writes to one of them meanwhile adds
-//! the others to its own batch, in their present state and marked again.
+//! Therefore a node announces ahead of each batch which of its keys multi-key commands have changed
+//! ([`Marks`]). The receivers remember these keys until all members have the batch. They do the
+//! same for keys that they have pulled in one answer. A node that writes to one of the keys
+//! meanwhile adds the current states of the others to its own batch, and marks them again.
 //!
-//! Nodes that keep writing to the same keys would send such states back and forth, with all that
-//! has joined them since, for as long as confirmations lag. So marks count how often a state has
-//! been forwarded, and it is forgotten once it can have passed every node.
+//! Nodes that keep writing to the same keys would send an ever growing set of states back and
+//! forth, for as long as confirmations lag. So the marks count how often a state has been
+//! forwarded, and a node discards it once it can have passed every node.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{Marked, VersionVector};
@@ -22,32 +20,31 @@ use headcount_base::Name;
 use headcount_crdt::{Key, Tombstones};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-/// Memory limit for what not all members have. Beyond it the oldest is forgotten, and a peer may
-/// see a part of what a command has written.
+/// Memory limit for remembered atomic writes. Beyond it the oldest are discarded, and a peer may
+/// see only a part of a command.
 const BYTES_MAX: usize = 4 << 20;
 
-/// Keys that were merged together.
+/// States that were merged atomically.
 #[derive(Debug)]
 struct AtomicWrite {
-    /// Upper bound of their states.
+    /// Upper bound of the states.
     within: VersionVector,
-    /// What was merged.
     deltas: Vec<Marked>,
     bytes: usize,
 }
 
-/// What was merged together and not all members have.
+/// The atomic writes of other nodes that some member has not confirmed.
 #[derive(Debug, Default)]
 pub struct AtomicWrites {
     writes: VecDeque<AtomicWrite>,
-    /// How many groups each key is in.
+    /// For each key, the number of atomic writes that contain it.
     keys: HashMap<DbKey, u32, FixedState>,
     bytes: usize,
 }
 
 impl AtomicWrites {
-    /// Records deltas that were merged together, from frames of `bytes`. `within` is their upper
-    /// bound, and `nodes` the number of nodes that they can have passed.
+    /// Records deltas that were merged atomically, from a frame of `bytes`. `within` is their upper
+    /// bound, and `nodes` is the number of nodes that they can have passed.
     pub fn note(
         &mut self,
         within: VersionVector,
@@ -55,8 +52,8 @@ impl AtomicWrites {
         bytes: usize,
         nodes: usize,
     ) {
-        // A state that is new here has come from its writer through `hops` different nodes. A
-        // longer way has a loop, or leaves no node that lacks the state.
+        // A new state has come from its writer through `hops` distinct nodes. After that many hops,
+        // its path has a loop or has reached every node.
         deltas.retain(|marked| usize::from(marked.hops) + 2 < nodes && marked.hops < u8::MAX);
         if deltas.len() < 2 {
             return;
@@ -73,21 +70,21 @@ impl AtomicWrites {
         }
     }
 
-    /// Whether some member may lack what was written to this key together with others.
+    /// Whether this key is part of an atomic write that some member may lack.
     pub fn concerns(&self, db: u16, name: &[u8]) -> bool {
         !self.keys.is_empty() && self.keys.contains_key(&(db, Name::from_slice(name)))
     }
 
-    /// Forgets the oldest groups, as far as all members have them.
+    /// Discards the oldest atomic writes, as long as `is_known` says that all members have them.
     pub fn discard_confirmed(&mut self, is_known: impl Fn(&VersionVector) -> bool) {
         while self.writes.front().is_some_and(|write| is_known(&write.within)) {
             self.drop_first();
         }
     }
 
-    /// Takes out what has to be sent together with the keys `written`: all groups that have one of
-    /// them, and the groups that have a key of these groups. Returns what was merged into each key,
-    /// apart for each number of hops that it will have made.
+    /// Removes the atomic writes that have to be sent with the keys `written`: those that contain
+    /// one of the keys, and transitively those that share a key with them. Returns the merged state
+    /// for each key and each hop count that it will have.
     pub fn take_with(
         &mut self,
         written: impl Iterator<Item = DbKey>,

@@ -1,4 +1,4 @@
-//! What this node had contributed to keys before a batch changed them.
+//! Baselines record what this node had contributed to keys before a batch changed them.
 
 use crate::wire::batch::DbKey;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
@@ -6,13 +6,13 @@ use headcount_base::{Name, Stamp};
 use headcount_crdt::LocalContribution;
 use headcount_store::Baseline;
 
-/// The baselines of a batch in packed form, because a batch under load has 100,000 of them that are
-/// nearly always dropped without being read.
+/// The baselines of a batch. They are packed, because under load a batch has 100,000 of them, which
+/// are nearly always dropped unread.
 #[derive(Debug, Default)]
 pub struct Baselines {
     packed: Vec<u8>,
     len: usize,
-    /// Contributions with more than integers, in the order of their keys.
+    /// The contributions that are not plain integers, in the order of their keys.
     others: Vec<LocalContribution>,
 }
 
@@ -40,7 +40,7 @@ impl Baselines {
         self.len
     }
 
-    /// The keys and their baselines, in the order in which they were noted.
+    /// The keys and their baselines, in the order in which they were recorded.
     pub fn iter(&self) -> impl Iterator<Item = (DbKey, Baseline)> {
         let (mut reader, mut others) = (Reader::new(&self.packed), self.others.iter());
         std::iter::from_fn(move || read(&mut reader, &mut others).ok())
@@ -54,7 +54,7 @@ impl Baselines {
     }
 }
 
-/// Reads what [`Baselines::note`] has packed; fails at the end.
+/// Decodes the next baseline that [`Baselines::note`] has packed, and fails after the last one.
 fn read<'o>(
     reader: &mut Reader<'_>,
     others: &mut impl Iterator<Item = &'o LocalContribution>,

@@ -1,5 +1,4 @@
-//! This node's replication stream: the drained batches, kept as long as a member may still need
-//! them.
+//! This node's batch log, which keeps the drained batches as long as a member may need them.
 
 use super::baselines::Baselines;
 use super::dropped_baselines::DroppedBaselines;
@@ -16,13 +15,13 @@ use std::ops::RangeInclusive;
 #[derive(Debug)]
 struct RetainedBatch {
     seq: u64,
-    /// The last drain that had finished when the batch was added; 0 in a new stream.
+    /// The last drain that had finished when the batch was added; 0 in a new batch log.
     finished: u64,
     /// Every local write up to this stamp is in this batch or an earlier one.
     upto: Stamp,
     drained_ms: u64,
     frames: BatchFrames,
-    /// What nodes of other groups get instead; `None` if they get the whole batch.
+    /// The frames for nodes of other groups; `None` if they get the whole batch.
     remote: Option<BatchFrames>,
     baselines: Baselines,
 }
@@ -30,7 +29,7 @@ struct RetainedBatch {
 /// The frames in which a batch is sent.
 #[derive(Debug)]
 pub(super) struct BatchFrames {
-    /// Announces which keys of the batch belong together (see `atomic_writes`).
+    /// Announces which keys of the batch were written atomically (see `atomic_writes`).
     pub marks: Option<SealedFrame>,
     pub batch: SealedFrame,
 }
@@ -41,17 +40,17 @@ impl BatchFrames {
     }
 }
 
-/// Which nodes a batch is sent to.
+/// The kind of node to which a batch is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BatchAudience {
-    /// A node that holds the same keys.
+    /// A node of this node's group, which gets the whole batch.
     #[default]
     OwnGroup,
-    /// A node of another group.
+    /// A node of another group, which gets only the keys that other groups keep.
     OtherGroup,
 }
 
-/// How much of a stream all members had at some time.
+/// A prefix of a batch log that all members have confirmed at some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ConfirmedPrefix {
     seq: u64,
@@ -60,8 +59,8 @@ pub struct ConfirmedPrefix {
 }
 
 impl ConfirmedPrefix {
-    /// Timestamp such that a peer that has acknowledged batch `held` has every write made before
-    /// it, as far as is known.
+    /// Returns a stamp up to which a peer has all writes, given that it has acknowledged batch
+    /// `held`. It is [`Stamp::NEVER`] if no such stamp is known.
     pub fn upto(&self, held: u64) -> Stamp {
         if self.is_within(held) { self.upto } else { Stamp::NEVER }
     }
@@ -100,13 +99,14 @@ pub struct Unconfirmed {
 /// The window of batches that members may still need.
 #[derive(Debug, Default)]
 pub struct BatchLog {
-    /// Number of the last batch of an earlier run.
+    /// Number of the last batch that an earlier boot wrote.
     before: u64,
     last: u64,
-    /// The last batch of which any other node may have something.
+    /// The last batch of which any other node may have a part.
     sent: u64,
     confirmed: ConfirmedPrefix,
-    /// An early batch and the latest one of those that left the window before all members had them.
+    /// Of the batches that left the window before all members had them, an early one and the latest
+    /// one.
     dropped_unconfirmed: [ConfirmedPrefix; 2],
     kept: VecDeque<RetainedBatch>,
     bytes: usize,
@@ -116,7 +116,7 @@ pub struct BatchLog {
 }
 
 impl BatchLog {
-    /// A stream that continues after batch `last` of an earlier run.
+    /// Creates a batch log that continues after batch `last` of an earlier boot.
     pub fn after_batch(last: u64, confirmed: ConfirmedPrefix) -> BatchLog {
         BatchLog { before: last, last, confirmed, ..BatchLog::default() }
     }
@@ -126,7 +126,7 @@ impl BatchLog {
         self.last
     }
 
-    /// The last batch of which any other node may have something.
+    /// The last batch of which any other node may have a part.
     pub fn sent(&self) -> u64 {
         self.sent
     }
@@ -145,14 +145,14 @@ impl BatchLog {
         self.bytes
     }
 
-    /// How much of this stream all members had at some time.
+    /// The prefix of this batch log that all members have confirmed.
     pub fn confirmed(&self) -> ConfirmedPrefix {
         self.confirmed
     }
 
-    /// Adds a batch with the number `last() + 1`. Every local write up to the stamp `upto` is in
-    /// this batch or an earlier one. The second of the frames are for nodes of other groups, if
-    /// they do not get the whole batch.
+    /// Appends batch number `last() + 1`. Every local write up to the stamp `upto` is in this batch
+    /// or an earlier one. The `remote` frames are for nodes of other groups, unless they get the
+    /// whole batch.
     pub(super) fn push(
         &mut self,
         now_ms: u64,
@@ -182,15 +182,15 @@ impl BatchLog {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
-    /// The frame that has to precede a batch, if there is one.
+    /// The frame with the marks of a batch, which has to precede it; `None` if the batch has no
+    /// marks.
     pub fn marks(&self, seq: u64, reader: BatchAudience) -> Option<SealedFrame> {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
-    /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. `possible_ends`
-    /// are the ranges in which the members' copies of this stream may end; no copy ends outside of
-    /// them. `notes_max` limits for how many keys and members of keys the baselines of dropped
-    /// batches are kept.
+    /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. Each
+    /// member's copy of this batch log ends within one of the ranges `possible_ends`. The baselines
+    /// of dropped batches are kept for at most `notes_max` keys and collection members.
     pub fn trim(
         &mut self,
         possible_ends: &[RangeInclusive<u64>],
@@ -216,8 +216,8 @@ impl BatchLog {
         self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
-    /// Records that all members hold the stream up to batch `seq`. They may have pulled by
-    /// anti-entropy what had left the window.
+    /// Records that all members hold the batch log up to batch `seq`, including batches that had
+    /// left the window and that they have pulled by anti-entropy.
     pub fn note_held_by_all(&mut self, seq: u64) {
         for prefix in self.dropped_unconfirmed.into_iter().filter(|prefix| prefix.is_within(seq)) {
             self.confirmed = self.confirmed.max(prefix);
@@ -262,14 +262,13 @@ impl BatchLog {
         let mut baselines = self.dropped_baselines.after(key, seq).cloned().chain(later);
         let Some(first) = baselines.next() else { return AsOf::Unchanged };
         let noted = |before: &Baseline| before.own.member(Kind::Hash, field).cloned();
-        // Nothing is noted of a field to which nothing had been contributed: all of it was created
-        // since.
+        // A field to which this node had contributed nothing has no baseline.
         let before = noted(&first).or_else(|| baselines.find_map(|later| noted(&later)));
         AsOf::Was(before.unwrap_or_else(|| own.opened_by(first.since)))
     }
 
-    /// The keys that batches after `seq` change, each with the first of those batches and the
-    /// baseline before it.
+    /// Returns the keys that batches after `seq` change, each with the first such batch and its
+    /// baseline.
     pub fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
         let noted = self.dropped_baselines.all_after(seq);
         let mut baselines: BTreeMap<DbKey, (u64, Baseline)> =
@@ -285,13 +284,13 @@ impl BatchLog {
         baselines
     }
 
-    /// The batch from which on the result of [`BatchLog::baselines_after`] may lack keys, or name a
-    /// later batch than the first one; `None` if the result is complete.
+    /// The first batch for which [`BatchLog::baselines_after`] may lack keys, or name too late a
+    /// batch; `None` if its result is complete.
     pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
         self.dropped_baselines.incomplete_from(seq)
     }
 
-    /// The part of the stream that a peer has not confirmed that has it up to batch `seq`.
+    /// Describes the batches after `seq`, for a peer that has confirmed only those up to `seq`.
     pub fn unconfirmed(&self, seq: u64) -> Unconfirmed {
         Unconfirmed {
             batches: self.last.saturating_sub(seq),
@@ -308,7 +307,7 @@ impl BatchLog {
         self.at(seq + 1).map_or(0, |next| next.finished)
     }
 
-    /// The last batch of an earlier run. No baselines are known of it and the batches before it.
+    /// The last batch of an earlier boot. The batches up to it have no baselines.
     pub fn before(&self) -> u64 {
         self.before
     }
@@ -383,7 +382,7 @@ mod tests {
         assert_eq!((batch_log.dropped_baselines.count(), batch_log.bytes()), (0, 0));
     }
 
-    /// Adds a batch that counts on `members` new fields of one key.
+    /// Adds a batch that increments `members` new fields of one key.
     fn push_members(batch_log: &mut BatchLog, n: u64, members: u64) {
         let mut own = LocalContribution::default();
         let names = (0..members).map(|member| format!("member:{n}:{member}"));
@@ -420,6 +419,6 @@ mod tests {
         assert_eq!(batch_log.drain_of(2), 9);
         let mut fresh = BatchLog::default();
         push(&mut fresh, 10);
-        assert_eq!(fresh.drain_of(0), 0, "no drain of the stream before");
+        assert_eq!(fresh.drain_of(0), 0, "no drain of the earlier batch log");
     }
 }

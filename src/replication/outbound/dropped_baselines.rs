@@ -1,5 +1,4 @@
-//! Baselines of batches that had to be dropped from the stream's window, although a member may turn
-//! out not to have them.
+//! Keeps the baselines of batches that have left the window although a member may lack them.
 
 use super::baselines::Baselines;
 use crate::wire::batch::DbKey;
@@ -7,25 +6,25 @@ use headcount_store::Baseline;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Baselines of dropped batches. Each key has its own by the number of the batch, in rising order.
+/// The baselines of dropped batches: for each key, a list in ascending order of batch numbers.
 #[derive(Debug, Default)]
 pub struct DroppedBaselines {
     notes: BTreeMap<DbKey, Vec<(u64, Baseline)>>,
-    /// Number of baselines, of keys and of members of keys.
+    /// Number of baselines, counting both keys and collection members.
     count: usize,
-    /// The last batch whose baselines were noted.
+    /// The last batch whose baselines were recorded.
     last: u64,
-    /// The first batch whose baselines did not all fit; 0 if all did.
+    /// The first batch that has lost baselines to the limit; 0 if none has.
     lost_from: u64,
-    /// The last batch whose baselines did not all fit; 0 if all did.
+    /// The last batch that has lost baselines to the limit; 0 if none has.
     lost_until: u64,
 }
 
 impl DroppedBaselines {
-    /// Notes the baselines of a dropped batch, which is later than all before. `possible_ends` are the
-    /// ranges in which members' copies of the stream may end. A baseline is needed only if a copy
-    /// may end between the key's previous baseline and this one. No more than `notes_max`
-    /// baselines, of keys and members, are kept, and those that the last key's members need.
+    /// Records the baselines of a dropped batch, which must be later than all earlier ones. Each
+    /// member's copy of the batch log ends within one of the ranges `possible_ends`, so a baseline
+    /// is needed only if a copy may end between the key's previous baseline and this one. Recording
+    /// stops with the key that reaches `notes_max` baselines.
     pub fn note(
         &mut self,
         seq: u64,
@@ -56,8 +55,8 @@ impl DroppedBaselines {
     fn note_lost(&mut self, seq: u64) {
         if self.lost_until == 0 {
             tracing::warn!(
-                "A member has been away for so long that this node no longer notes for each key what \
-                 the member lacks. If the cluster forgets this node, it has to compare all keys when \
+                "A member has been away for so long that this node no longer records for each key what \
+                 the member lacks. If the cluster removes this node, it has to compare all keys when \
                  it rejoins"
             );
         }
@@ -67,15 +66,14 @@ impl DroppedBaselines {
         self.lost_until = seq;
     }
 
-    /// Discards everything if all members have the stream up to batch `all_have`, and no later
-    /// batch was noted.
+    /// Discards all baselines if none is of a batch after `all_have`, which all members have.
     pub fn discard_if_confirmed(&mut self, all_have: u64) {
         if all_have >= self.last {
             *self = DroppedBaselines::default();
         }
     }
 
-    /// The first noted batch after `seq` that changes a key, and the baseline before it.
+    /// The first recorded batch after `seq` that changes a key, and the baseline before it.
     pub fn first_after(&self, key: &DbKey, seq: u64) -> Option<&(u64, Baseline)> {
         first_after(self.notes.get(key)?, seq)
     }
@@ -86,7 +84,7 @@ impl DroppedBaselines {
         notes.filter(move |(noted, _)| *noted > seq).map(|(_, before)| before)
     }
 
-    /// For each key, the first noted batch after `seq` and the baseline before it. The baseline
+    /// For each key, the first recorded batch after `seq` and the baseline before it. The baseline
     /// includes members that only later batches change.
     pub fn all_after(&self, seq: u64) -> impl Iterator<Item = (&DbKey, (u64, Baseline))> {
         self.notes.iter().filter_map(move |(key, notes)| {
@@ -102,7 +100,7 @@ impl DroppedBaselines {
         seq < self.lost_until
     }
 
-    /// The batch from which on baselines may be missing; `None` if none is missing after `seq`.
+    /// The first batch whose baselines may be missing; `None` if none is missing after `seq`.
     pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
         self.is_incomplete_after(seq).then_some(self.lost_from)
     }

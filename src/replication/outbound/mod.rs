@@ -1,9 +1,9 @@
-//! This node's own stream: the batches in which it sends what was written here.
+//! The outbound side of replication: the batches in which this node sends its own writes.
 //!
-//! A drain takes the keys that were written since the last one out of the store and appends them to
-//! the stream as one batch. Batches stay in the stream until all members have them, within limits.
-//! For each key they have a *baseline*: what this node had contributed before. A node that was
-//! forgotten can so tell which of its writes are missing elsewhere (R8).
+//! A drain takes the changed keys out of the store, and appends them to the batch log as one batch.
+//! A batch stays there until all members have it, within a size limit. For each key it has a
+//! *baseline*, which is what this node had contributed before. From the baselines, a removed node
+//! can tell which of its writes the others lack (R8).
 
 mod atomic_writes;
 mod baselines;
@@ -24,23 +24,22 @@ use std::ops::RangeInclusive;
 pub use batch_log::{AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed};
 pub use drain::BatchContext;
 
-/// This node's stream, and what is needed to write it.
+/// This node's batch log, and what is needed to write it.
 #[derive(Debug, Default)]
 pub struct Outbound {
     batch_log: BatchLog,
-    /// Reused memory for encoding batches.
+    /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
     atomic_writes: AtomicWrites,
 }
 
 impl Outbound {
-    /// The batches that are kept.
     pub fn batch_log(&self) -> &BatchLog {
         &self.batch_log
     }
 
-    /// Begins another stream, or continues one of an earlier run after its batch `last`. `confirmed`
-    /// is how much of it all members had.
+    /// Begins a new batch log, or continues that of an earlier boot after its batch `last`. All
+    /// members have the prefix `confirmed` of it.
     pub fn restart(&mut self, last: u64, confirmed: ConfirmedPrefix) {
         self.batch_log = BatchLog::after_batch(last, confirmed);
     }
@@ -50,33 +49,30 @@ impl Outbound {
         self.batch_log.note_sent(seq);
     }
 
-    /// Records that everything that was written before the drain with this number has begun is in
-    /// the stream.
+    /// Records that the batch log has every write that was made before this drain began.
     pub fn finish_drain(&mut self, drain: u64) {
         self.batch_log.finish_drain(drain);
     }
 
-    /// Drops batches that are no longer needed; see [`BatchLog::trim`]. All members durably have the
-    /// stream up to batch `all_hold`.
+    /// Drops batches that are no longer needed; see [`BatchLog::trim`]. All members durably have
+    /// the batch log up to batch `all_hold`.
     pub fn trim(
         &mut self,
         possible_ends: &[RangeInclusive<u64>],
         all_hold: u64,
         settings: &ReplicationSettings,
     ) {
-        // The next batch that leaves the window takes the place of the one that is confirmed.
+        // This comes first, so that the next batch to leave the window replaces the confirmed one.
         self.batch_log.note_held_by_all(all_hold);
         self.batch_log.trim(possible_ends, settings.window_bytes, settings.notes_max);
     }
 
-    /// Forgets the atomic writes of other nodes that all members have confirmed.
+    /// Discards the atomic writes of other nodes that all members have confirmed.
     pub fn discard_confirmed(&mut self, all_hold: impl Fn(&VersionVector) -> bool) {
         self.atomic_writes.discard_confirmed(all_hold);
     }
 
-    /// Remembers states of other nodes that were merged together, in case this node writes to one
-    /// of their keys before all members have the rest. `within` is the upper bound of the states,
-    /// which have arrived in a frame of `bytes`, and can have passed this number of `nodes`.
+    /// Remembers states of other nodes that were merged atomically; see [`AtomicWrites::note`].
     pub fn note_atomic_write(
         &mut self,
         within: VersionVector,
@@ -103,8 +99,7 @@ impl Outbound {
         let head = BatchHead {
             epoch: context.me.epoch,
             seq: self.batch_log.last() + 1,
-            // This stamp is drawn after the states were read, so it is not before any stamp in
-            // them.
+            // This stamp is drawn after the states were read, so no stamp in them is later.
             stamp: context.keyspace.stamp(context.now.wall_ms),
             deltas: deltas.count(),
         };

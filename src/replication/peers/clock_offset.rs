@@ -5,7 +5,7 @@ use crate::caller::Now;
 use crate::wire::message::Ack;
 use std::collections::VecDeque;
 
-/// Number of samples that are kept; the one with the shortest round trip is the most accurate.
+/// Number of samples that are kept. The one with the shortest round trip is the most accurate.
 const SAMPLES: usize = 8;
 
 /// Maximum difference between two offsets that is due to rounding.
@@ -41,7 +41,7 @@ impl ClockOffset {
         };
         let here_ms = now.wall_ms - round_trip_ms / 2;
         let offset_ms = ack.wall_ms.wrapping_sub(here_ms) as i64;
-        // If two samples exclude each other, one of the clocks was set in between.
+        // If two samples contradict each other, one of the clocks was set in between.
         if self.best().is_some_and(|(best_trip_ms, best_ms)| {
             offset_ms.abs_diff(best_ms) > (round_trip_ms + best_trip_ms) / 2 + ROUNDING_MS
         }) {
@@ -54,7 +54,7 @@ impl ClockOffset {
     }
 
     /// Updates the measurement of the peer's clock, unless that clock may still be where it was
-    /// expected. An ack that was long under way, or that waited while this process was suspended,
+    /// expected. An ack that was long in flight, or that waited while this process was suspended,
     /// would otherwise set the peer's clock back.
     fn measure(&mut self, wall_ms: u64, round_trip_ms: u64, now: Now) {
         let possible_ms = wall_ms..=wall_ms.saturating_add(round_trip_ms);
@@ -63,14 +63,14 @@ impl ClockOffset {
         }
     }
 
-    /// Returns what the next ack to the peer repeats of the peer's last one: the peer's wall clock
-    /// in it, and how long ago it arrived.
+    /// Returns the two fields that the next ack echoes: the peer's wall clock in its last ack, and
+    /// how long ago that arrived.
     pub fn echo(&self, now: Now) -> (u64, u64) {
         let age_ms = |at: Now| now.mono_ms.saturating_sub(at.mono_ms);
         self.last.map_or((0, 0), |(wall_ms, at)| (wall_ms, age_ms(at)))
     }
 
-    /// Returns the peer's present wall clock, computed from its acks and this node's monotonic
+    /// Returns the peer's current wall clock, computed from its acks and this node's monotonic
     /// clock. Returns `None` if the last ack arrived too long ago.
     pub fn peer_ms(&self, now: Now) -> Option<u64> {
         let (_, heard) = self.last?;
@@ -84,7 +84,7 @@ impl ClockOffset {
         self.best().map(|(_, offset_ms)| offset_ms)
     }
 
-    /// Returns the minimum by which the peer's clock is off: the offset less half of the round
+    /// Returns a lower bound of how far the peer's clock is off: the offset minus half of the round
     /// trip.
     pub fn surely_off_ms(&self) -> Option<u64> {
         let (round_trip_ms, offset_ms) = self.best()?;

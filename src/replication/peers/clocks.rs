@@ -42,8 +42,8 @@ impl PeerClock {
 }
 
 impl PeerTable {
-    /// Lets stamps follow this node's wall clock only as far as the clock of some connected peer
-    /// has come, plus `slack_ms`. A wall clock that jumps ahead then changes no stamps.
+    /// Limits this node's stamps to the latest clock of any connected peer, plus `slack_ms`. If
+    /// this node's wall clock jumps ahead, its stamps then do not follow.
     pub fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
         let connected = self.values().filter(|peer| peer.link_in().is_some());
         let latest_ms = connected.filter_map(|peer| peer.clock.offset.peer_ms(now)).max();
@@ -51,7 +51,7 @@ impl PeerTable {
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
-    /// lately.
+    /// recently.
     pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
         MedianClock::of(self.clocks_ms(now).chain([now.wall_ms]).collect())
     }
@@ -79,12 +79,12 @@ impl PeerTable {
         Err(InputFault::StampAhead)
     }
 
-    /// Iterates over the present wall clocks of the peers that were heard from lately.
+    /// Iterates over the current wall clocks of the peers that were heard from recently.
     fn clocks_ms(&self, now: Now) -> impl Iterator<Item = u64> {
         self.values().filter_map(move |peer| peer.clock.offset.peer_ms(now))
     }
 
-    /// Notes that states of a peer were refused, and logs it unless earlier ones were too.
+    /// Records that states of a peer were refused, and logs it unless earlier ones were too.
     fn note_refused(&mut self, node: u32, ahead_ms: u64) {
         if let Some(peer) = self.get_mut(&node)
             && peer.clock.set_refused(true)
@@ -93,7 +93,7 @@ impl PeerTable {
         }
     }
 
-    /// Notes that a batch of a peer was accepted, and logs it if earlier ones were refused.
+    /// Records that a batch of a peer was accepted, and logs it if earlier ones were refused.
     pub fn note_accepted(&mut self, node: u32) {
         if let Some(peer) = self.get_mut(&node)
             && peer.clock.set_refused(false)
@@ -103,10 +103,10 @@ impl PeerTable {
         }
     }
 
-    /// Whether a peer's stamps may be merged however far they are ahead. The peer's clock has to be
-    /// right by now, so that no stamps will come that are further ahead. This node's own stamps
-    /// follow the merged ones, and nodes of older releases would refuse those, so none may be
-    /// connected. A node of an older release does not announce whether it serves clients.
+    /// Whether a peer's stamps may be merged however far ahead they are. First, the peer's clock
+    /// has to be right by now, so that later stamps will not be further ahead. Second, no node of
+    /// an older release may be connected: this node's own stamps follow the merged ones, and such a
+    /// node would refuse them. Older releases are recognised by sending no service notice.
     fn trusts_clock_of(&self, node: u32, max_ahead_ms: u64) -> bool {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
         let mut connected = self.values().filter(|peer| peer.link_in().is_some());

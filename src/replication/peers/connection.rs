@@ -14,8 +14,9 @@ const HEARTBEAT_MS: u64 = 200;
 /// for them.
 const QUEUE_MAX: usize = 1_000;
 
-/// If a connected process is still heard this long after another process of the same node has first
-/// tried to connect, both are running. What a process had sent before it ended is read sooner.
+/// If a connected process is still heard this long after another process of the same node first
+/// tried to connect, both are running. The last frames of a process that has ended are read sooner
+/// than that.
 const DUPLICATE_MS: u64 = 2_000;
 
 /// A connection that this node dialled. The node sends on it.
@@ -51,7 +52,7 @@ pub struct IncomingLink {
     pieces: u32,
     /// When another process first tried to connect as the same node (monotonic ms).
     duplicate_ms: Option<u64>,
-    /// The latest marks, until the batch to which they belong has arrived.
+    /// The marks that have arrived for the next batch.
     marks: Option<Marks>,
 }
 
@@ -67,7 +68,6 @@ struct QueuedFrame {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum QueuedKind {
     Ack,
-    /// A version report.
     VersionReport,
     Other,
 }
@@ -185,7 +185,7 @@ impl OutgoingLink {
 
     /// Takes the next frame to send. Queued frames go before batches, except those that have to
     /// follow one. Batches after `last` are held back, and so are the frames that have to follow
-    /// them. Other frames overtake these, or the peer would get no heartbeats.
+    /// them. Other frames overtake them, because the peer would otherwise get no heartbeats.
     pub fn next_frame(
         &mut self,
         (batch_log, reader): (&BatchLog, BatchAudience),

@@ -15,8 +15,8 @@ const DIAL_TIMEOUT_MS: u64 = 10_000;
 struct DialTarget {
     /// The node that was last known to answer there.
     node: Option<u32>,
-    /// Whether an operator has named the address. It is then dialled even if its node is no member
-    /// any more.
+    /// Whether an operator has named the address. It is then dialled even if its node is no longer
+    /// a member.
     seed: bool,
     next_ms: u64,
     backoff_ms: u64,
@@ -46,8 +46,8 @@ impl DialScheduler {
         is_due
     }
 
-    /// Takes back [`DialScheduler::meet`]. An address `of_member` is still dialled, until that
-    /// member leaves or moves.
+    /// Undoes [`DialScheduler::meet`]. If the address is that of a member (`of_member`), it is
+    /// still dialled until that member leaves or moves.
     pub fn unmeet(&mut self, address: &str, of_member: bool) {
         match self.targets.get_mut(address).filter(|_| of_member) {
             Some(target) => target.seed = false,
@@ -60,7 +60,7 @@ impl DialScheduler {
         self.add(address, Some(node)).node = Some(node);
     }
 
-    /// Notes that `node` has answered at an address, and resets the address's backoff.
+    /// Records that `node` has answered at an address, and resets the address's backoff.
     pub fn opened(&mut self, address: &str, node: u32) {
         if let Some(target) = self.targets.get_mut(address) {
             target.node = Some(node);
@@ -78,8 +78,8 @@ impl DialScheduler {
         }
     }
 
-    /// Ends the backoff of a node that has proven to be reachable. A dial that is under way is left
-    /// alone.
+    /// Ends the backoff of a node that has proven to be reachable. A dial that is in progress is
+    /// left alone.
     pub fn retry_now(&mut self, node: u32, now_ms: u64) {
         let waits = |target: &&mut DialTarget| {
             target.node == Some(node) && target.next_ms <= now_ms + 2 * BACKOFF_MAX_MS

@@ -1,4 +1,4 @@
-//! Which addresses are dialled, and what becomes of the connections.
+//! Manages the addresses to dial, and the connections that result.
 
 use super::PeerTable;
 use super::peer::PeerState;
@@ -20,7 +20,7 @@ impl PeerTable {
         self.dials.meet(address, |node| is_dialled(of_nodes, node))
     }
 
-    /// Takes back [`PeerTable::meet`]. The address is still dialled if a member announces it.
+    /// Undoes [`PeerTable::meet`]. The address is still dialled if a member announces it.
     pub fn unmeet(&mut self, address: &str) {
         let of_member = self.values().any(|peer| peer.address() == address);
         self.dials.unmeet(address, of_member);
@@ -39,7 +39,7 @@ impl PeerTable {
         due.into_iter().map(|address| Dial { address }).collect()
     }
 
-    /// Dials no node any more.
+    /// Stops dialling all addresses.
     pub fn remove_addresses(&mut self) {
         self.dials.clear();
     }
@@ -54,32 +54,33 @@ impl PeerTable {
         self.dials.failed(address, now.mono_ms, rng);
     }
 
-    /// Records that a connection is gone. An address that this node had dialled is dialled again.
+    /// Records that a connection has closed. An address that this node had dialled is dialled
+    /// again.
     pub fn closed(&mut self, link: LinkId, now: Now, rng: &mut SmallRng) {
         let dialled = self.values_mut().filter_map(|peer| peer.closed(link)).next();
         dialled.into_iter().for_each(|address| self.not_reached(&address, now, rng));
     }
 
-    /// Takes over the greeting of a node with which a connection was made. Connections of an
-    /// earlier run are closed.
+    /// Applies the greeting of a node that has just connected, and closes the connections of its
+    /// earlier boot.
     pub fn greeted(&mut self, greeting: &Greeting, now: Now) {
         let links = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
         self.close(links, "the peer has restarted");
         self.dials.add_member(&greeting.address, greeting.node);
     }
 
-    /// Notes that a node has answered at an address that was dialled. Returns false if `link` is
-    /// not wanted, because a later connection to the same node is there.
+    /// Records that a node has answered at an address that was dialled. Returns false if `link` is
+    /// not wanted, because a later connection to the same node is open.
     ///
-    /// The peer keeps the same one: it compares the numbers in the greetings, which rise together
-    /// with the link ids.
+    /// The peer keeps the same connection: it compares the connection numbers in the greetings,
+    /// which rise together with the link ids.
     pub fn answered(&mut self, address: &str, node: u32, link: LinkId) -> bool {
         self.dials.opened(address, node);
         self.get(&node).and_then(PeerState::link_out).is_none_or(|known| known <= link)
     }
 
-    /// Takes a connection that this node has dialled, and sends `first` on it. The peer has merged
-    /// this node's stream up to batch `delivered`.
+    /// Registers a connection that this node has dialled, and sends `first` on it. The peer has
+    /// merged this node's batch log up to batch `delivered`.
     pub fn opened(
         &mut self,
         node: u32,
@@ -95,7 +96,7 @@ impl PeerTable {
         self.close(old, "a newer connection to the same peer");
     }
 
-    /// Takes a connection that a peer has dialled.
+    /// Registers a connection that a peer has dialled.
     pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) {
         let Some(peer) = self.get_mut(&greeting.node) else { return };
         let old = peer.accepted(link, greeting, now);
@@ -105,12 +106,12 @@ impl PeerTable {
         self.dials.retry_now(greeting.node, now.mono_ms);
     }
 
-    /// Follows a change of a node's entry in the membership view. `sent` is the last batch of this
-    /// node's stream of which any other node may have something.
+    /// Applies a change of a node's entry in the membership view. `sent` is this node's last batch
+    /// of which any other node may have a part.
     pub fn follow(&mut self, before: Option<&ViewEntry>, after: &ViewEntry, sent: u64, now: Now) {
         let node = after.node;
         let is_new = before.is_none_or(|before| before.incarnation < after.incarnation);
-        // Version reports of an earlier incarnation, or of a run that began with less on disk, are
+        // Version reports of an earlier incarnation, or of a boot that began with less on disk, are
         // void.
         if before.is_some() && is_new {
             self.hang_up(node, "the peer has restarted without its data");

@@ -1,10 +1,10 @@
-//! Which data types all peers know. A node closes the connection if it receives a type that it does
-//! not know, so nobody may create such keys during an upgrade.
+//! Tracks which data types all peers know. A node closes the connection if it receives an unknown
+//! type, so nobody may create such keys during an upgrade.
 
 use headcount_crdt::Kind;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The peer that knows the fewest data types. Commands read it without the engine's lock.
+/// Tells commands, without the engine's lock, which peer knows the fewest data types.
 #[derive(Debug)]
 pub struct KnownTypes {
     /// The number of types in the upper half, and the peer's node id in the lower one.
@@ -24,7 +24,7 @@ impl KnownTypes {
         (fewest >> 32 <= kind as u64).then_some(fewest as u32)
     }
 
-    /// Notes how many types each peer knows, by node id.
+    /// Records how many types each peer knows, by node id.
     pub(super) fn publish(&self, peers: impl Iterator<Item = (u32, u8)>) {
         let fewest = peers.map(|(node, types)| u64::from(types) << 32 | u64::from(node)).min();
         self.fewest.store(fewest.unwrap_or(u64::MAX), Ordering::Relaxed);

@@ -1,7 +1,7 @@
-//! The other nodes that this node knows: its connections with them, the addresses where it dials
-//! them, and what each has said last.
+//! The other nodes that this node knows: its connections with them, their addresses, and their
+//! latest reports.
 //!
-//! Rule R2: a version report is queued behind all batches that were drained before it, on the same
+//! Rule R2: a version report is queued after all batches that were drained before it, on the same
 //! connection ([`PeerState::acknowledge`]).
 
 mod clock_offset;
@@ -40,7 +40,7 @@ pub struct PeerTable {
     known_types: Arc<KnownTypes>,
 }
 
-/// Counts for INFO.
+/// Statistics for INFO.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PeerCounts {
     /// Number of anti-entropy rounds that have begun.
@@ -62,7 +62,7 @@ impl PeerTable {
         self.of_nodes.get_mut(node)
     }
 
-    /// The peer with this node id, which is new if it was not known.
+    /// Returns the peer with this node id, and adds it if it was not known.
     fn get_or_add(&mut self, node: u32, address: &str, now: Now) -> &mut PeerState {
         self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
@@ -93,7 +93,7 @@ impl PeerTable {
         self.iter().filter_map(|(node, peer)| Some((*node, peer.link_out()?)))
     }
 
-    /// The peers that have a connection to this node, each with the random mark of its run.
+    /// The peers that have a connection to this node, each with the random mark of its boot.
     pub fn met(&self) -> Vec<(u32, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
@@ -110,7 +110,7 @@ impl PeerTable {
         parted.collect()
     }
 
-    /// Whether this node has dialled a connection with a peer that still stands.
+    /// Whether a connection that this node has dialled to the peer is open.
     pub fn is_dialled(&self, node: u32) -> bool {
         self.get(&node).is_some_and(|peer| peer.link_out().is_some())
     }
@@ -120,27 +120,27 @@ impl PeerTable {
         self.known_types.clone()
     }
 
-    /// Takes over the handle that commands have from the engine before this one.
+    /// Publishes to `known_types` from now on, because commands hold that handle already.
     pub fn publish_types_to(&mut self, known_types: Arc<KnownTypes>) {
         self.known_types = known_types;
         self.publish_types();
     }
 
-    /// Updates what [`PeerTable::known_types`] says.
+    /// Publishes which data types all peers know.
     pub fn publish_types(&self) {
         // A peer that was not met yet counts as up to date.
         let types = |(node, peer): (&u32, &PeerState)| (*node, peer.types.unwrap_or(u8::MAX));
         self.known_types.publish(self.iter().map(types));
     }
 
-    /// How the peers are that have lately said so.
+    /// The peers' recent health reports, by node id.
     pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
         let health_report =
             |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
         self.iter().filter_map(health_report).collect()
     }
 
-    /// Whether an anti-entropy round with any peer is under way.
+    /// Whether an anti-entropy round with any peer is in progress.
     pub fn are_syncing(&self) -> bool {
         self.values().any(|peer| peer.sync.is_pulling())
     }
@@ -150,17 +150,17 @@ impl PeerTable {
         self.values_mut().for_each(|peer| peer.send(frame.clone()));
     }
 
-    /// Sends a frame to every connected peer, behind the batches up to `seq`.
+    /// Sends a frame to every connected peer, after the batches up to `seq`.
     pub fn send_to_all_after(&mut self, seq: u64, frame: &SealedFrame) {
         self.values_mut().for_each(|peer| peer.send_after(seq, frame.clone()));
     }
 
-    /// Makes an acknowledgement to every connected peer due.
+    /// Schedules an acknowledgement to every connected peer.
     pub fn ack_all_soon(&mut self) {
         self.values_mut().for_each(PeerState::ack_soon);
     }
 
-    /// Makes an anti-entropy round with every peer due.
+    /// Schedules an anti-entropy round with every peer.
     pub fn compare_with_all(&mut self) {
         self.values_mut().for_each(|peer| peer.sync.request_round());
     }
@@ -169,7 +169,7 @@ impl PeerTable {
         self.counts
     }
 
-    /// Has connections closed that are no longer in use.
+    /// Asks the owner of the sockets to close these connections.
     pub fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
         self.closings.extend(links.into_iter().map(|link| (link, why.to_owned())));
     }
@@ -187,27 +187,28 @@ impl PeerTable {
         self.close(links, why);
     }
 
-    /// Closes the connections with a node that is no longer a member, and forgets all that is known
-    /// about it.
+    /// Closes the connections with a node that is no longer a member, and discards its state.
     pub fn remove(&mut self, node: u32, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
         self.publish_types();
-        // The node's last batches may have reached only some of the members, so all compare.
+        // The node's last batches may have reached only some of the members, so this node compares
+        // itself with all of them.
         self.compare_with_all();
         self.dials.remove_node(node);
     }
 
-    /// Closes all connections, and forgets what all peers have said, but not where they are.
+    /// Closes all connections, and discards the state of all peers except their addresses.
     pub fn start_from_scratch(&mut self) {
         for node in self.nodes() {
             let address = self.get(&node).map(|peer| peer.address().to_owned());
-            self.remove(node, "is met again, by this node under a new identity");
+            self.remove(node, "is disconnected, because this node has a new incarnation");
             address.iter().for_each(|address| self.dials.add_member(address, node));
         }
     }
 
-    /// Has all peers begin with another stream of this node, of which none has anything.
+    /// Records that this node begins a new batch log, of which no peer has anything, and closes all
+    /// connections.
     pub fn note_new_batch_log(&mut self) {
         self.values_mut().for_each(PeerState::note_new_batch_log);
         self.hang_up_all("this node writes in a new epoch");
@@ -218,7 +219,7 @@ impl PeerTable {
         self.nodes().into_iter().for_each(|node| self.hang_up(node, why));
     }
 
-    /// Notes keys that had expired and were revived by a merge, for peers that are comparing
+    /// Records keys that had expired and were revived by a merge, for peers that are comparing
     /// themselves with this node.
     pub fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if !keys.is_empty() {
@@ -226,8 +227,8 @@ impl PeerTable {
         }
     }
 
-    /// Closes the connections of peers that were silent for longer than `silent_ms`. What had
-    /// arrived by `woke_ms` was not read before.
+    /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
+    /// `woke_ms`, when this node itself was stalled, does not count.
     pub fn close_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) {
         let links: Vec<LinkId> =
             self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();

@@ -17,7 +17,7 @@ use headcount_base::Replica;
 use headcount_store::Keyspace;
 use std::ops::RangeInclusive;
 
-/// Age at which vitals say nothing any more. Nodes send them more often.
+/// Age at which a health report is ignored. Nodes send them more often than that.
 const HEALTH_REPORT_MS: u64 = 20_000;
 
 /// Another node of the cluster.
@@ -26,24 +26,25 @@ pub struct PeerState {
     address: String,
     /// Where clients reach the peer, by its latest notice.
     clients: ClientAddress,
-    /// Whether the peer answers clients; `None` until the peer has announced it, which older
+    /// Whether the peer serves clients; `None` until the peer has announced it, which older
     /// releases never do.
     service: Option<Service>,
     /// Number of data types that the peer knows; `None` until it has sent anything.
     pub types: Option<u8>,
-    /// How the peer is, as it has said last, and when that arrived (monotonic ms).
+    /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(Vitals, u64)>,
     /// The replica that the peer writes as; `None` until the peer was met.
     replica: Option<Replica>,
-    /// The run of the peer's program that was met.
+    /// The peer's boot id at the last handshake.
     boot_id: BootId,
-    /// How many groups of journal records the peer has reported as durable.
+    /// How many record groups the peer has reported as durable.
     kept: u64,
     out: Option<OutgoingLink>,
     incoming: Option<IncomingLink>,
-    /// Number of the latest connection that the peer has dialled in its current run.
+    /// Number of the latest connection that the peer has dialled in its current boot.
     connection: u64,
-    /// The incarnations that the peer has met, from its greeting until its view arrives.
+    /// The incarnations that the peer has met, according to its greeting. They are kept until its
+    /// view arrives.
     pub met: Vec<(u32, u64)>,
     pub has_sent_view: bool,
     position: PeerPosition,
@@ -86,7 +87,7 @@ impl PeerState {
         self.replica
     }
 
-    /// The run of the peer's program that was met.
+    /// The peer's boot id at the last handshake.
     pub fn boot_id(&self) -> BootId {
         self.boot_id
     }
@@ -101,12 +102,12 @@ impl PeerState {
         self.incoming.as_ref().map(IncomingLink::link)
     }
 
-    /// Whether any connection with the peer stands.
+    /// Whether any connection with the peer is open.
     pub fn is_connected(&self) -> bool {
         self.out.is_some() || self.incoming.is_some()
     }
 
-    /// Whether both connections stand and the peer knows it. Before that, the peer cannot answer
+    /// Whether both connections are open and the peer knows it. Before that, the peer cannot answer
     /// questions.
     pub fn is_up(&self) -> bool {
         self.out.is_some() && self.has_sent_frame()
@@ -117,15 +118,15 @@ impl PeerState {
     }
 
     /// Updates the peer from its entry in the membership view. The peer's own greeting takes
-    /// precedence: older releases may spread the address of an earlier run.
+    /// precedence: older releases may spread the address of an earlier boot.
     pub fn note_entry(&mut self, entry: &ViewEntry) {
         if self.replica.is_none() || self.boot_id != entry.boot_id {
             self.address.clone_from(&entry.address);
         }
     }
 
-    /// Records that the peer has become a member. No other node had anything of this node's stream
-    /// after batch `last` then.
+    /// Records that the peer has become a member. At that time no other node had any of this node's
+    /// batches after `last`.
     pub fn note_joined(&mut self, last: u64) {
         self.position.note_joined(last);
     }
@@ -136,18 +137,19 @@ impl PeerState {
         self.kept = 0;
     }
 
-    /// Whether the run that was met began with an older state of the peer's disk than `boot_id`.
+    /// Whether the connected boot of the peer started from an older disk than `boot_id` has left
+    /// behind.
     pub fn is_outdated_by(&self, boot_id: BootId) -> bool {
         self.replica.is_some() && self.boot_id.is_outdated_by(boot_id)
     }
 
-    /// Whether an earlier run of the peer had reported more durable records than the greeting's run
-    /// began with.
+    /// Whether an earlier boot of the peer had reported more durable records than the greeting's
+    /// boot began with.
     pub fn had_more_than(&self, greeting: &Greeting) -> bool {
         self.boot_id != greeting.boot_id && self.kept > greeting.kept
     }
 
-    /// Number of the latest connection that a run of the peer has dialled, 0 for none.
+    /// Number of the latest connection that a boot of the peer has dialled, 0 for none.
     pub fn connection_of(&self, boot_id: BootId) -> u64 {
         if self.boot_id == boot_id { self.connection } else { 0 }
     }
@@ -161,14 +163,14 @@ impl PeerState {
 
     /// Refuses a process if another process of the same node is connected. The new one may have
     /// been started on a copy of the node's directory, and would take the node's place. A node that
-    /// has restarted is admitted once the connection of its previous run is closed.
+    /// has restarted is admitted once the connection of its previous boot is closed.
     pub fn check_duplicate(&mut self, boot_id: BootId, now: Now) -> Result<(), PeerRefusal> {
         let other = self.incoming.as_mut().filter(|_| self.boot_id != boot_id);
         other.map_or(Ok(()), |incoming| Err(incoming.refuse_duplicate(self.heard_ms, now)))
     }
 
-    /// Takes over the peer's greeting. If it has restarted, the reports of its previous run no
-    /// longer count, and the connections of that run are returned, to be closed.
+    /// Applies the peer's greeting. If the peer has restarted, the reports of its previous boot are
+    /// discarded, and that boot's connections are returned for closing.
     pub fn greeted(&mut self, greeting: &Greeting) -> Vec<LinkId> {
         self.address.clone_from(&greeting.address);
         // The notice that follows has the port for TLS. Until then, it is assumed to be the same.
@@ -186,8 +188,8 @@ impl PeerState {
         links
     }
 
-    /// Takes a connection that this node has dialled, and returns the one that it replaces.
-    /// The peer has merged this node's stream up to batch `delivered`.
+    /// Registers a connection that this node has dialled, and returns the one that it replaces. The
+    /// peer has merged this node's batch log up to batch `delivered`.
     pub fn opened(
         &mut self,
         link: LinkId,
@@ -203,7 +205,7 @@ impl PeerState {
         old.map(|old| old.link())
     }
 
-    /// Takes a connection that the peer has dialled, and returns the one that it replaces.
+    /// Registers a connection that the peer has dialled, and returns the one that it replaces.
     pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) -> Option<LinkId> {
         let old = self.incoming.replace(IncomingLink::new(link, greeting.replica(), now));
         self.connection = greeting.connection;
@@ -214,8 +216,8 @@ impl PeerState {
         old.map(|old| old.link())
     }
 
-    /// Records that a connection is gone, if it is one with this peer. Returns the address if this
-    /// node had dialled the connection.
+    /// Records that a connection has closed, if it is one with this peer. Returns the address if
+    /// this node had dialled the connection.
     pub fn closed(&mut self, link: LinkId) -> Option<String> {
         let out = self.out.take_if(|out| out.link() == link);
         let incoming = self.incoming.take_if(|incoming| incoming.link() == link);
@@ -225,14 +227,14 @@ impl PeerState {
         out.map(OutgoingLink::into_address)
     }
 
-    /// Takes the connections with the peer away, so that the caller closes them.
+    /// Detaches both connections with the peer, and returns them for closing.
     pub fn hang_up(&mut self) -> Vec<LinkId> {
         self.sync.interrupt();
         let out = self.out.take().map(|out| out.link());
         out.into_iter().chain(self.incoming.take().map(|incoming| incoming.link())).collect()
     }
 
-    /// Notes that this node begins another stream, of which no peer has anything.
+    /// Records that this node begins another batch log, of which no peer has anything.
     pub fn note_new_batch_log(&mut self) {
         self.position = PeerPosition::default();
     }
@@ -242,8 +244,8 @@ impl PeerState {
         (self.version_report, self.has_reported_collected) = (None, false);
     }
 
-    /// Takes the connections away on which nothing was heard of the peer for longer than
-    /// `silent_ms`. What had arrived by `woke_ms` was not read before.
+    /// Detaches and returns the connections on which the peer was silent for longer than
+    /// `silent_ms`. Time before `woke_ms`, when this node itself was stalled, does not count.
     pub fn take_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) -> Vec<LinkId> {
         let heard_ms = self.last_sign_ms().max(woke_ms);
         let is_silent =
@@ -262,7 +264,7 @@ impl PeerState {
 /// What the peer sends.
 impl PeerState {
     /// Records that a whole frame has arrived on a connection, and returns the replica that has
-    /// sent it; `None` if the connection is not the peer's present one.
+    /// sent it; `None` if the connection is not the peer's current one.
     pub fn heard(&mut self, link: LinkId, now: Now) -> Option<Replica> {
         let incoming = self.incoming.as_mut().filter(|incoming| incoming.link() == link)?;
         incoming.note_frame();
@@ -280,32 +282,32 @@ impl PeerState {
             self.bytes_in += bytes;
             self.heard_ms = Some(now.mono_ms);
             if incoming.note_bytes() {
-                // The answer that the round waits for is in this frame or behind it.
+                // The answer that the round waits for is in this frame or after it.
                 self.sync.extend_wait(now);
             }
         }
     }
 
-    /// Takes an acknowledgement. Returns true if the peer now has more of this node's stream, whose
-    /// epoch is `epoch`.
+    /// Handles an acknowledgement. Returns true if the peer now has more of this node's batch log,
+    /// whose epoch is `epoch`.
     pub fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
         self.clock.offset.note(ack, now);
         ack.epoch == epoch && self.position.acknowledged(ack)
     }
 
-    /// Takes a version report. Returns true if it is the first one under this node's membership
+    /// Handles a version report. Returns true if it is the first one under this node's membership
     /// view, which has the hash `view`.
     pub fn reported(&mut self, report: VersionReport, view: u64, now: Now) -> bool {
         let is_first = !self.has_reported_collected && report.view == view;
         self.has_reported_collected |= is_first;
         self.kept = self.kept.max(report.kept);
-        // A notice comes first, if the peer's release has any.
+        // A release with notices sends one first, so a peer without one runs an early release.
         self.types.get_or_insert(FIRST_TYPES);
         self.version_report = Some(ArrivedReport { report, at_ms: now.mono_ms });
         is_first
     }
 
-    /// Takes the marks of a batch that is about to arrive.
+    /// Keeps the marks of a batch that is about to arrive.
     pub fn marked(&mut self, marks: Marks) {
         self.incoming.iter_mut().for_each(|incoming| incoming.marked(marks.clone()));
     }
@@ -324,7 +326,7 @@ impl PeerState {
         self.health_report = Some((health_report, now.mono_ms));
     }
 
-    /// How the peer is; `None` if it has not lately said so.
+    /// The peer's health report; `None` if it has sent none recently.
     pub fn health_report(&self, now: Now) -> Option<&Vitals> {
         let (health_report, at_ms) = self.health_report.as_ref()?;
         (now.mono_ms.saturating_sub(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
@@ -335,23 +337,23 @@ impl PeerState {
         self.has_reported_collected
     }
 
-    /// The latest version report; `None` if the present run of the peer has sent none yet.
+    /// The latest version report; `None` if the current boot of the peer has sent none yet.
     pub fn version_report(&self) -> Option<&ArrivedReport> {
         self.version_report.as_ref()
     }
 
-    /// Whether the peer announces whether it answers clients, as releases before that do not.
+    /// Whether the peer has sent a service notice, which older releases never do.
     pub fn announces_service(&self) -> bool {
         self.service.is_some()
     }
 
-    /// Takes an answer without states, and asks the next questions.
+    /// Handles an answer without states, and asks the next questions.
     pub fn answered(&mut self, answer: SyncResponse, keyspace: &Keyspace, now: Now) {
         let questions = self.sync.answered(answer, keyspace, now);
         questions.into_iter().for_each(|question| self.send(question));
     }
 
-    /// Requests the whole states of keys of which a delta did not fit.
+    /// Requests the whole states of keys whose delta had a causal gap.
     pub fn request_gap_keys(&mut self) {
         if self.is_up()
             && let Some(request) = self.sync.request_gap_keys()
@@ -370,12 +372,12 @@ impl PeerState {
         self.sync.server().answer(ask, AnswerContext { client_holds, ..known })
     }
 
-    /// How long the peer was not heard.
+    /// How long the peer has been silent.
     pub fn away_ms(&self, now: Now) -> u64 {
         now.mono_ms.saturating_sub(self.last_sign_ms())
     }
 
-    /// When the peer was last heard, or else first known.
+    /// When the peer was last heard or, if it never was, when it became known.
     fn last_sign_ms(&self) -> u64 {
         self.heard_ms.unwrap_or(self.known_ms)
     }
@@ -386,13 +388,13 @@ impl PeerState {
     }
 }
 
-/// What this node sends, and how much of its stream the peer has.
+/// What this node sends, and how much of its batch log the peer has.
 impl PeerState {
     pub fn send(&mut self, frame: SealedFrame) {
         self.send_after(0, frame);
     }
 
-    /// Sends a frame behind the batches up to `seq`.
+    /// Sends a frame after the batches up to `seq`.
     pub fn send_after(&mut self, seq: u64, frame: SealedFrame) {
         if let Some(out) = &mut self.out {
             out.push_after(seq, frame);
@@ -406,13 +408,14 @@ impl PeerState {
         }
     }
 
-    /// Sends digests. If they are equal, the peer holds this node's stream up to batch `seq`.
+    /// Sends digests. If they equal the peer's own, the peer holds this node's batch log up to
+    /// batch `seq`.
     pub fn send_digests(&mut self, seq: u64, frame: SealedFrame) {
         self.position.note_sent(seq);
         self.send(frame);
     }
 
-    /// Sends states that contain writes up to batch `seq`, behind that batch.
+    /// Sends states that contain writes up to batch `seq`, after that batch.
     pub fn send_states(&mut self, seq: u64, frame: SealedFrame) {
         self.position.note_sent_states(seq);
         self.send_after(seq, frame);
@@ -431,12 +434,12 @@ impl PeerState {
         frame
     }
 
-    /// Number of the last batch that was sent on the present connection, 0 for none.
+    /// Number of the last batch that was sent on the current connection, 0 for none.
     pub fn last_sent(&self) -> u64 {
         self.out.as_ref().map_or(0, OutgoingLink::sent)
     }
 
-    /// Makes an acknowledgement due.
+    /// Schedules an acknowledgement.
     pub fn ack_soon(&mut self) {
         self.out.iter_mut().for_each(OutgoingLink::ack_soon);
     }
@@ -445,9 +448,9 @@ impl PeerState {
         self.out.as_ref().is_some_and(|out| out.is_ack_due(now))
     }
 
-    /// Sends an acknowledgement of the peer's stream, and behind batch `last` a version report.
-    /// `arrived` returns the last batch of a stream that this node has merged, and the one up to
-    /// which it has all of the stream.
+    /// Sends an acknowledgement of the peer's batch log, and queues a version report after this
+    /// node's batch `last`. For a replica, `arrived` returns the last batch that this node has
+    /// merged, and the batch up to which it has no gap.
     pub fn acknowledge(
         &mut self,
         arrived: impl Fn(Replica) -> (u64, u64),
@@ -463,18 +466,18 @@ impl PeerState {
         out.push_ack(ack, report, last, now);
     }
 
-    /// The last batch of this node's stream `me` that the peer is known to hold durably.
+    /// The last batch of this node's batch log `me` that the peer is known to hold durably.
     pub fn holds(&self, me: Replica) -> u64 {
         let arrived = self.version_report.as_ref();
         arrived.and_then(|arrived| arrived.report.holds.get(&me)).copied().unwrap_or(0)
     }
 
-    /// The batch up to which the peer has all of this node's stream `me`, at least in memory.
+    /// The batch up to which the peer has all of this node's batch log `me`, at least in memory.
     pub fn has(&self, me: Replica) -> u64 {
         self.position.has(self.holds(me))
     }
 
-    /// The ranges in which the peer's copy of this node's stream `me` may end.
+    /// The ranges in which the peer's copy of this node's batch log `me` may end.
     pub fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
         self.position.possible_ends(self.holds(me))
     }

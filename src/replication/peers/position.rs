@@ -1,28 +1,28 @@
-//! How much of this node's stream a peer has.
+//! Tracks how much of this node's batch log a peer has.
 
 use crate::wire::message::Ack;
 #[cfg(debug_assertions)]
 use headcount_base::planted;
 use std::ops::RangeInclusive;
 
-/// A peer's copy of this node's stream, as far as this node knows it without version reports.
+/// A peer's position in this node's batch log, as far as acknowledgements and sent frames tell.
 #[derive(Debug, Default)]
 pub struct PeerPosition {
     /// The last batch that the peer has merged, with or without gaps.
     delivered: u64,
-    /// The batch up to which the peer has the whole stream, at least in memory.
+    /// The batch up to which the peer has the whole batch log, at least in memory.
     has: u64,
-    /// The last batch of which anything was ever sent to the peer.
+    /// The last batch of which any part was ever sent to the peer.
     sent: u64,
     /// The last batch that any node had when the peer became a member. The peer gets later ones
     /// only: others may have deleted what is in an earlier one, and have collected the tombstones
-    /// since. Instead it pulls a state that reflects those deletions.
+    /// since. Instead the peer pulls a state that reflects those deletions.
     joined_after: u64,
 }
 
 impl PeerPosition {
-    /// Records that the peer has become a member. No other node had anything later than batch
-    /// `last` then.
+    /// Records that the peer has become a member. At that time no other node had any batch after
+    /// `last`.
     pub fn note_joined(&mut self, last: u64) {
         self.joined_after = last;
         #[cfg(debug_assertions)]
@@ -31,19 +31,19 @@ impl PeerPosition {
         }
     }
 
-    /// Discards what an earlier run of the peer has acknowledged.
+    /// Discards what an earlier boot of the peer has acknowledged.
     pub fn note_restart(&mut self) {
         (self.delivered, self.has) = (0, 0);
     }
 
-    /// Records that the peer has merged the stream up to batch `delivered`, and returns the number
-    /// of the next batch to send.
+    /// Records that the peer has merged the batch log up to batch `delivered`, and returns the
+    /// number of the next batch to send.
     pub fn resume(&mut self, delivered: u64) -> u64 {
         self.delivered = delivered;
         delivered.max(self.joined_after) + 1
     }
 
-    /// Takes an acknowledgement. Returns true if the peer has more than before.
+    /// Handles an acknowledgement. Returns true if the peer has more than before.
     pub fn acknowledged(&mut self, ack: &Ack) -> bool {
         self.delivered = self.delivered.max(ack.delivered);
         let has_more = ack.held > self.has;
@@ -56,19 +56,19 @@ impl PeerPosition {
         self.sent = self.sent.max(seq);
     }
 
-    /// Records that states were sent which contain everything up to the present last batch.
+    /// Records that states were sent which contain everything up to the current last batch.
     pub fn note_sent_states(&mut self, last: u64) {
         self.sent = last;
     }
 
-    /// The batch up to which the peer has the whole stream, at least in memory. `held` is the same
-    /// by its latest version report.
+    /// The batch up to which the peer has the whole batch log, at least in memory. `held` is that
+    /// batch according to the peer's latest version report.
     pub fn has(&self, held: u64) -> u64 {
         self.has.max(held)
     }
 
-    /// The ranges in which the peer's copy may end. A version report lags behind what was
-    /// delivered, so the copy may end at either. `held` is where it ends by the latest report.
+    /// The ranges in which the peer's copy may end: at `held`, according to its latest version
+    /// report, or among the batches that were delivered and sent since.
     pub fn possible_ends(&self, held: u64) -> [RangeInclusive<u64>; 2] {
         [held..=held, self.delivered..=self.sent.max(self.delivered)]
     }

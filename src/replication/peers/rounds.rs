@@ -1,4 +1,4 @@
-//! Anti-entropy rounds with all peers: whose turn it is, and what follows from the answers.
+//! Schedules the anti-entropy rounds with all peers, and handles their results.
 
 use super::PeerTable;
 use super::peer::PeerState;
@@ -8,8 +8,8 @@ use crate::wire::batch::{AnswerKind, StatesHead};
 use headcount_store::Keyspace;
 
 impl PeerTable {
-    /// Begins a round with the peer whose turn it is, if none is under way. Two rounds at once
-    /// would pull the same states twice. `holds` is what this node has of each stream.
+    /// Begins a round with the peer whose turn it is, if none is in progress. Two rounds at once
+    /// would pull the same states twice. `holds` is what this node has of each batch log.
     pub fn begin_round(&mut self, holds: &VersionVector, interval_ms: u64, now: Now) {
         if self.are_syncing() {
             return;
@@ -50,8 +50,8 @@ impl PeerTable {
         }
     }
 
-    /// Gives up rounds that have stalled since this node was last held up, at `woke_ms`. Returns
-    /// false if there are none.
+    /// Gives up stalled rounds, and returns false if there are none. Time before `woke_ms`, when
+    /// this node itself was stalled, does not count.
     pub fn give_up_stalled_rounds(&mut self, woke_ms: u64) -> bool {
         self.values_mut().fold(false, |any, peer| {
             let heard_ms = peer.heard_ms();

@@ -34,30 +34,30 @@ const BATCH_BYTES_MAX: usize = 16 << 20;
 pub struct Rejoining {
     /// The writes that the members may lack.
     unreplicated: UnreplicatedKeys,
-    /// Number of those keys whose writes were not sent yet.
+    /// Number of keys in `unreplicated` whose writes were not sent yet.
     waiting: usize,
-    /// A member that holds these batches has all writes that were sent.
+    /// The batches in which the undelivered writes were sent.
     sent: VersionVector,
     /// The members that have to be back before this node can rejoin.
     awaited: Vec<u32>,
     /// When the members first refused this incarnation (monotonic ms).
     refused_since_ms: Option<u64>,
-    /// The members of other groups that were asked for keys, each with its run.
+    /// The members of other groups that were asked for keys, each with its boot id.
     asked: BTreeMap<u32, BootId>,
 }
 
-/// How much of the members' data a rejoining node has fetched. It has finished a round with its own
+/// How much of the members' data a rejoining node has fetched, beyond a finished round with its own
 /// group.
 pub struct Fetched<'a> {
     pub reports: VersionReports<'a>,
-    /// `None` if all nodes keep all keys.
+    /// Tells which keys other groups keep; `None` if all nodes keep all keys.
     pub division: Option<&'a Division>,
     /// Whether all members of other groups have sent the keys that they were asked for.
     pub has_all_remote: bool,
 }
 
 impl Rejoining {
-    /// The rejoining that an earlier run of `node` has begun. `holds` is what that run had.
+    /// Continues a rejoin that an earlier boot of `node` has begun. `holds` is what that boot had.
     pub fn restored(unreplicated: UnreplicatedKeys, node: u32, holds: &VersionVector) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
@@ -75,13 +75,13 @@ impl Rejoining {
         self.waiting
     }
 
-    /// Whether a member that has the present stream `me` up to batch `seq` has the writes from
-    /// before this node was removed.
+    /// Whether a member that has the batches of `me` up to `seq` also has all of this node's writes
+    /// from before its removal.
     pub fn is_delivered_by(&self, me: Replica, seq: u64) -> bool {
         self.waiting == 0 && self.sent.get(&me).is_none_or(|sent| seq >= *sent)
     }
 
-    /// The members that have to be back before this node, which is removed, can rejoin.
+    /// The members that have to be back before this node can rejoin after its removal.
     pub fn awaited(&self) -> &[u32] {
         &self.awaited
     }
@@ -114,9 +114,9 @@ impl Rejoining {
         (self.waiting, self.unreplicated) = (unreplicated.all().len(), unreplicated);
     }
 
-    /// Has the store continue as the replica `new` after CLUSTER RESET, and returns what it keeps:
-    /// the writes that `old` does not list as known. Deletions are left out, because they must not
-    /// remove anything in a cluster that the node joins later.
+    /// Makes the store continue as the replica `new` after CLUSTER RESET, and returns what it
+    /// keeps: the writes that `old` does not list as known. Deletions are left out, because they
+    /// must not remove anything in a cluster that the node joins later.
     pub fn reset(
         &mut self,
         keyspace: &Keyspace,
@@ -162,7 +162,7 @@ impl Rejoining {
         has_all
     }
 
-    /// Merges the waiting writes to keys of which the store has all that the members have. The
+    /// Merges the waiting writes of each key for which the members' data is completely fetched. The
     /// caller sends the results as the batches after `last`.
     pub fn merge_due(
         &mut self,
@@ -212,8 +212,8 @@ impl Rejoining {
 }
 
 impl Fetched<'_> {
-    /// What has become of the delivered writes to a key that the store lacks; `None` while more of
-    /// the key may arrive.
+    /// Tells how to interpret delivered writes to a key that the members' state lacks; `None` while
+    /// more of that state may arrive.
     fn missing(&self, key: &UnreplicatedKey) -> Option<Missing> {
         let VersionReports { versions, view, .. } = self.reports;
         if self.division.is_some_and(|division| is_remote(key, division)) {
@@ -230,7 +230,7 @@ impl Fetched<'_> {
         if versions.held(key.batch_log) >= key.held {
             return Some(Missing::Deleted);
         }
-        // The members that had the stream have lost their data since.
+        // The members that had the batch log have lost their data since.
         self.reports.has_compared_since(0).then_some(Missing::Unknown)
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the keys to which a node has written since the last batches that the members had.
+//! Finds the keys to which this node has written since the last batches that the members had.
 
 use super::unreplicated::UnreplicatedKey;
 use crate::identity::ReplicaIdentity;
@@ -11,31 +11,31 @@ use headcount_crdt::LocalContribution;
 use headcount_store::{Baseline, Keys, Undrained};
 use std::collections::BTreeMap;
 
-/// The streams that this node has written, which it gives up.
+/// The batch logs of the incarnation that this node gives up.
 #[derive(Clone, Copy)]
 pub struct OwnBatchLogs<'a> {
     pub identity: &'a ReplicaIdentity,
     pub versions: &'a Versions,
-    /// The stream of the present run.
+    /// The batch log of the current boot.
     pub present: &'a BatchLog,
-    /// What other nodes have of the streams.
+    /// What other nodes have of the batch logs.
     pub known: &'a [KnownBatchLog],
 }
 
 impl OwnBatchLogs<'_> {
-    /// The batch up to which the members had all of one of the streams.
+    /// The batch up to which the members had all of this batch log.
     pub(super) fn held(&self, batch_log: Replica) -> u64 {
         let known = self.known.iter().find(|known| known.epoch == batch_log.epoch);
         known.map_or(0, |known| known.held)
     }
 
-    /// What the members may lack of the stream of the present run, and of the writes that were not
-    /// drained yet. The scope must hold all shards.
+    /// Returns the writes of the current boot that the members may lack, including undrained ones.
+    /// The scope must hold all shards.
     pub(super) fn take_present(&self, keys: &mut Keys<'_>) -> Vec<UnreplicatedKey> {
         let (me, batch_log) = (self.identity.replica(), self.present);
         let (held, confirmed) = (self.held(me), batch_log.confirmed());
-        // The baselines do not reach back to `held` if the stream began before this run, or if the
-        // nodes that have confirmed later batches are of other groups or no members.
+        // The baselines do not reach back to `held` if the batch log began before this boot, or if
+        // the nodes that have confirmed later batches are in other groups or no longer members.
         let reach_back = held >= batch_log.before() && confirmed.is_within(held);
         let missing_from = if reach_back { batch_log.incomplete_from(held) } else { Some(0) };
         let noted = batch_log.baselines_after(held).into_iter();
@@ -55,8 +55,8 @@ impl OwnBatchLogs<'_> {
         baselines.into_iter().filter_map(of).collect()
     }
 
-    /// What the members may lack of the streams of earlier runs, which have no baselines. The scope
-    /// must hold all shards.
+    /// Returns the writes of earlier boots that the members may lack. These have no baselines. The
+    /// scope must hold all shards.
     pub(super) fn earlier(&self, keys: &Keys<'_>) -> Vec<UnreplicatedKey> {
         let (me, epochs) = (self.identity.replica(), self.identity.epochs());
         let mut unreplicated = Vec::new();

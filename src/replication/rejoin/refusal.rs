@@ -1,9 +1,9 @@
-//! Refuses forgotten incarnations of nodes. The refusal has what such a node needs to rejoin.
+//! Refuses removed incarnations of nodes. The refusal has what such a node needs to rejoin.
 //!
-//! A member is forgotten if it was away for too long, or by CLUSTER FORGET. The members then
-//! collect tombstones without it. So no member may let in a node that would bring back deleted
-//! data: neither the old incarnation itself, nor a node that met it on the other side of a network
-//! partition and that the members which forgot it had never heard of.
+//! A member is removed if it was away for too long, or by CLUSTER FORGET. The members then collect
+//! tombstones without it, so they must not admit a node that could bring back deleted data. That is
+//! the old incarnation itself, and any node that is new to them and has met that incarnation on the
+//! other side of a network partition.
 
 use crate::peers::{PeerState, PeerTable};
 use crate::versions::VersionReports;
@@ -15,18 +15,18 @@ use headcount_base::Replica;
 use headcount_base::planted;
 use std::cmp::Ordering;
 
-/// Maximum number of former members that a refusal names beside all members: it has to fit in a
-/// handshake.
+/// Maximum number of former members that a refusal names in addition to all members. The refusal
+/// has to fit in a handshake.
 const BRIEF_MAX: usize = 1_000;
 
 /// Checks whether a node may be a peer.
 ///
 /// # Errors
-/// Returns what to answer to the node.
+/// The node is refused, and has to be sent the reason.
 pub fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
     let VersionReports { identity, view, peers, .. } = reports;
     if peer.node == identity.settings().node {
-        // A process on a copy of this node's directory has the same id, but another run.
+        // A process on a copy of this node's directory has the same id, but another boot id.
         return Err(if peer.boot_id == identity.boot_id() {
             PeerRefusal::Myself
         } else {
@@ -52,7 +52,8 @@ pub fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRef
     }
 }
 
-/// Whether an earlier run of the peer had reported more durable records than this run began with.
+/// Whether an earlier boot of the peer had reported more durable records than its current boot
+/// began with.
 fn had_more(peers: &PeerTable, peer: &Greeting) -> bool {
     #[cfg(debug_assertions)]
     if planted::is(planted::Bug::RunNotAsked) {
@@ -61,7 +62,7 @@ fn had_more(peers: &PeerTable, peer: &Greeting) -> bool {
     peers.get(&peer.node).is_some_and(|known| known.had_more_than(peer))
 }
 
-/// Refuses an unknown incarnation of a node if it has met one that was forgotten.
+/// Refuses an unknown incarnation of a node if it has met one that was removed.
 fn check_newcomer(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
     let is_removed = |(node, incarnation): &(u32, u64)| {
         reports.view.get(*node).is_some_and(|entry| entry.removed >= *incarnation)
@@ -73,7 +74,7 @@ fn check_newcomer(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), Pe
 }
 
 /// Builds the refusal of an incarnation that is not a member, with what the members have of its
-/// streams.
+/// batch logs.
 fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
     let VersionReports { identity, versions, view, .. } = reports;
     let known = view.get(peer.node);
@@ -84,8 +85,8 @@ fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
         view.get(*node).is_some_and(|entry| entry.incarnation >= *incarnation)
     };
     let latest = known.map_or(0, |entry| entry.incarnation);
-    // The refused node may rejoin once all members know that it is out, this node has all that
-    // they have of its streams, and every node that it has met is known here.
+    // The refused node may rejoin once all members know that it is removed, this node has all that
+    // they have of its batch logs, and every node that it has met is known here.
     let is_out = latest > peer.incarnation || known.is_some_and(|entry| !entry.is_member());
     let away = reports.away_without(peer.node);
     let settled =

@@ -1,4 +1,4 @@
-//! What a node does that the members have forgotten and therefore refuse.
+//! How a removed node reacts when the cluster rejects it.
 
 use super::Rejoining;
 use crate::caller::Now;
@@ -10,19 +10,21 @@ use std::cmp::Reverse;
 /// How long a removed node waits for the members to meet the nodes that only it knows.
 const UNKNOWN_NODES_WAIT_MS: u64 = 10_000;
 
-/// How a node that was forgotten becomes a member again.
+/// How a node that was removed becomes a member again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RejoinMode {
-    /// It fetches the members' data, and merges its undelivered writes.
+    /// The node fetches the members' data, and merges its undelivered writes.
     FromScratch,
-    /// It keeps its data, because no member is known to have it: its group may have no other node,
-    /// the data comes from nodes that the members have never met, or they run on old copies.
+    /// The node keeps its data, because no member is known to have it. Its group may have no other
+    /// node, its data may come from nodes that the members have never met, or the members may run
+    /// on old copies.
     WithData,
 }
 
 impl Rejoining {
-    /// Decides whether this node may rejoin now, and how. A peer at `address` has refused it as
-    /// forgotten; `away` are the members that the others cannot reach. Logs what is in the way.
+    /// Decides whether and how this node may rejoin, after the peer at `address` has refused it as
+    /// removed. `away` are the members that the others cannot reach. If the node cannot rejoin, the
+    /// reason is logged.
     pub fn may_rejoin(
         &mut self,
         VersionReports { identity, view, .. }: VersionReports<'_>,
@@ -38,7 +40,8 @@ impl Rejoining {
         let (in_sync_replicas, is_divided) =
             (in_sync_replicas(view, refusal), view.slot_map().is_divided());
         let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
-        // Keepers that are away may yet be forgotten, and then nobody else has this node's keys.
+        // In-sync replicas that are away may yet be removed, and then nobody else has this node's
+        // keys.
         let are_all_away =
             is_divided && !in_sync_replicas.is_empty() && in_sync_replicas.iter().all(is_away);
         if how.is_none() || are_all_away {
@@ -55,11 +58,12 @@ impl Rejoining {
         }
     }
 
-    /// How this node rejoins although it has met nodes that the refusing one does not know. No
-    /// refusal is settled then, but these nodes may be gone for good.
+    /// Decides how this node rejoins if it has met nodes that the refusing one does not know. No
+    /// refusal is settled in that case, but these nodes may be gone for good, so this node must not
+    /// wait for ever.
     ///
-    /// It drops its data only if the refusing node knows all members that had last agreed with this
-    /// one. Otherwise the data may be that of another cluster, which nobody else has.
+    /// The node drops its data only if the refusing node knows all members that last agreed with it
+    /// on the view. Otherwise the data may be that of another cluster, which nobody else has.
     fn despite_unknown_nodes(
         &mut self,
         view: &MembershipView,
@@ -89,7 +93,7 @@ impl Rejoining {
         None
     }
 
-    /// Records that this node, which is forgotten, cannot rejoin before these members are back.
+    /// Records and logs that this node cannot rejoin before these members are back.
     fn wait_for(&mut self, away: &[Away]) {
         let nodes: Vec<u32> = away.iter().map(|away| away.node).collect();
         if nodes.is_empty() || self.awaited == nodes {
@@ -98,7 +102,7 @@ impl Rejoining {
         let names: Vec<String> = nodes.iter().map(|node| format!("{node:08x}")).collect();
         let names = names.join(", ");
         tracing::error!(
-            "The cluster has forgotten this node. The node cannot rejoin while {names} is away, which \
+            "The cluster has removed this node. The node cannot rejoin while {names} is away, which \
              may have data of this node that no other has. Until then \
              this node and the others count apart. Start {names}, or run CLUSTER FORGET {names} on a \
              member"
@@ -107,12 +111,12 @@ impl Rejoining {
     }
 }
 
-/// Whether this node is the one to rejoin, which is in question if it has also forgotten the
-/// refusing node.
+/// Whether this node is the one that has to rejoin. That needs a decision if each of the two nodes
+/// has removed the other.
 ///
-/// Two sides that were one cluster stay apart, because an operator has divided them. Two sides that
-/// never were have refused each other for a forgotten node that both had met. Then the smaller side
-/// rejoins or, of equal ones, that without the lowest node id.
+/// Two sides that once were one cluster stay apart, because an operator has divided them. Two sides
+/// that never were one refuse each other only because both have met a removed node. Then the
+/// smaller side rejoins or, if they are equal, the one without the lowest node id.
 fn should_yield(view: &MembershipView, address: &str, refusal: &RemovalNotice) -> bool {
     let theirs = |node: u32| refusal.members.iter().find(|entry| entry.node == node);
     let (Some(by), Some(known)) = (theirs(refusal.by), view.get(refusal.by)) else { return true };
@@ -121,7 +125,7 @@ fn should_yield(view: &MembershipView, address: &str, refusal: &RemovalNotice) -
     }
     if known.was_connected() && theirs(view.me()).is_none_or(ViewEntry::was_connected) {
         tracing::error!(
-            "This node and the one at {address} have forgotten each other, and stay apart. Choose one \
+            "This node and the one at {address} have removed each other, and stay apart. Choose one \
              to give up, and run FLUSHALL and CLUSTER RESET there"
         );
         return false;
@@ -137,7 +141,7 @@ fn has_gone_back(view: &MembershipView, refusal: &RemovalNotice) -> bool {
             && view.get(entry.node).is_some_and(|known| known.incarnation == entry.incarnation)
     };
     let mine = refusal.members.iter().find(|entry| entry.node == view.me());
-    // If they know a later incarnation, it is this node that has gone back.
+    // If the members know a later incarnation, it is this node that runs on an old copy.
     let is_met = |entry: &ViewEntry| {
         entry.incarnation > refusal.incarnation
             || entry.incarnation == refusal.incarnation && entry.was_connected()

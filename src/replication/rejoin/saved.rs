@@ -34,7 +34,7 @@ impl EncodedKey {
     }
 
     /// # Errors
-    /// The bytes were read from a damaged file. Deserializing checks that.
+    /// The bytes are damaged. This cannot happen after deserializing, which checks them.
     pub fn decode(&self) -> Result<Key, Malformed> {
         Decoder::new(&self.0)?.key()
     }

@@ -8,7 +8,7 @@ use headcount_store::{Baseline, KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What the members may lack of one stream's writes to a key, with the key's tombstones.
+/// One replica's writes to a key that the members may lack, together with the key's tombstones.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UnreplicatedKey {
     pub(super) db: u16,
@@ -20,7 +20,7 @@ pub struct UnreplicatedKey {
     pub(super) batch_log: Replica,
     /// The members had all of `batch_log` up to this batch.
     pub(super) held: u64,
-    /// The same as `batch_log`, unless an earlier release has recorded the key. That release may have
+    /// Equals `batch_log`, unless an earlier release has recorded the key. That release may have
     /// repeated the writes as this replica.
     renamed: Replica,
     /// The batch in which the writes were sent; `None` while they wait.
@@ -28,8 +28,8 @@ pub struct UnreplicatedKey {
 }
 
 impl UnreplicatedKey {
-    /// What `batch_log` has written to a key after its batch `held`; `None` if the key has neither
-    /// such writes nor tombstones.
+    /// Returns what the replica `batch_log` has written to a key after its batch `held`; `None` if
+    /// the key has neither such writes nor tombstones.
     pub(super) fn of(
         keys: &Keys<'_>,
         (db, name): (u16, Name),
@@ -46,7 +46,7 @@ impl UnreplicatedKey {
             .read(keys)
     }
 
-    /// Takes the writes from the present state of the key, and has them wait.
+    /// Reads the undelivered writes from the current state of the key, and marks them as not sent.
     pub(super) fn read(self, keys: &Keys<'_>) -> Option<UnreplicatedKey> {
         let state = keys.replicated_state(KeyRef::new(self.db, &self.name))?;
         let delivered = self.delivered(Missing::Unknown);
@@ -60,7 +60,8 @@ impl UnreplicatedKey {
 
     /// The state to merge into `theirs`, which is all that the members have of the key.
     pub(super) fn part(&self, theirs: &Key, missing: Missing, now_ms: u64) -> Key {
-        // Nothing was counted in an empty key, so it is behind if `theirs` has such counts.
+        // An empty key has no counts, so the test says whether `theirs` has any counts of
+        // `renamed`.
         if self.renamed != self.batch_log && Key::default().is_behind_on(self.renamed, theirs) {
             return Key::default();
         }
@@ -74,8 +75,8 @@ impl UnreplicatedKey {
     }
 }
 
-/// The keys whose writes wait, or were sent and are not held by all members yet. Each group of
-/// journal records takes a copy of this list, so copies share it.
+/// The keys whose writes wait, or were sent and are not held by all members yet. Each record group
+/// takes a copy of this list, so copies share it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct UnreplicatedKeys(#[serde(with = "saved::shared")] Arc<Vec<UnreplicatedKey>>);
 

@@ -1,4 +1,4 @@
-//! Whether this node answers clients, and the notices that tell its peers so.
+//! Decides whether this node serves clients, and tells its peers in notices.
 
 mod notices;
 mod readiness;

@@ -1,4 +1,4 @@
-//! Keeps the peers informed of whether this node answers clients, and where clients reach it.
+//! Keeps the peers informed of whether this node serves clients, and where clients reach it.
 
 use crate::caller::Now;
 use crate::wire::{ClientAddress, Notice, SealedFrame, Service};
@@ -11,13 +11,13 @@ pub struct ServiceNotices {
 }
 
 impl ServiceNotices {
-    /// The present notice.
+    /// The current notice.
     pub fn latest(&self) -> &Notice {
         &self.notice
     }
 
-    /// The same notice, for an engine that has no connections yet. Each new connection begins with
-    /// the notice in any case.
+    /// Returns the same notice with nothing left to send, for an engine without connections. Each
+    /// new connection begins with the notice anyway.
     pub fn unconnected(self) -> ServiceNotices {
         ServiceNotices { is_due: false, ..self }
     }
@@ -28,14 +28,14 @@ impl ServiceNotices {
         self.notice.clients = address;
     }
 
-    /// Records that the node is about to stop answering clients because it shuts down.
+    /// Records that the node is about to stop serving clients because it shuts down.
     pub fn end_service(&mut self) {
         self.notice.service = Service::Ending;
         self.is_due = true;
     }
 
     /// Updates the notice, and returns it if it has changed since the last call. `is_open`
-    /// indicates whether clients are answered.
+    /// indicates whether clients are served.
     pub fn take_changed(&mut self, is_open: bool, now: Now) -> Option<SealedFrame> {
         let service = match (self.notice.service, is_open) {
             (Service::Ending, _) => Service::Ending,

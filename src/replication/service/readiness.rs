@@ -1,41 +1,40 @@
-//! Decides whether the node answers clients.
+//! Decides whether the node serves clients.
 //!
-//! A node that starts without its state must not show counts that lack writes, nor count in key
-//! incarnations that have expired on other nodes, so it first compares itself with a peer. A node
+//! A node that starts without its state first compares itself with a peer. Otherwise it would show
+//! counts that lack writes, and count in key incarnations that have expired on other nodes. A node
 //! that has kept its state compares itself with a peer as well: others may have written since, and
-//! they may hold writes of this node that a crash took from its disk. But no node refuses clients
-//! for long: one that can reach no peer answers with what it has.
+//! they may hold writes that this node has lost in a crash. But no node refuses clients for long.
+//! One that can reach no peer serves what it has.
 
 use crate::caller::Now;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The reason for which a node without peers answers clients. It is not logged, since such a node
+/// The reason for which a node without peers serves clients. It is not logged, since such a node
 /// never waits.
 const ALONE: &str = "no other node is known";
 /// Longest time for which a node that has kept its state waits for a peer.
 const COMPARED_WITHIN_MS: u64 = 1_000;
 
-/// Whether clients are answered, for the command dispatcher, which reads it without the engine's
-/// lock.
+/// Tells the command dispatcher, without the engine's lock, whether clients are served.
 #[derive(Debug, Default)]
 pub struct Readiness {
     is_ready: AtomicBool,
 }
 
 impl Readiness {
-    /// Whether clients are answered. If not, the state still has to be fetched from peers.
+    /// Whether clients are served. If not, the state still has to be fetched from peers.
     pub fn is_ready(&self) -> bool {
         // Relaxed ordering suffices: the locks of the shards make earlier merges visible.
         self.is_ready.load(Ordering::Relaxed)
     }
 }
 
-/// The engine's side of [`Readiness`].
+/// Decides whether clients are served, and publishes that as [`Readiness`].
 #[derive(Debug)]
 pub struct Gate {
     published: Arc<Readiness>,
-    /// Since when clients are refused (monotonic ms); `None` if they are answered.
+    /// Since when clients are refused (monotonic ms); `None` if they are served.
     closed_ms: Option<u64>,
     /// Whether the state is complete except for what other nodes have written meanwhile.
     has_state: bool,
@@ -46,12 +45,12 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// A handle by which other threads learn whether clients are answered.
+    /// A handle by which other threads learn whether clients are served.
     pub fn published(&self) -> Arc<Readiness> {
         self.published.clone()
     }
 
-    /// The gate of a node that has just started.
+    /// Creates the closed gate of a node that has just started.
     pub fn closed(now: Now) -> Gate {
         Gate {
             published: Arc::default(),
@@ -62,7 +61,7 @@ impl Gate {
         }
     }
 
-    /// Whether clients are answered.
+    /// Whether clients are served.
     pub fn is_open(&self) -> bool {
         self.closed_ms.is_none()
     }
@@ -95,7 +94,7 @@ impl Gate {
         }
     }
 
-    /// Answers clients, unless the gate is held. `why` is for the log.
+    /// Starts serving clients, unless the gate is held. `why` is for the log.
     pub fn open(&mut self, why: &'static str) {
         if self.is_held {
             self.held_reason = Some(why);
@@ -109,7 +108,7 @@ impl Gate {
         }
     }
 
-    /// Answers clients if the node knows no other (`is_alone`), or has reached none in time. A node
+    /// Serves clients if the node knows no other (`is_alone`), or has reached none in time. A node
     /// that lacks its state waits longer while it compares itself with a peer (`is_syncing`).
     pub fn open_without_peers(
         &mut self,
@@ -125,8 +124,8 @@ impl Gate {
         }
     }
 
-    /// Answers clients if they have been refused for the longest time allowed, which is
-    /// `timeout_ms` or less.
+    /// Serves clients if they have been refused for the longest time allowed, which is `timeout_ms`
+    /// or less.
     pub fn open_if_overdue(&mut self, why: &'static str, timeout_ms: u64, now: Now) {
         let wait_ms = if self.has_state { timeout_ms.min(COMPARED_WITHIN_MS) } else { timeout_ms };
         if self.closed_ms.is_some_and(|closed_ms| now.mono_ms >= closed_ms.saturating_add(wait_ms))

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 impl CounterReport {
     /// Reports the value, base and contributions of a string, and nothing about peers. Returns
-    /// `None` if the key is no string, or does not exist, at `now_ms` (Unix milliseconds).
+    /// `None` if the key is not a string, or does not exist, at `now_ms` (Unix milliseconds).
     pub fn of(key: &Key, now_ms: u64) -> Option<CounterReport> {
         let value = key.text(now_ms)?;
         let present =
@@ -17,7 +17,8 @@ impl CounterReport {
     }
 
     /// Reports the value, base and contributions of a hash's field, and nothing about peers.
-    /// Returns `None` if the key is no hash, or has no such field, at `now_ms` (Unix milliseconds).
+    /// Returns `None` if the key is not a hash, or has no such field, at `now_ms` (Unix
+    /// milliseconds).
     pub fn of_field(mut key: Key, field: &[u8], now_ms: u64) -> Option<CounterReport> {
         key.purge_expired(now_ms, Tombstones::Drop);
         if key.kind(now_ms)? != Kind::Hash {

@@ -9,17 +9,18 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus<'s> {
     pub name: &'s str,
-    /// Number of its nodes.
+    /// Number of nodes in the group.
     pub nodes: usize,
-    /// The first and the last slot of each range for which the group answers.
+    /// The first and the last slot of each range that the group serves.
     pub ranges: Vec<(u16, u16)>,
-    /// Number of slots that it has, and of those that it is getting.
+    /// Number of slots that the group serves; `arriving` counts those that it is getting.
     pub slots: usize,
     pub arriving: usize,
 }
 
 impl Status {
-    /// All groups: those with slots in the order of their first one, then the others by name.
+    /// Returns all groups: first those with slots, ordered by their first slot, then the others by
+    /// name.
     pub fn groups(&self) -> Vec<GroupStatus<'_>> {
         let nodes = || self.peers.iter().map(|peer| &*peer.group).chain([&*self.group]);
         let owners = self.slot_map.ranges().map(|range| range.assignment.owner());
@@ -50,8 +51,8 @@ impl Status {
         groups
     }
 
-    /// The groups that answer for their slots although they have lost the keys. A node that is
-    /// still loading may yet get them from another node of its group.
+    /// The groups that serve their slots although they have lost the keys. A node that is still
+    /// loading may yet get them from another node of its group.
     pub fn groups_lost(&self) -> Vec<GroupStatus<'_>> {
         let reached = self.peers.iter().filter(|peer| peer.is_reached());
         let nodes = reached.map(|peer| (&*peer.group, peer.service));
@@ -74,7 +75,7 @@ impl Status {
         ranges.iter().map(|(first, last)| usize::from(last - first) + 1).sum()
     }
 
-    /// The slots whose homes meet a condition, as the first and the last one of each range.
+    /// The slots whose assignments meet a condition, as the first and the last one of each range.
     fn ranges(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> Vec<(u16, u16)> {
         let mut ranges: Vec<(u16, u16)> = Vec::new();
         for range in self.slot_map.ranges().filter(|range| is_met(range.assignment)) {

@@ -28,7 +28,7 @@ pub struct PeerStatus {
     pub health: Health,
     /// Where clients reach the peer.
     pub clients: ClientAddress,
-    /// Whether the peer answers clients.
+    /// Whether the peer serves clients.
     pub service: Service,
     /// Age of this node's connection to the peer; `None` if there is none.
     pub out_age_ms: Option<u64>,
@@ -44,7 +44,8 @@ pub struct PeerStatus {
     pub lag_ms: u64,
     /// The peer's wall clock minus this node's, as measured by round trips.
     pub clock_offset_ms: Option<i64>,
-    /// The minimum by which the two clocks differ, however long acknowledgements were under way.
+    /// A lower bound of the difference between the two clocks, which holds whatever the network
+    /// delays were.
     pub clocks_differ_ms: u64,
     /// Whether the peer's latest writes were refused because they were stamped too far ahead.
     pub stamps_refused: bool,
@@ -55,12 +56,12 @@ pub struct PeerStatus {
 }
 
 impl PeerStatus {
-    /// Whether this node's connection to the peer stands.
+    /// Whether this node's connection to the peer is open.
     pub fn out_up(&self) -> bool {
         self.out_age_ms.is_some()
     }
 
-    /// Whether the peer's connection to this node stands.
+    /// Whether the peer's connection to this node is open.
     pub fn in_up(&self) -> bool {
         self.in_age_ms.is_some()
     }
@@ -78,9 +79,8 @@ pub struct Status {
     pub node: u32,
     /// The group of this node.
     pub group: String,
-    /// Which group has which keys.
     pub slot_map: SlotMap,
-    /// What the moves of slots are waiting for; empty if none is under way.
+    /// What the moves of slots are waiting for; empty if none is in progress.
     pub moves_wait_for: Vec<String>,
     /// The groups whose connected nodes have none of the group's earlier data, each with the Unix
     /// time in milliseconds at which it started empty.
@@ -90,11 +90,11 @@ pub struct Status {
     pub address: String,
     /// Where clients reach this node.
     pub clients: ClientAddress,
-    /// Whether this node answers clients.
+    /// Whether this node serves clients.
     pub service: Service,
     /// The other members, by node id.
     pub peers: Vec<PeerStatus>,
-    /// The members that have to be back before this node, which is forgotten, can rejoin.
+    /// The members that have to be back before this node can rejoin after its removal.
     pub awaited: Vec<u32>,
     /// Whether all members hold this node's membership view.
     pub view_agreed: bool,
@@ -102,7 +102,7 @@ pub struct Status {
     pub stream_batches: u64,
     /// Bytes of batches that are kept for peers that lag.
     pub window_bytes: u64,
-    /// Number of keys whose undelivered writes this node, having been removed, has yet to merge.
+    /// Number of keys with undelivered writes that this node has yet to merge after its removal.
     pub keys_in_doubt: u64,
     /// Number of keys that were changed here and are not drained yet.
     pub keys_waiting: u64,

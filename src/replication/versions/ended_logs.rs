@@ -1,36 +1,36 @@
-//! Closes gaps in streams that have ended.
+//! Closes gaps in batch logs that have ended.
 //!
-//! A node that has died took with it the batches that it had not sent. If a member has a later
-//! batch of that stream and nobody has an earlier one, no node would ever hold the stream without a
-//! gap, and garbage collection would stop for ever. But a node that has finished an anti-entropy
-//! round with every member has everything that is left of the stream, and may consider the gap
-//! closed. This requires that nothing of the stream is still under way: all members have to be
-//! connected with each other's present runs.
+//! A node that dies loses the batches that it has not sent. If one member has a later batch and
+//! nobody has an earlier one, no node would ever hold that batch log without a gap, and garbage
+//! collection would stop for ever. But a node that has finished an anti-entropy round with every
+//! member has everything that is left of the batch log, and may close the gap. This requires that
+//! none of its batches is still in flight, so each member has to be connected with the current boot
+//! of every other one.
 
 use super::reports::VersionReports;
 use crate::caller::Now;
 use headcount_base::Replica;
 use std::collections::BTreeMap;
 
-/// A gap: this node does not hold an ended stream as far as some member may have it.
+/// The part of an ended batch log that some member may have and this node does not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct BatchLogGap {
-    /// The last batch of which any member may have something.
+    /// The last batch of which any member may have a part.
     upto: u64,
     /// Monotonic time since which the gap is known. Rounds that begin later see all that is left of
-    /// the stream.
+    /// the batch log.
     since_ms: u64,
 }
 
-/// The known gaps in streams that have ended.
+/// The known gaps in batch logs that have ended.
 #[derive(Debug, Default)]
 pub struct EndedBatchLogs {
     gaps: BTreeMap<Replica, BatchLogGap>,
 }
 
 impl EndedBatchLogs {
-    /// Looks for gaps. Returns the streams of which this node has all that is left, each with its
-    /// last batch, and whether there are new gaps, so that a round with every peer is due.
+    /// Looks for gaps. Returns the batch logs whose gaps may be closed, each with its last batch.
+    /// The flag says whether there are new gaps, which need a round with every peer.
     pub fn check(&mut self, reports: &VersionReports<'_>, now: Now) -> (Vec<(Replica, u64)>, bool) {
         let gaps = self.present(reports, now);
         let (closed, open): (Vec<_>, Vec<_>) =
@@ -41,7 +41,7 @@ impl EndedBatchLogs {
         (closed, has_new)
     }
 
-    /// Returns the present gaps, each with the time since which it has not changed.
+    /// Returns the current gaps, each with the time since which it has not changed.
     fn present(&self, reports: &VersionReports<'_>, now: Now) -> BTreeMap<Replica, BatchLogGap> {
         if !reports.settled() {
             return BTreeMap::new();

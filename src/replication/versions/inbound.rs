@@ -1,8 +1,8 @@
-//! The stream of a peer, as it arrives at this node.
+//! Tracks how much of a peer's batch log has arrived at this node.
 
 use serde::{Deserialize, Serialize};
 
-/// How far a stream has arrived, and since which batch without a gap.
+/// The latest contiguous range of batches that have arrived from one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inbound {
     /// The last batch that was merged.
@@ -27,8 +27,8 @@ impl Inbound {
         seq > self.delivered
     }
 
-    /// Records that batch `seq` is merged. `incomplete` means that some of its states did not
-    /// fit. Returns true if something is missing now.
+    /// Records that batch `seq` is merged. `incomplete` means that a delta had a causal gap.
+    /// Returns true if this node now lacks something of the batch log.
     pub fn merged(&mut self, seq: u64, incomplete: bool) -> bool {
         let gap = seq != self.delivered.saturating_add(1);
         if gap {
@@ -41,8 +41,8 @@ impl Inbound {
         gap || incomplete
     }
 
-    /// The batch up to which the whole stream is here. `held` is the batch up to which that was
-    /// known before.
+    /// Extends `held`, up to which this node had all batches, by the contiguous batches that have
+    /// arrived since.
     pub fn held(&self, held: u64) -> u64 {
         if held.saturating_add(1) >= self.contiguous_from { held.max(self.delivered) } else { held }
     }

@@ -1,5 +1,5 @@
-//! What this node has of all streams, as version vectors. The section "Version vectors" of
-//! docs/design/replication.md explains what each of them means, and what raises it.
+//! This node's version vectors. The section "Version vectors" of docs/design/replication.md
+//! explains what each of them means, and what raises it.
 
 mod ended_logs;
 mod inbound;
@@ -13,23 +13,23 @@ use super::wire::{VersionVector, vector};
 use headcount_base::Replica;
 use std::collections::BTreeMap;
 
-/// How far this node has each stream, for certain and at most.
+/// Lower and upper bounds of what this node has of each batch log.
 #[derive(Debug, Default)]
 pub struct Versions {
-    /// What this node has in memory: all batches of each stream up to a number.
+    /// For each replica, the batch up to which this node has all batches in memory.
     holds: VersionVector,
     /// What this node would still have after a crash.
     durable: VersionVector,
-    /// Upper bound of this node's state: it contains nothing of later batches of any stream.
+    /// Upper bound of this node's state: it contains nothing of later batches of any batch log.
     may: VersionVector,
     inbound: BTreeMap<Replica, Inbound>,
-    /// For streams of former members: up to which batch this node held them when it learned of
-    /// their end.
+    /// For each batch log of a former member, the batch up to which this node held it when it
+    /// learned that the log had ended.
     ends: VersionVector,
 }
 
 impl Versions {
-    /// The versions of a state that was read from the disk, which is durable for that reason.
+    /// Creates the versions of a state that was read from disk, and so is durable.
     pub fn restored(
         holds: VersionVector,
         may: VersionVector,
@@ -44,12 +44,13 @@ impl Versions {
         &self.holds
     }
 
-    /// The batch up to which this node has all of a stream in memory.
+    /// The batch up to which this node has all of a batch log in memory.
     pub fn held(&self, batch_log: Replica) -> u64 {
         self.holds.get(&batch_log).copied().unwrap_or(0)
     }
 
-    /// What this node holds, and would still hold after a crash if its state `survives` one.
+    /// What this node may confirm: the durable batches if its state `survives` a crash, and
+    /// otherwise those in memory.
     pub fn certain(&self, survives: bool) -> &VersionVector {
         if survives { &self.durable } else { &self.holds }
     }
@@ -59,47 +60,47 @@ impl Versions {
         &self.may
     }
 
-    /// The last batch of a stream of which this node may have something.
+    /// The last batch of a replica of which this node may have a part.
     pub fn last_of(&self, batch_log: Replica) -> u64 {
         self.may.get(&batch_log).max(self.holds.get(&batch_log)).copied().unwrap_or(0)
     }
 
-    /// How the streams of the peers have arrived.
+    /// For each replica, the batches that have arrived from it.
     pub fn inbound(&self) -> &BTreeMap<Replica, Inbound> {
         &self.inbound
     }
 
-    /// The last batch of a peer's stream that was merged.
+    /// The last batch that was merged from a replica.
     pub fn delivered(&self, batch_log: Replica) -> u64 {
         self.inbound.get(&batch_log).map_or(0, Inbound::delivered)
     }
 
-    /// How far this node held the streams of former members when they ended.
+    /// How far this node held the batch logs of former members when they ended.
     pub fn ends(&self) -> &VersionVector {
         &self.ends
     }
 
-    /// Records that this node has added a batch to its own stream.
+    /// Records that this node has added a batch to its own batch log.
     pub fn wrote(&mut self, me: Replica, seq: u64) {
         vector::raise(&mut self.holds, me, seq);
         vector::raise(&mut self.may, me, seq);
     }
 
-    /// Whether a batch of a peer's stream was not merged before.
+    /// Whether this batch of a replica has not been merged before.
     pub fn is_new(&mut self, batch_log: Replica, seq: u64) -> bool {
         self.inbound.entry(batch_log).or_default().is_new(seq)
     }
 
-    /// Whether this node has all that `node` has of its own streams, by its version report. The
-    /// report follows the batches that it covers, so otherwise some of these were dropped from the
-    /// window of `node` and do not come any more.
+    /// Whether this node has all batches that `node` has written, according to that node's version
+    /// report. A report follows the batches that it covers, so any that are missing have left the
+    /// sender's window and will not come.
     pub fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
         let mut own = reported.iter().filter(|(batch_log, _)| batch_log.node == node);
         own.all(|(batch_log, seq)| self.held(*batch_log) >= *seq)
     }
 
-    /// Records that a peer's batch is merged. `incomplete` means that some of its states did not
-    /// fit. Returns true if something is missing now.
+    /// Records that a peer's batch is merged. `incomplete` means that a delta had a causal gap.
+    /// Returns true if this node now lacks something of the batch log.
     pub fn received(&mut self, batch_log: Replica, seq: u64, incomplete: bool) -> bool {
         let inbound = self.inbound.entry(batch_log).or_default();
         let gap = inbound.merged(seq, incomplete);
@@ -123,7 +124,7 @@ impl Versions {
         }
     }
 
-    /// Records that this node has all that is left of an ended stream, whose last batch is
+    /// Records that this node has all that is left of an ended batch log, whose last batch is
     /// `upto`.
     pub fn close_gap(&mut self, batch_log: Replica, upto: u64) {
         vector::raise(&mut self.holds, batch_log, upto);
@@ -134,7 +135,7 @@ impl Versions {
         self.durable = holds;
     }
 
-    /// Records how much of a node's streams is here, when the node ceases to be a member.
+    /// Records how much this node holds of each batch log of a node that has ceased to be a member.
     pub fn note_ends_of(&mut self, node: u32) {
         let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node == node);
         batch_logs
@@ -143,19 +144,19 @@ impl Versions {
             .for_each(|batch_log| self.note_end_of(batch_log));
     }
 
-    /// Records how much of a former member's stream is here, unless that is known already. The
-    /// former member brings the rest if it rejoins.
+    /// Records how much this node holds of a former member's batch log, unless that is recorded
+    /// already. The former member brings the rest if it rejoins.
     pub fn note_end_of(&mut self, batch_log: Replica) {
         let held = self.held(batch_log);
         self.ends.entry(batch_log).or_insert(held);
     }
 
-    /// Takes over how much another node had of a stream when it ended.
+    /// Records how much another node held of a batch log when it ended.
     pub fn learn_end(&mut self, batch_log: Replica, held: u64) {
         vector::raise(&mut self.ends, batch_log, held);
     }
 
-    /// Forgets the ends of a node's streams when the node is a member again. It has rejoined as
+    /// Discards the ends of a node's batch logs when the node is a member again. It has rejoined as
     /// another incarnation, so nobody will ask for them.
     pub fn discard_ends(&mut self, node: u32) {
         self.ends.retain(|batch_log, _| batch_log.node != node);

@@ -1,4 +1,4 @@
-//! What the members confirm to have of all streams, by their latest version reports.
+//! Answers what the members have confirmed, from their latest version reports.
 
 use super::Versions;
 use crate::garbage::Confirmations;
@@ -10,7 +10,7 @@ use crate::wire::vector::{covers, join};
 use crate::wire::{BootId, VersionVector};
 use headcount_base::Replica;
 
-/// The latest version reports of the other members, beside what this node has itself.
+/// The latest version reports of the other members, together with this node's own state.
 #[derive(Clone, Copy)]
 pub struct VersionReports<'a> {
     pub identity: &'a ReplicaIdentity,
@@ -26,12 +26,12 @@ impl<'a> VersionReports<'a> {
         self.others().map(|node| self.peers.get(&node)?.version_report())
     }
 
-    /// Iterates over the latest reports that have arrived of the other members.
+    /// Iterates over the latest reports of those other members that have sent one.
     pub fn arrived(&self) -> impl Iterator<Item = &VersionReport> {
         self.members().flatten().map(|arrived| &arrived.report)
     }
 
-    /// Whether all other members have reported to hold everything within a vector.
+    /// Whether all other members have reported that they hold every batch within a vector.
     pub fn all_hold(&self, within: &VersionVector) -> bool {
         let holds = |arrived: &ArrivedReport| covers(&arrived.report.holds, within);
         self.members().all(|arrived| arrived.is_some_and(holds))
@@ -43,28 +43,29 @@ impl<'a> VersionReports<'a> {
         self.members().all(|arrived| arrived.is_some_and(|arrived| arrived.report.view == view))
     }
 
-    /// Whether all members agree on the view, and each is connected with the present run of every
-    /// other one. Nothing that an earlier run had sent can then still be under way.
+    /// Whether all members agree on the view, and each is connected with the current boot of every
+    /// other one. Nothing that an earlier boot had sent can then still be in flight.
     pub fn settled(&self) -> bool {
         self.agreed()
             && self.others().all(|node| self.has_met(node, |other| self.boot_mark_of(other)))
     }
 
-    /// Whether all other members have come this far with the present step of all moves of slots.
+    /// Whether all other members have reported at least this progress in the current step of the
+    /// move protocol.
     pub fn have_moved(&self, progress: MoveProgress) -> bool {
         self.all(|arrived| arrived.report.move_progress.0 >= progress)
     }
 
-    /// Whether a member has reported to have come this far with the present step.
+    /// Whether a member has reported at least this progress in the current step of the move
+    /// protocol.
     pub fn has_moved(&self, node: u32, progress: MoveProgress) -> bool {
         let view = self.view.hash();
         self.of(node).is_some_and(|it| it.view == view && it.move_progress.0 >= progress)
     }
 
-    /// Checks that the members are [settled](Self::settled), and that none is connected with
-    /// `node`, which is no member any more or has ended the incarnation in question. Members that
-    /// none of the others reaches do not count, and are returned. `None` if the others are not
-    /// settled.
+    /// Returns the members that no other member can reach. Returns `None` unless all remaining
+    /// members are [settled](Self::settled) and none is connected with `node`, whose incarnation is
+    /// being refused.
     pub fn away_without(&self, node: u32) -> Option<Vec<u32>> {
         let view = self.view.hash();
         let is_here = |other: &u32| self.peers.get(other).is_some_and(PeerState::is_connected);
@@ -81,7 +82,8 @@ impl<'a> VersionReports<'a> {
         is_settled.then_some(away)
     }
 
-    /// What is known of the last connection from a run of `node` to the member `to`.
+    /// The number of the last connection that a boot of `node` has dialled to the member `to`, if
+    /// that member has reported it.
     pub fn last_connection(&self, node: u32, boot_id: BootId, to: u32) -> Option<u64> {
         let parted = &self.of(to)?.parted.0;
         let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
@@ -96,24 +98,24 @@ impl<'a> VersionReports<'a> {
         node == self.identity.settings().node
     }
 
-    /// What this node holds, and would still hold after a crash.
+    /// What this node holds and may confirm, because a crash would not undo it.
     pub fn certain(&self) -> &'a VersionVector {
         self.versions.certain(self.identity.settings().survives)
     }
 
-    /// Whether this node durably has as much of a stream as any member reports to have.
+    /// Whether this node durably has as much of a batch log as any member reports to have.
     pub fn has_all_of(&self, batch_log: Replica) -> bool {
         self.certain().get(&batch_log).copied().unwrap_or(0) >= self.furthest(batch_log)
     }
 
-    /// Returns the last batch of a stream of which any member may have something.
+    /// Returns the last batch of a replica of which any member may have a part.
     pub fn furthest(&self, batch_log: Replica) -> u64 {
         let of = |vector: &VersionVector| vector.get(&batch_log).copied().unwrap_or(0);
         let reported = self.arrived().map(|report| of(&report.may).max(of(&report.holds)));
         reported.fold(of(self.versions.may()), u64::max)
     }
 
-    /// Returns the last batch of each stream of which any member may have something.
+    /// Returns, for each replica, the last batch of which any member may have a part.
     pub fn upper_bound(&self) -> VersionVector {
         let mut upto = self.versions.may().clone();
         for VersionReport { holds, may, .. } in self.arrived() {
@@ -123,10 +125,10 @@ impl<'a> VersionReports<'a> {
         upto
     }
 
-    /// Returns the batch up to which some member held a stream when it ended, before its gaps were
-    /// closed. Returns `None` if that is no longer known, because the stream's node has rejoined
-    /// since. Members of other groups count as holding nothing: they get batches without the keys.
-    /// Only what is durable counts (R7). No tombstone of the rest can have been collected.
+    /// Returns the batch up to which some member durably held a batch log when it ended, before its
+    /// gaps were closed (R7). No tombstone of a later batch can have been collected. Members of
+    /// other groups count as holding nothing, because they get batches without the keys. Returns
+    /// `None` if the position is no longer known, because the writer has rejoined since.
     pub fn held_at_end(&self, batch_log: Replica) -> Option<u64> {
         let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
         let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
@@ -138,8 +140,8 @@ impl<'a> VersionReports<'a> {
         reported.chain([own]).filter_map(held).max()
     }
 
-    /// Whether a stream has ended, because its node is no member or writes in another epoch. Only
-    /// members that have batches of an ended stream can still forward them.
+    /// Whether a batch log has ended, because its node is not a member or writes in another epoch.
+    /// Only members that have batches of an ended batch log can still forward them.
     pub fn has_ended(&self, batch_log: Replica) -> bool {
         if self.is_me(batch_log.node) {
             return batch_log != self.identity.replica();
@@ -149,12 +151,12 @@ impl<'a> VersionReports<'a> {
             || writes.is_some_and(|replica| replica.epoch != batch_log.epoch)
     }
 
-    /// Whether a round with each other member has finished that began after `since_ms`.
+    /// Whether this node has finished a round that began after `since_ms` with every other member.
     pub fn has_compared_since(&self, since_ms: u64) -> bool {
         self.others().all(|node| self.has_compared_with(node, since_ms))
     }
 
-    /// Whether a round with this member has finished that began after `since_ms`.
+    /// Whether this node has finished a round that began after `since_ms` with this member.
     pub fn has_compared_with(&self, node: u32, since_ms: u64) -> bool {
         let compared_ms = self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
         compared_ms.is_some_and(|began_ms| began_ms > since_ms)
@@ -172,7 +174,8 @@ impl<'a> VersionReports<'a> {
         }
     }
 
-    /// Whether the connections of a member are with exactly these runs of the other members.
+    /// Whether the member `of` is connected with exactly those boots of the other members that
+    /// `boot_mark_of` names.
     fn has_met(&self, of: u32, boot_mark_of: impl Fn(u32) -> Option<u64>) -> bool {
         let Some(report) = self.of(of) else { return false };
         let met = |node| report.met.iter().find(|met| met.0 == node).map(|met| met.1);
@@ -180,9 +183,10 @@ impl<'a> VersionReports<'a> {
         members.all(|node| met(node) == boot_mark_of(node))
     }
 
-    /// Whether this node has all that each member had sent before its latest version report. A
-    /// batch that fell out of the member's window has not come ahead of the report, and may delete
-    /// what the report confirms. So may a batch of an ended stream, which only rounds bring.
+    /// Whether this node has all that each member had sent before its latest version report. Two
+    /// kinds of batches may not have come ahead of the report: those that left the member's window,
+    /// and those of ended batch logs, which only rounds bring. Either may delete what the report
+    /// confirms.
     fn has_heard(&self) -> bool {
         #[cfg(debug_assertions)]
         if headcount_base::planted::is(headcount_base::planted::Bug::GapCollects) {

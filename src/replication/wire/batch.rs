@@ -1,4 +1,4 @@
-//! Frames that carry states of keys: batches of a stream, and states that a peer has asked for.
+//! Frames that carry states of keys: batches, and states that a peer has asked for.
 
 use super::frame::SealedFrame;
 use super::vector::VersionVector;
@@ -22,7 +22,7 @@ pub type DbKey = (u16, Name);
 pub struct BatchHead {
     pub epoch: u32,
     pub seq: u64,
-    /// Not before any stamp in the batch.
+    /// No stamp in the batch is later than this one.
     pub stamp: Stamp,
     pub deltas: u32,
 }
@@ -32,7 +32,7 @@ pub struct BatchHead {
 pub struct StatesHead {
     pub round: u64,
     pub of: AnswerKind,
-    /// Upper bound of the states: they contain nothing of later batches of any stream.
+    /// Upper bound of the states: they contain nothing of later batches of any batch log.
     pub may: VersionVector,
     pub states: u32,
 }
@@ -40,11 +40,12 @@ pub struct StatesHead {
 /// The kind of question that a frame of states answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AnswerKind {
-    /// Number of requested positions that are answered, counted from the first one.
+    /// States of keys on a page of fingerprints. The first `answered` of the requested positions
+    /// are answered.
     Page { answered: u32 },
-    /// Position from which to ask for the next tombstones; `None` after the last ones.
+    /// Tombstones. `next` is the position from which to ask for more; `None` after the last ones.
     Tombstones { next: Option<u32> },
-    /// Number of requested keys that are answered, counted from the first one.
+    /// States that were requested by name. The first `answered` of the keys are answered.
     Named { answered: u32 },
 }
 
@@ -62,7 +63,7 @@ impl ReceivedState {
         (self.db, self.name.clone())
     }
 
-    /// Takes the state out, and leaves the name.
+    /// Moves the state into the result, and leaves only the key's name here.
     #[must_use]
     pub fn take_state(&mut self) -> ReceivedState {
         let (name, state) = (self.name.clone(), std::mem::take(&mut self.state));
@@ -105,7 +106,8 @@ impl Deltas {
         }
     }
 
-    /// Appends a state of at most `max_bytes`. The error is the length of a state that is longer.
+    /// Appends a state of at most `max_bytes`. If the state is longer, appends nothing and returns
+    /// its length as the error.
     fn write_within(
         &mut self,
         max_bytes: usize,
@@ -146,8 +148,8 @@ impl Deltas {
     }
 }
 
-/// Memory that is used for one batch after the other. Under load a batch takes megabytes, which the
-/// kernel would have to fill with zeros each time.
+/// Buffers that are reused from batch to batch. Under load a batch takes megabytes, which the
+/// kernel would otherwise have to zero each time.
 #[derive(Debug, Default)]
 pub struct BatchBuffers {
     states: Vec<u8>,
@@ -155,7 +157,7 @@ pub struct BatchBuffers {
 }
 
 impl BatchBuffers {
-    /// As [`Deltas::new`].
+    /// Starts a frame like [`Deltas::new`], in the reused buffer.
     pub fn begin(&mut self, stamp: Stamp) -> Deltas {
         Deltas { encoder: Encoder::reusing(stamp, std::mem::take(&mut self.states)), count: 0 }
     }
@@ -170,7 +172,7 @@ impl BatchBuffers {
         *self = BatchBuffers::default();
     }
 
-    /// Memory that is kept for the next batch.
+    /// Capacity of the buffers, in bytes.
     pub fn bytes(&self) -> usize {
         self.states.capacity() + self.compressed.capacity()
     }

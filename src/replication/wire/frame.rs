@@ -52,7 +52,8 @@ impl SealedFrame {
         }
     }
 
-    /// As [`SealedFrame::new`], in the memory of `buffer`, whose contents are dropped.
+    /// Encodes a message like [`SealedFrame::new`], and uses `buffer` as scratch space for
+    /// compression.
     #[must_use]
     pub fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> SealedFrame {
         match compress(payload, buffer) {
@@ -203,8 +204,8 @@ impl FrameReader {
     /// arrived.
     ///
     /// # Errors
-    /// The stream is not valid, and the caller has to close the connection. Further calls return
-    /// the same error.
+    /// The bytes are not valid frames, and the caller has to close the connection. Further calls
+    /// return the same error.
     pub fn next_frame(&mut self) -> Result<Option<PeerFrame>, FrameError> {
         if let Some(error) = self.error {
             return Err(error);

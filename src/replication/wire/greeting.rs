@@ -15,12 +15,10 @@ pub struct Greeting {
     pub epochs: Vec<u32>,
     /// Identifies the node's state. A node that has lost its state gets a later incarnation.
     pub incarnation: u64,
-    /// The run of the node's program.
     pub boot_id: BootId,
-    /// How many groups of journal records were durable when that run began. This number only rises.
+    /// How many record groups were durable when this boot began. This number only rises.
     pub kept: u64,
-    /// Whether the node knows that its disk holds an older state than peers have met. It then has
-    /// to be forgotten, and rejoin.
+    /// Whether the node knows that its disk is an old copy. It then has to be removed, and rejoin.
     pub is_outdated: bool,
     /// Where peers dial the node: `host:port`.
     pub address: String,
@@ -30,7 +28,7 @@ pub struct Greeting {
     pub connection: u64,
     /// Number of databases, which has to be the same on all nodes.
     pub databases: u16,
-    /// The other members by the node's own view, as node ids and incarnations.
+    /// The incarnations of other nodes that this node has met, as pairs of node id and incarnation.
     pub met: Vec<(u32, u64)>,
 }
 
@@ -48,7 +46,7 @@ pub struct ClientAddress {
     /// The port for clients without TLS; 0 if there is none or it is not known.
     pub port: u16,
     /// The port for clients with TLS; 0 if there is none or it is not known. Only notices contain
-    /// it, because releases that do not know it read greetings to their last byte.
+    /// it, because older releases refuse a greeting with trailing bytes.
     #[serde(skip)]
     pub tls_port: u16,
 }
@@ -60,10 +58,10 @@ impl ClientAddress {
     }
 }
 
-/// The position from which the dialler continues its stream.
+/// The position from which the dialler continues its batch log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resume {
-    /// The last batch of the dialler's stream that the acceptor has merged, 0 for none.
+    /// The last batch of the dialler's batch log that the acceptor has merged, 0 for none.
     pub delivered: u64,
 }
 
@@ -86,7 +84,7 @@ pub enum PeerRefusal {
     Databases { dialler: u16, acceptor: u16 },
     #[error("there is a newer connection of the same node")]
     Superseded,
-    #[error("it was forgotten (node-forget-after, CLUSTER FORGET)")]
+    #[error("it was removed from the cluster (node-forget-after, CLUSTER FORGET)")]
     Removed(Box<RemovalNotice>),
     #[error("the node that was dialled is still starting")]
     NotReady,
@@ -95,14 +93,14 @@ pub enum PeerRefusal {
     )]
     Outdated,
     #[error(
-        "it was forgotten (node-forget-after, CLUSTER FORGET), and {}, which may have more of its writes, is away",
+        "it was removed from the cluster (node-forget-after, CLUSTER FORGET), and {}, which may have more of its writes, is away",
         .0.names()
     )]
     Awaiting(Box<Awaiting>),
 }
 
-/// The answer to a forgotten node while members are away. `refusal` is as if these members did not
-/// exist. The node waits if it needs the data of one of them.
+/// The answer to a removed node while members are away. `refusal` ignores these members. The node
+/// waits if it needs the data of one of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Awaiting {
     pub refusal: RemovalNotice,
@@ -122,24 +120,24 @@ impl Awaiting {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Away {
     pub node: u32,
-    /// The member's latest run.
+    /// The member's latest boot.
     pub boot_id: BootId,
     /// Number of the last connection that the refused node had dialled to the member when the
     /// member sent its last version report. That connection had ended. `None` if it is not known.
     pub last_connection: Option<u64>,
 }
 
-/// What the members have of a stream whose incarnation was forgotten.
+/// What the members have of a batch log whose incarnation was removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownBatchLog {
     pub epoch: u32,
-    /// The batch up to which some member had the whole stream when the incarnation was forgotten.
+    /// The batch up to which some member had the whole batch log when the incarnation was removed.
     pub held: u64,
-    /// The last batch of which any member has something.
+    /// The last batch of which any member has a part.
     pub upto: u64,
 }
 
-/// The answer to a node whose incarnation is no longer a member, or must not become one. The node
+/// The refusal of a node whose incarnation is no longer a member, or must not become one. The node
 /// may rejoin as a new incarnation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovalNotice {
@@ -149,10 +147,10 @@ pub struct RemovalNotice {
     pub incarnation: u64,
     /// The latest known incarnation of the refused node.
     pub latest: u64,
-    /// Whether all members have agreed that the incarnation is forgotten, and the refusing node has
-    /// everything that they had of its streams.
+    /// Whether all members have agreed that the incarnation is removed, and the refusing node has
+    /// everything that they had of its batch logs.
     pub settled: bool,
-    /// What the members have of the streams of the refused node.
+    /// What the members have of the batch logs of the refused node.
     pub batch_logs: Vec<KnownBatchLog>,
     /// The membership view of the refusing node.
     pub members: Vec<ViewEntry>,

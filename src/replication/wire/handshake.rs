@@ -37,7 +37,7 @@ use sha2::{Digest, Sha256};
 /// Maximum length of a handshake message, which may name all nodes of the cluster.
 pub const HANDSHAKE_LIMIT_BYTES: usize = 64 << 10;
 
-/// Random bytes that each side draws anew for each connection.
+/// Random bytes that each side draws for each connection.
 pub type Nonce = [u8; 32];
 
 /// Version of the protocol between peers.
@@ -84,7 +84,7 @@ pub trait DialPurpose: Serialize {
     fn kind(&self) -> u8;
 }
 
-/// The dialler sends its stream, as a peer.
+/// The dialler sends its batch log, as a peer.
 impl DialPurpose for Greeting {
     fn kind(&self) -> u8 {
         kind::PROOF
@@ -163,7 +163,8 @@ impl Challenged {
     /// Reads the acceptor's reply to the proof of a [`Forwarder`].
     ///
     /// # Errors
-    /// As for [`Challenged::answered`].
+    /// The acceptor has refused this node, or its reply is invalid. The caller closes the
+    /// connection.
     pub fn admitted(self, frame: &PeerFrame) -> Result<(), HandshakeError> {
         match frame.kind {
             kind::REFUSAL => self.answered(frame).map(drop),
@@ -174,8 +175,9 @@ impl Challenged {
     /// Reads the acceptor's reply to the proof: its greeting, and the batch after which to resume.
     ///
     /// # Errors
-    /// The caller closes the connection and logs the error. A refusal is authentic, except that
-    /// anybody can claim that the secrets differ.
+    /// The acceptor has refused this node, or its reply is invalid. The caller closes the
+    /// connection and logs the error. A refusal is authentic, except that anybody can claim that
+    /// the secrets differ.
     pub fn answered(self, frame: &PeerFrame) -> Result<(Greeting, Resume), HandshakeError> {
         if frame.kind == kind::REFUSAL {
             return Err(match self.0.verify(kind::REFUSAL, frame) {
@@ -197,7 +199,8 @@ impl HandshakeServer {
     /// Answers the dialler's hello with a challenge.
     ///
     /// # Errors
-    /// The caller sends the reply, if there is one, closes the connection and logs the error.
+    /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
+    /// logs the error.
     pub fn greeted(self, frame: &PeerFrame) -> Result<(Greeted, SealedFrame), Rejected> {
         let challenge = opening(kind::CHALLENGE, self.nonce);
         match read_opening(kind::HELLO, frame) {
@@ -223,7 +226,8 @@ impl Greeted {
     /// Verifies the proof of a dialler that forwards commands, and returns it with the reply.
     ///
     /// # Errors
-    /// As for [`Greeted::proven`].
+    /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
+    /// logs the error.
     pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, SealedFrame), Rejected> {
         let is_link = frame.kind == kind::LINK;
         let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
@@ -241,7 +245,8 @@ impl Greeted {
     /// Verifies the dialler's proof.
     ///
     /// # Errors
-    /// The caller sends the reply, if there is one, closes the connection and logs the error.
+    /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
+    /// logs the error.
     pub fn proven(self, frame: &PeerFrame) -> Result<Proven, Rejected> {
         let peer = self.verify(kind::PROOF, frame)?;
         Ok(Proven { exchange: self.0, peer })
@@ -254,7 +259,7 @@ impl Proven {
         &self.peer
     }
 
-    /// Accepts the dialler, whose stream then continues after the batch that `resume` names.
+    /// Accepts the dialler, whose batch log then continues after the batch that `resume` names.
     pub fn welcome(&self, greeting: Greeting, resume: Resume) -> SealedFrame {
         self.exchange.prove(kind::WELCOME, &Welcome { greeting, resume })
     }

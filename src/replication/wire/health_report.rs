@@ -1,17 +1,18 @@
-//! How the nodes are, so that any one can show the statistics and the worst problem of all.
+//! Health reports, which nodes send each other so that any one can show the statistics and the
+//! worst problem of all.
 //!
-//! Vitals travel as packets of the failure detector, as notices do (see `notice`): releases that
-//! do not know them drop a packet that they cannot read.
+//! Health reports travel as packets of the failure detector, as notices do (see `notice`): releases
+//! that do not know them drop a packet that they cannot read.
 
 use super::frame::SealedFrame;
 use super::message::ControlMessage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Neither a notice nor a packet of the failure detector begins with these bytes.
+/// The prefix of a gossip packet with a health report. No other packet begins with these bytes.
 const MARK: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0xfe];
 
-/// How a node is.
+/// The load and the worst problem of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vitals {
     pub commands_per_second: u64,
@@ -21,12 +22,13 @@ pub struct Vitals {
     pub clients: u64,
     /// The worst problem that the other nodes cannot see themselves, if there is one.
     pub problem: Option<WorstProblem>,
-    /// What follows the other fields in a packet. Earlier releases neither send nor read it.
+    /// Further statistics, which follow the other fields in a packet. Earlier releases neither send
+    /// nor read them.
     #[serde(skip)]
     pub details: Option<NodeStatistics>,
 }
 
-/// The further statistics of a node. Later releases may append fields.
+/// The statistics in a node's health report. Later releases may append fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatistics {
     pub version: String,
@@ -41,16 +43,16 @@ pub struct NodeStatistics {
     pub remedy: Option<Remedy>,
 }
 
-/// The keys of a node in all databases.
+/// The numbers of keys on a node, over all databases.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyCounts {
     pub held: u64,
-    /// The keys for which the node's group answers.
+    /// Number of keys in the slots that the node's group serves.
     pub owned: u64,
     pub moving: Vec<MovingKeys>,
 }
 
-/// The keys that a node holds in the slots that move from one group to another.
+/// The number of keys that a node holds in the slots that move from one group to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovingKeys {
     pub from: String,
@@ -73,19 +75,20 @@ pub struct Remedy {
 pub struct WorstProblem {
     pub is_critical: bool,
     pub title: String,
-    /// When it began, in Unix milliseconds by the clock of its node.
+    /// When the problem began, in Unix milliseconds by the clock of its node.
     pub since_ms: u64,
 }
 
 impl Vitals {
-    /// Encodes the vitals as a frame.
+    /// Encodes the report as a frame.
     pub fn to_frame(&self) -> SealedFrame {
         // Serialising plain structures into memory cannot fail.
         let health_report = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
     }
 
-    /// Reads vitals; `None` if the packet is another one. Later releases may append fields.
+    /// Decodes the health report in a gossip packet; `None` if the packet has none. Later releases
+    /// may append fields.
     pub fn read(packet: &[u8]) -> Option<Vitals> {
         let health_report = packet.strip_prefix(&MARK)?;
         let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
@@ -102,7 +105,7 @@ mod tests {
     #[test]
     fn details_are_appended_to_what_earlier_releases_send() {
         let earlier = [&MARK[..], &[1, 2, 3, 4, 0]].concat();
-        let health_report = Vitals::read(&earlier).expect("vitals");
+        let health_report = Vitals::read(&earlier).expect("a report");
         assert_eq!(
             (health_report.commands_per_second, health_report.clients, &health_report.details),
             (1, 4, &None)
@@ -112,7 +115,7 @@ mod tests {
         let Some(ControlMessage::Gossip(packet)) =
             ControlMessage::read(health_report.to_frame().payload())
         else {
-            panic!("vitals are gossip")
+            panic!("a health report is gossip")
         };
         assert!(packet.starts_with(&earlier), "earlier releases read the beginning");
         assert_eq!(Vitals::read(&packet), Some(health_report));

@@ -1,5 +1,5 @@
-//! Names the keys of a batch that commands on several keys have changed, so that receivers can keep
-//! them together (see `atomic_writes`).
+//! Marks name the keys of a batch that multi-key commands have changed, so that receivers can keep
+//! these changes atomic (see `atomic_writes`).
 //!
 //! Marks travel as packets of the failure detector, as notices do (see `notice`): releases that do
 //! not know marks ignore them.
@@ -10,13 +10,13 @@ use super::message::ControlMessage;
 use super::vector::VersionVector;
 use serde::{Deserialize, Serialize};
 
-/// No packet of the failure detector and no notice begins with these bytes.
+/// The prefix of a gossip packet with marks. No other packet begins with these bytes.
 const MARK: [u8; 5] = [0xfe; 5];
 /// Maximum number of keys that the marks of a batch name. Beyond it, as after FLUSHALL, the batch
 /// has none.
 const MARKED_MAX: usize = 10_000;
 
-/// Which keys of a batch were changed by commands on several keys.
+/// Which keys of a batch were changed by multi-key commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Marks {
     /// Number of the batch.
@@ -25,17 +25,17 @@ pub struct Marks {
     positions: Vec<u32>,
     /// Upper bound of the states that the batch forwards for other nodes.
     pub may: VersionVector,
-    /// For each position, how many nodes have forwarded the state, including the sender. It follows
-    /// the other fields if it has anything but zeros, and older releases never send it.
+    /// For each position, how many nodes have forwarded the state, including the sender. The list
+    /// follows the other fields unless it is all zeros. Older releases never send it.
     #[serde(skip)]
     hops: Vec<u8>,
 }
 
-/// A state that belongs together with others.
+/// A state that was written atomically with others.
 #[derive(Debug)]
 pub struct Marked {
     pub delta: ReceivedState,
-    /// How many nodes have forwarded it since it was written or pulled.
+    /// How many nodes have forwarded the state since it was written or pulled.
     pub hops: u8,
 }
 

@@ -4,21 +4,21 @@
 use headcount_base::planted;
 use serde::{Deserialize, Serialize};
 
-/// Identifies one run of a node's program to its peers.
+/// Identifies one boot of a node: the life of one process.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct BootId {
-    /// How often this node incarnation was started, this run included. Two runs have the same
+    /// How often this node incarnation was started, this boot included. Two boots have the same
     /// number only if one of them started from an outdated copy of the other's disk.
     pub start: u64,
-    /// Random number drawn at the start.
+    /// A random number, drawn at the start, that tells such boots apart.
     pub mark: u64,
 }
 
 impl BootId {
-    /// Whether this run started from an older state of the disk than `known`, a run of the same
-    /// incarnation, has left there.
+    /// Whether this boot started from an older disk than the one that `known`, a boot of the same
+    /// incarnation, has left behind.
     pub fn is_outdated_by(&self, known: BootId) -> bool {
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::RunNotAsked) {
@@ -28,7 +28,7 @@ impl BootId {
     }
 }
 
-/// The standing of a node. When views are merged, the later variant wins.
+/// The membership state of a node. When views are merged, the later variant wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberState {
     Member,
@@ -38,16 +38,16 @@ pub enum MemberState {
     Removed,
 }
 
-/// One node in the view.
+/// One node in the membership view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewEntry {
     pub node: u32,
     pub incarnation: u64,
     pub state: MemberState,
-    /// The latest incarnation of the node that was forgotten, 0 for none. The node may have written
+    /// The latest incarnation of the node that was removed, 0 for none. The node may have written
     /// again what that incarnation had contributed.
     pub removed: u64,
-    /// The latest run of the node's program that was met.
+    /// The latest boot of the node that any member has met.
     pub boot_id: BootId,
     pub address: String,
 }
@@ -73,7 +73,7 @@ impl ViewEntry {
         self.boot_id != BootId::default()
     }
 
-    /// The entry with its present incarnation forgotten.
+    /// Returns this entry with its current incarnation removed.
     pub fn removed(self) -> ViewEntry {
         ViewEntry { state: MemberState::Removed, removed: self.incarnation, ..self }
     }

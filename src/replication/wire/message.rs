@@ -9,9 +9,9 @@ use super::vector::VersionVector;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
-/// Frame kind: a control [`ControlMessage`]. The handshake has kinds of its own (`handshake`).
+/// Frame kind: a [`ControlMessage`]. The handshake has kinds of its own (`handshake`).
 pub const KIND_CONTROL: u8 = 1;
-/// Frame kind: a batch of a stream.
+/// Frame kind: a batch of the sender's batch log.
 pub const KIND_BATCH: u8 = 2;
 /// Frame kind: states that the receiver has asked for.
 pub const KIND_STATES: u8 = 3;
@@ -27,7 +27,8 @@ pub enum ControlMessage {
     Ack(Ack),
     VersionReport(VersionReport),
     View(Vec<ViewEntry>),
-    /// A packet of the failure detector, or what travels as one (`notice`).
+    /// A packet of the failure detector. Notices, marks, slot maps and health reports travel as
+    /// such packets too (see `notice`).
     Gossip(Vec<u8>),
     Ask(SyncRequest),
     Answer(SyncResponse),
@@ -35,14 +36,15 @@ pub enum ControlMessage {
     Leaving,
 }
 
-/// How much of the receiver's stream has arrived, and readings of both clocks.
+/// An acknowledgement: how much of the receiver's batch log has arrived, and readings of both
+/// clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ack {
-    /// The epoch of the stream that `delivered` and `held` refer to.
+    /// The epoch of the batch log that `delivered` and `held` refer to.
     pub epoch: u32,
-    /// The last batch of the receiver's stream that the sender has merged, with or without gaps.
+    /// The last batch of the receiver's batch log that the sender has merged, with or without gaps.
     pub delivered: u64,
-    /// The batch up to which the sender has all of the receiver's stream in memory.
+    /// The batch up to which the sender has all of the receiver's batch log in memory.
     pub held: u64,
     /// The sender's wall clock now.
     pub wall_ms: u64,
@@ -52,41 +54,43 @@ pub struct Ack {
     pub echo_age_ms: u64,
 }
 
-/// A version report: what the sender has for certain. Everything that it sent before has arrived
-/// when the report does, and everything that it sends afterwards is from a state that includes the
-/// report. Causal stability rests on both (docs/design/replication.md).
+/// A version report says what the sender has for certain. It arrives after everything that the
+/// sender had sent before, and all later frames come from a state that includes what it confirms.
+/// Causal stability rests on both properties (docs/design/replication.md).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionReport {
     /// The hash of the membership view under which the report was made.
     pub view: u64,
-    /// The batches up to which the sender durably has all of each stream.
+    /// The batches up to which the sender durably has all of each batch log.
     pub holds: VersionVector,
-    /// Upper bound of the sender's state, for those streams of which it may have more than `holds`.
+    /// Upper bound of the sender's state, for those batch logs of which it may have more than
+    /// `holds`.
     pub may: VersionVector,
-    /// What the sender held of the streams of nodes that are no longer members, when it learned of
-    /// that.
+    /// For each batch log of a former member, how much the sender held when it learned that the log
+    /// had ended.
     pub ends: VersionVector,
-    /// Every expired incarnation within this vector was sealed (see `collector`), as of `swept_ms`.
+    /// Every incarnation within this vector that had expired by `swept_ms` is causally stable on
+    /// the sender (see `collector`).
     pub stable: VersionVector,
     /// The sender's wall clock at its last search for expired incarnations whose results are all
-    /// sealed.
+    /// causally stable.
     pub swept_ms: u64,
     /// Upper bound of the state that the sender has collected (see `collected`).
     pub collected: VersionVector,
-    /// How many groups of journal records the sender has made durable. This number only rises.
+    /// How many record groups the sender has made durable. This number only rises.
     pub kept: u64,
-    /// The peers that have a connection to the sender, each with the random mark of its run.
+    /// The peers that have a connection to the sender, each with the random mark of its boot.
     pub met: Vec<(u32, u64)>,
     /// The members that have no connection to the sender.
     pub parted: TrailingField<Vec<Parted>>,
-    /// How far the sender has come with the present step of all moves of slots, under the same
-    /// view.
+    /// The sender's progress in the current step of the move protocol, under the same view.
     pub move_progress: TrailingField<MoveProgress>,
-    /// When the sender's group started from nothing; `None` if the group may have earlier data.
+    /// When the sender's group started without any data; `None` if the group may have earlier data.
     pub empty_start: TrailingField<Option<EmptyStart>>,
 }
 
-/// The start of a group's first node that had no data, and has got none from its group.
+/// Records that a group's first node has started without data, and has received none from its
+/// group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmptyStart {
     /// Unix time in milliseconds.
@@ -116,14 +120,15 @@ impl EmptyStart {
     }
 }
 
-/// How far a node has come with a step of all moves of key slots (docs/design/groups.md).
+/// How much of its part a node has done in the current step of the move protocol (see
+/// `groups::moves`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MoveProgress {
     #[default]
     Begun,
-    /// The others have what the node had written, at least in memory.
+    /// The other members have what the node had written when the step began, at least in memory.
     Delivered,
-    /// The node has what the others had for it, and they have what it had written.
+    /// The node has fetched what the others had for it. That and its own writes are durable.
     Exchanged,
     /// No slot is moving, and the node has dropped the keys that it does not keep.
     Dropped,
@@ -133,9 +138,9 @@ pub enum MoveProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parted {
     pub node: u32,
-    /// The random mark of the member's latest known run.
+    /// The random mark of the member's latest known boot.
     pub mark: u64,
-    /// Number of the last connection that this run has dialled to the sender, 0 for none.
+    /// Number of the last connection that this boot has dialled to the sender, 0 for none.
     pub connection: u64,
 }
 
@@ -175,7 +180,7 @@ pub enum SyncQuestion {
     Named { keys: Vec<(u16, Vec<u8>)> },
 }
 
-/// An answer to an [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
+/// An answer to a [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncResponse {
     pub round: u64,
@@ -197,7 +202,7 @@ pub enum SyncReply {
 impl ControlMessage {
     /// Encodes the message as a frame.
     pub fn to_frame(&self) -> SealedFrame {
-        // Serialising a message into memory cannot fail: it contains no map whose keys could.
+        // Serialising plain structures into memory cannot fail.
         SealedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
     }
 

@@ -1,7 +1,7 @@
-//! Whether a node answers clients, and where they reach it. The other nodes need to know, because
-//! cluster clients ask any node for the addresses of all.
+//! A notice says whether a node serves clients, and where they reach it. The other nodes need to
+//! know, because cluster clients ask any node for the addresses of all.
 //!
-//! A node sends its peers a notice whenever one of the two changes, and first of all on each new
+//! A node sends its peers a notice whenever either fact changes, and as the first frame on each new
 //! connection. Notices travel as packets of the failure detector: releases that do not know notices
 //! drop a packet that they cannot read, while an unknown message would make them close the
 //! connection.
@@ -12,28 +12,28 @@ use super::message::ControlMessage;
 use headcount_crdt::Kind;
 use serde::{Deserialize, Serialize};
 
-/// No packet of the failure detector begins with these bytes: its first field is a node id, a
-/// 32-bit number in postcard's variable-length form, whose fifth byte is below 16.
+/// The prefix of a gossip packet with a notice. A packet of the failure detector cannot begin with
+/// these bytes: its first field is a node id, a 32-bit varint whose fifth byte is below 16.
 const MARK: [u8; 5] = [0xff; 5];
 
 /// Number of data types that this release knows.
 pub const TYPES: u8 = Kind::ALL.len() as u8;
-/// Number of data types that releases know which do not say so.
+/// Number of data types in the releases that do not announce that number.
 pub const FIRST_TYPES: u8 = 5;
 
-/// Whether a node answers clients.
+/// Whether a node serves clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Service {
     /// The node is loading its data.
     #[default]
     Loading,
-    /// The node has answered clients since this Unix time in milliseconds, by its own clock.
+    /// The node has served clients since this Unix time in milliseconds, by its own clock.
     Since(u64),
     /// The node is shutting down.
     Ending,
 }
 
-/// What the peers of a node have to know about its clients.
+/// Whether and where a node serves clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     pub service: Service,
@@ -48,7 +48,7 @@ impl Notice {
         ControlMessage::Gossip([&MARK[..], &notice].concat()).to_frame()
     }
 
-    /// Reads a notice; `None` if the packet is one of the failure detector. The first releases do
+    /// Decodes the notice in a gossip packet; `None` if the packet has none. The first releases do
     /// not send the port for TLS, and later ones may append fields.
     pub fn read(packet: &[u8]) -> Option<Notice> {
         let notice = packet.strip_prefix(&MARK)?;

@@ -22,14 +22,13 @@ pub struct Payload {
     pub state: Key,
 }
 
-/// What has to be known about a state that does not come from a peer. It is empty if the state is
-/// from a node without peers and disk.
+/// The version vectors and members of the node that wrote a payload. It is empty if that node had
+/// neither peers nor a disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PayloadOrigin {
-    /// The batches up to which the state has all of each stream, as far as the stream concerns the
-    /// key.
+    /// For each replica, the batch up to which the state has all writes to the key.
     pub holds: VersionVector,
-    /// Upper bound of the state, for those streams of which it may have more than `holds`.
+    /// Upper bound of the state, for those batch logs of which it may have more than `holds`.
     pub may: VersionVector,
     /// The node that wrote the payload and the other members, with their incarnations. The state
     /// may contain what only these have counted.

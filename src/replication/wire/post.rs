@@ -7,7 +7,7 @@
 //! | field | form |
 //! |---|---|
 //! | space | 0: a channel, 1: a shard channel |
-//! | channel, payload | bytes behind their length |
+//! | channel, payload | length-prefixed bytes |
 
 use headcount_base::codec::{Malformed, Reader, put_bytes};
 

@@ -1,4 +1,4 @@
-//! Changing the replica id under which the node writes.
+//! Changes the replica id under which the node writes.
 
 use super::Baseline;
 use crate::forms::{DIRTY, GROUPED, State};
@@ -41,9 +41,8 @@ impl Keyspace {
         drop((none_created, no_multi_key));
     }
 
-    /// Continues as replica `me` with the same data. Entries do not name their writer if it is the
-    /// node itself, so all are converted. The caller makes sure that no other thread writes
-    /// meanwhile.
+    /// Continues as replica `me` with the same data. An entry omits its writer if that is the node
+    /// itself, so all entries are converted. No other thread may write meanwhile.
     pub fn rewrite_as(&self, me: Replica, now_ms: u64) {
         let before = self.me();
         if before == me {
@@ -62,9 +61,8 @@ impl Keyspace {
         }
     }
 
-    /// Starts to report changes and deletions to the disk, after CONFIG SET has switched on
-    /// persistence on a node that reported them to nobody. A snapshot has to save the data that
-    /// exists already.
+    /// Starts to track changes and deletions for the log, because CONFIG SET has switched
+    /// persistence on. A snapshot has to save the data that exists already.
     pub fn keep_from_now(&self, now_ms: u64) {
         if self.keeps_history() {
             return;
@@ -73,10 +71,11 @@ impl Keyspace {
         self.begin_history();
     }
 
-    /// Locks all shards exclusively, and keeps further databases from being created. If one was
-    /// created in between, its shards are missing, and all are locked anew.
+    /// Locks all shards exclusively, and blocks the creation of databases. If a database was
+    /// created between the two, starts over to include its shards.
     ///
-    /// No script may run meanwhile. It locks shards in any order, so each could wait for the other.
+    /// No script may run meanwhile, because it locks shards in any order and could deadlock with
+    /// this.
     fn hold_all(&self, now_ms: u64) -> (Keys<'_>, MutexGuard<'_, ()>) {
         loop {
             let mut scope = Keys::new(self, Guards::none(), None, now_ms);
@@ -129,7 +128,7 @@ impl Keys<'_> {
         self.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
         self.keyspace.noted.lock().clear();
         self.keyspace.grouped.lock().clear();
-        // `Retries` has a copy of this key, which has to go as well.
+        // `Retries` caches this key, and has to drop its copy.
         self.keyspace.note_retried(REPEATS);
     }
 

@@ -1,9 +1,9 @@
 //! Garbage collection of tombstones, by causal stability (see docs/design/replication.md).
 //!
-//! Tombstones are noted by GC epoch, a period that the caller closes. Once all members have
-//! confirmed that they hold what this node held at that moment, the caller *collects* the keys of
-//! the epoch. Expired incarnations take two more steps: the caller *seals* them, and *drops* them
-//! once all members have sealed theirs.
+//! Keys with tombstones are listed by GC epoch, a period that the caller closes. Once all members
+//! have confirmed that they hold what this node held at that moment, the caller *collects* the keys
+//! of the epoch. Expired incarnations take two more steps: the caller marks them as *causally
+//! stable*, and *drops* them once all members have done the same.
 
 use crate::forms::{DIRTY, Entry};
 use crate::key::KeyRef;
@@ -19,17 +19,16 @@ use std::sync::atomic::Ordering;
 pub struct KeyTombstones {
     pub db: u16,
     pub name: Name,
-    /// The deadlines of its expired incarnations.
+    /// The deadline tags of the key's expired incarnations.
     expired: SmallVec<[Tag; 1]>,
 }
 
 impl KeyTombstones {
-    /// A record of a key and the deadlines of its expired incarnations.
     pub fn new(db: u16, name: Name, expired: impl IntoIterator<Item = Tag>) -> KeyTombstones {
         KeyTombstones { db, name, expired: expired.into_iter().collect() }
     }
 
-    /// The deadlines of the key's expired incarnations.
+    /// The deadline tags of the key's expired incarnations.
     pub fn expired(&self) -> &[Tag] {
         &self.expired
     }
@@ -51,11 +50,11 @@ impl KeyTombstones {
 }
 
 impl Keyspace {
-    /// Closes the current GC epoch. Returns its number, and the keys that gained tombstones in it,
-    /// all of which are reported once the next [`Keyspace::drain`] ends.
+    /// Closes the current GC epoch. Returns its number, and the keys that gained tombstones in it.
+    /// The next [`Keyspace::drain`] reports all of these tombstones.
     pub fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<KeyTombstones>) {
-        // A tombstone noted between these two lines carries the closed epoch, but stands in the
-        // next list: it is collected a little later.
+        // A tombstone that is created between these two lines carries the closed epoch but is in
+        // the next list, so it is collected a little later.
         let keys = std::mem::take(&mut *self.noted.lock());
         let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
         let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
@@ -67,7 +66,8 @@ impl Keyspace {
             if noted_ms > now_ms && self.expired_of(key, noted_ms) != expired {
                 match is_set_back {
                     true => self.requeue_expiry(key, now_ms),
-                    // It expired after the caller had read the clock, and so in the next epoch.
+                    // The key expired after the caller had read the clock, so it belongs to the
+                    // next epoch.
                     false => {
                         self.noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
                         self.noted.lock().push((db, name.clone()));
@@ -79,14 +79,14 @@ impl Keyspace {
         (gc_epoch, key_tombstones.collect())
     }
 
-    /// The deadlines of a key's incarnations that have expired by `now_ms`.
+    /// The deadline tags of a key's incarnations that have expired by `now_ms`.
     fn expired_of(&self, key: KeyRef<'_>, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let shard = self.shard(self.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name);
         entry.map(|entry| entry.expired_deadlines(self.me(), now_ms)).unwrap_or_default()
     }
 
-    /// Queues an entry for expiry again that had expired by the clock before it was set back.
+    /// Queues an entry for expiry again, because it had expired before the clock was set back.
     fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
         let mut shard = self.shard(self.lock_of(key)).write();
         let Some(entry) = shard.find_mut(key.hash, key.name) else { return };
@@ -105,7 +105,7 @@ impl Keyspace {
     }
 
     /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
-    /// Returns the keys with expired incarnations, which must be sealed first.
+    /// Returns the keys with expired incarnations, which have to become causally stable first.
     pub fn collect(
         &self,
         keys: &[KeyTombstones],
@@ -118,9 +118,10 @@ impl Keyspace {
         keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
     }
 
-    /// Notes that all members know these incarnations to have expired. They are no longer reported
-    /// to peers, and a peer that reports one with another deadline has begun it anew. `gc_epoch` is
-    /// the epoch in which they expired; 0 if they were sealed before this start.
+    /// Marks expired incarnations as causally stable: all members know that they have expired. They
+    /// are no longer sent to peers, and a peer that sends one with another deadline has created it
+    /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
+    /// boot.
     pub fn mark_stable(&self, keys: &[KeyTombstones], gc_epoch: GcEpoch, now_ms: u64) {
         for KeyTombstones { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
@@ -137,7 +138,7 @@ impl Keyspace {
         }
     }
 
-    /// Drops the incarnations that all members have sealed.
+    /// Drops the incarnations that all members have marked as causally stable.
     pub fn drop_stable(&self, keys: &[KeyTombstones], now_ms: u64) {
         for key_tombstones in keys {
             self.collect_key(key_tombstones, GcEpoch(0), &key_tombstones.expired, now_ms);
@@ -155,7 +156,7 @@ impl Keyspace {
         self.purge_in_steps(key, now_ms);
         let mut guard = self.shard(self.lock_of(key)).write();
         let shard = &mut *guard;
-        // Data that is found to have expired only now is not confirmed yet: it becomes a new
+        // Data whose expiry is noticed only now is not confirmed yet, so it becomes a new
         // tombstone.
         self.purge_expired(shard, key, now_ms);
         let Some(position) = shard.position(key.hash, key.name) else { return };
@@ -168,8 +169,9 @@ impl Keyspace {
         state.collect(now_ms, upto, is_confirmed, expired);
         let is_unused =
             is_confirmed && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
-        // No batch says that a member has expired, so peers may still have been writing to the key
-        // when they confirmed this GC epoch. They confirm one more batch before the deadline goes.
+        // No batch announces that a collection member has expired, so peers may still have been
+        // writing to the key when they confirmed this GC epoch. The deadline stays until they have
+        // confirmed one more batch.
         let waits = is_unused && had_member_tombstones && self.has_peers();
         if is_unused && !waits {
             state.forget_unused_deadlines(now_ms);
@@ -203,15 +205,15 @@ impl Keyspace {
         }
     }
 
-    /// Number of changes that garbage collection has made for peers to receive. Their keys are
-    /// dropped only once these changes are on disk, too.
+    /// Number of changes that garbage collection has made and that peers have to receive. The
+    /// changed keys are dropped only once these changes are on disk too.
     pub fn gc_changes(&self) -> u64 {
         self.gc_changes.load(Ordering::Relaxed)
     }
 }
 
 impl Entry {
-    /// The deadlines of expired incarnations.
+    /// The deadline tags of the entry's expired incarnations.
     pub fn expired_deadlines(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
         match self.key() {
             Some(key) => {

@@ -1,7 +1,7 @@
-//! Loading states from disk, in bulk.
+//! Loads states from disk, in bulk.
 //!
-//! Most loaded keys do not exist yet and have the commonest forms, for which there is a fast path.
-//! The result is that of [`Keyspace::merge_delta`] for one state after the other.
+//! Most loaded keys are new and have one of the common forms, for which there is a fast path. The
+//! result is the same as that of [`Keyspace::merge_delta`] for each state in turn.
 
 use super::Readers;
 use crate::forms::{Change, Entry, PAST, State, named_writer};
@@ -11,16 +11,16 @@ use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Key, KeyDelta, Plain, TextPatch};
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The state of a key that was read from disk.
+/// A key and its delta, as read from disk.
 #[derive(Clone, Debug)]
 pub struct LoadedState<'a> {
     pub key: KeyRef<'a>,
     pub delta: KeyDelta<'a>,
 }
 
-/// Some of the keys: part `nth` of `of`.
+/// The `nth` of `of` partitions of the keys.
 ///
-/// Parts share no shards, so threads that load one part each never wait for each other.
+/// Partitions share no shards, so threads that load one each never wait for each other.
 #[derive(Clone, Copy, Debug)]
 pub struct LoadPartition {
     pub nth: u32,
@@ -32,7 +32,7 @@ impl LoadPartition {
 }
 
 impl Keyspace {
-    /// Whether a key belongs to this part.
+    /// Whether a key belongs to this partition.
     pub fn is_in(&self, part: LoadPartition, key: KeyRef<'_>) -> bool {
         part.of <= 1 || self.lock_of(key) % part.of == part.nth
     }
@@ -45,15 +45,15 @@ impl Keyspace {
     /// Reserves capacity for this number of keys in a database.
     pub fn reserve(&self, db: u16, keys: u64) {
         let each = keys / SHARDS as u64;
-        // Adds four standard deviations of the number of keys in a shard.
+        // The margin is four standard deviations of the number of keys in a shard.
         let each = usize::try_from(each + 4 * each.isqrt()).unwrap_or(usize::MAX);
         for shard in 0..SHARDS as u32 {
             self.shard(lock_number(db, shard)).write().reserve(each);
         }
     }
 
-    /// Merges states; those of one key are merged in the given order. Returns true if a part of a
-    /// key did not fit, because earlier changes are missing.
+    /// Merges states, keeping the order of those of each key. Returns true if a delta had a causal
+    /// gap.
     pub fn load(&self, states: &[LoadedState<'_>], now_ms: u64) -> bool {
         let latest = states.iter().map(|loaded| loaded.delta.max_stamp()).max();
         self.clock.observe(latest.unwrap_or(Stamp::NEVER));
@@ -75,7 +75,7 @@ impl Keyspace {
         !fits
     }
 
-    /// Merges one state; returns false if it is a part that does not fit.
+    /// Merges one state. Returns false if it has a causal gap.
     fn load_one(&self, shard: &mut Shard, loaded: &LoadedState<'_>, now_ms: u64) -> bool {
         let key = loaded.key;
         self.note_external_writer(&loaded.delta);
@@ -104,8 +104,8 @@ impl Keyspace {
         }
     }
 
-    /// Notes that the data has writes of a guest, if the text or count of another node shows that.
-    /// `headcount follow` always writes such a text: its position.
+    /// Records that an external writer has written to the data, if a string or counter shows
+    /// another node's id. `headcount follow` always writes such a string: its position.
     fn note_external_writer(&self, delta: &KeyDelta<'_>) {
         let node = self.me().node;
         let is_of_other = match delta {
@@ -121,9 +121,9 @@ impl Keyspace {
         }
     }
 
-    /// Applies a change to a text that this node wrote. Nothing happens if the text has the change
-    /// already or was deleted since, as in a snapshot that was taken later, or if a repair has left
-    /// out records before it.
+    /// Applies a patch to a string that this node wrote. Nothing happens if the string has the
+    /// change already or was deleted since, as in a later snapshot, or if a repair has dropped
+    /// earlier records.
     fn load_patch(&self, shard: &mut Shard, key: KeyRef<'_>, patch: &TextPatch<'_>, now_ms: u64) {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
@@ -140,8 +140,8 @@ impl Keyspace {
         }
     }
 
-    /// Drops a member of a key's only collection. If it was the only one, the collection stays: the
-    /// changes that follow continue from what was known of it.
+    /// Drops a member of a key's only collection. The collection stays even if it becomes empty,
+    /// because later deltas build on its causal context.
     fn drop_member(&self, shard: &mut Shard, key: KeyRef<'_>, member: &[u8], now_ms: u64) {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
@@ -160,7 +160,8 @@ impl Keyspace {
         shard.note_change(key.hash, before, after, now_ms);
     }
 
-    /// Loads a plain state by a fast path. Returns false, and changes nothing, if there is none.
+    /// Loads a plain state by the fast path. Returns false, and changes nothing, if the fast path
+    /// does not apply.
     fn load_plain(
         &self,
         shard: &mut Shard,
@@ -176,7 +177,7 @@ impl Keyspace {
         if let Some(position) = position
             && let Some(entry) = shard.at_mut(position)
         {
-            // An entry that is due, or has expired before, needs the bookkeeping of a merge.
+            // An entry that expires now, or has expired before, needs the bookkeeping of a merge.
             let is_due = entry.due_ms() <= now_ms || entry.flags.has(PAST);
             let counts = !is_due && entry.catch_up(plain, self.me());
             if counts {
@@ -213,7 +214,7 @@ impl Keyspace {
 }
 
 impl Entry {
-    /// Applies a change to a text in a compact form; returns false if the patch does not apply.
+    /// Applies a patch to a string in a compact form. Returns false if the patch does not apply.
     fn apply_patch(&mut self, patch: &TextPatch<'_>, me: Replica) -> bool {
         let written = match &*self.state {
             State::Text(text) => text.stamp(),

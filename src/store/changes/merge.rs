@@ -1,4 +1,4 @@
-//! Merging the states of other replicas, and reading the states to send to them.
+//! Merges the states of other replicas, and reads the states to send to them.
 
 use crate::forms::{Entry, State};
 use crate::key::{KeyRef, TOKENS};
@@ -17,20 +17,20 @@ const MEMBERS_AT_ONCE: usize = 4096;
 /// The result of a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MergeOutcome {
-    /// False if earlier changes of the key are missing, so that the whole key has to be pulled.
+    /// False if the delta had a causal gap, so that the whole key has to be pulled.
     pub whole: bool,
     /// Whether the key has live values of two types.
     pub conflict: bool,
     /// Whether the live state has changed.
     pub has_changed: bool,
-    /// Whether anything that had expired lives again, because its deadline was replaced.
+    /// Whether expired data is live again, because its deadline was replaced.
     pub revived: bool,
-    /// Whether this node has removed repeated entries of a stream, which it has to report.
+    /// Whether this node has removed duplicate stream entries, which it has to send to its peers.
     pub has_removed: bool,
 }
 
 impl MergeOutcome {
-    /// The result of a merge in which nothing unusual has happened.
+    /// The outcome of a merge without gaps, conflicts or other effects.
     const USUAL: MergeOutcome = MergeOutcome {
         whole: true,
         conflict: false,
@@ -43,33 +43,34 @@ impl MergeOutcome {
 /// Whether clients may have read a key on this node before a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readers {
-    /// They may have, so a stream notes the entries that arrive after ones with higher ids.
+    /// Clients may have read the key, so a stream records the entries that arrive after ones with
+    /// higher ids.
     Possible,
     /// The key is being copied from another group. A delta can overtake the rest of the key then,
     /// which must not change the order in which a stream is read.
     None,
 }
 
-/// Blocks commands on several keys until it is dropped.
+/// Blocks multi-key commands until it is dropped.
 pub struct MultiKeyBlocked<'k> {
     _no_command: RwLockWriteGuard<'k, ()>,
 }
 
 impl Keyspace {
-    /// Makes all states that the caller merges before it drops the result appear at once to
-    /// commands on several keys and to transactions. Commands on one key do not wait. The caller
-    /// blocks scripts and holds no key.
+    /// Blocks multi-key commands and transactions until the result is dropped, so that they see the
+    /// states merged meanwhile atomically. Commands on one key do not wait. The caller must block
+    /// scripts and hold no key.
     pub fn merge_together(&self) -> MultiKeyBlocked<'_> {
         MultiKeyBlocked { _no_command: self.locks.block_multi_key() }
     }
 
-    /// Merges another replica's state of a key, or a part of it. The state does not enter this
-    /// node's own stream, because the replica that wrote it sends it to all peers.
+    /// Merges another replica's state of a key, or a delta of it. The state does not enter this
+    /// node's batch log, because the replica that wrote it sends it to all peers.
     pub fn merge_delta(&self, db: u16, name: &[u8], theirs: &Key, now_ms: u64) -> MergeOutcome {
         self.merge_state(KeyRef::new(db, name), theirs, Readers::Possible, now_ms)
     }
 
-    /// As [`Keyspace::merge_delta`], for a key that this node may not answer for.
+    /// Merges like [`Keyspace::merge_delta`], into a key that this node may not serve yet.
     pub fn merge_state(
         &self,
         key: KeyRef<'_>,
@@ -81,8 +82,8 @@ impl Keyspace {
         self.purge_in_steps(key, now_ms);
         let mut shard = self.shard(self.lock_of(key)).write();
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
-        // Peers may have dropped the value that a mere deadline has revived here. Unless they get
-        // it, they take that deadline for one of a deleted key, and have all nodes forget it.
+        // A deadline alone has revived a value here that peers may have dropped. Unless they get
+        // the value, they take the deadline for that of a deleted key, and reset it on all nodes.
         let has_value =
             || shard.find(key.hash, key.name).is_some_and(|it| it.kind(now_ms).is_some());
         if merged.revived && self.has_peers() && theirs.kind(now_ms).is_none() && has_value() {
@@ -91,15 +92,16 @@ impl Keyspace {
         merged
     }
 
-    /// Has the next drain send a key that a merge has changed in a way that peers cannot repeat.
+    /// Marks a key for the next drain, because a merge has changed it in a way that peers cannot
+    /// reproduce.
     fn mark_merged(&self, shard: &Shard, key: KeyRef<'_>) {
         if let Some(entry) = shard.find(key.hash, key.name) {
             self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
         }
     }
 
-    /// As [`Keyspace::merge_delta`], for a key whose shard is held. The caller has observed the
-    /// stamps.
+    /// Merges like [`Keyspace::merge_state`], into a shard that the caller has locked. The caller
+    /// must have advanced the clock past the state's stamps.
     pub(crate) fn merge_locked(
         &self,
         shard: &mut Shard,
@@ -144,8 +146,8 @@ impl Keyspace {
         merged
     }
 
-    /// Merges a state into an entry. Also returns the fingerprint if there are peers. Leaves it to
-    /// the caller to see whether that is news.
+    /// Merges a state into an entry. Also returns the new fingerprint, or 0 without peers. The
+    /// caller has to set `has_changed` in the outcome.
     pub(crate) fn merge_entry(
         &self,
         entry: &mut Entry,
@@ -198,19 +200,20 @@ impl Keyspace {
         (MergeOutcome { whole, conflict, has_changed: false, revived, has_removed }, fingerprint)
     }
 
-    /// The whole state of a key, including changes not drained yet; `None` if nothing is known of
-    /// it. Sealed incarnations are left out, because other members may have collected them and
-    /// begun them anew.
+    /// The whole state of a key, including undrained changes; `None` if the key has no state.
+    /// Causally stable incarnations are left out, because other members may have dropped them and
+    /// created them again.
     pub fn state(&self, db: u16, name: &[u8]) -> Option<Key> {
         self.for_peers(db, name, Entry::to_key)
     }
 
-    /// Reads what [`Keyspace::state`] returns, but a large collection in several states, so that
-    /// others can use the key meanwhile. `sink` gets them in the order in which they have to be
-    /// merged: only the last one says which changes are known, and so which members were removed.
+    /// Reads the same as [`Keyspace::state`], but splits a large collection into several states, so
+    /// that others can use the key in between. `sink` gets the states in the order in which they
+    /// have to be merged: only the last one has the causal context, which tells which members were
+    /// removed.
     pub fn read_state(&self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
         let key = KeyRef::new(db, name);
-        // Where the next members are; `None` for what says which changes are known.
+        // The cursor of the next members; `None` once only the causal context is left.
         let mut cursor = Some(0);
         loop {
             let (state, next) = {
@@ -231,14 +234,15 @@ impl Keyspace {
         }
     }
 
-    /// The present state of what `delta`, which another node has sent, has changed in a key.
+    /// Returns the current state of those parts of a key that another node's `delta` has changed.
     pub fn part(&self, db: u16, name: &[u8], delta: &Key) -> Option<Key> {
         self.for_peers(db, name, |entry, me| entry.part(delta, me))
     }
 
-    /// Only the tombstones of a key, for a peer that has the rest.
+    /// Returns only the tombstones of a key, for a peer that has the rest.
     pub fn tombstones_of(&self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
-        // Digests have left out what had expired before the clock was set back.
+        // What had expired before the clock was set back is not in the digests, so it has to count
+        // as expired here too.
         let now_ms = now_ms.max(self.ever_noted_ms.load(Ordering::Relaxed));
         self.for_peers(db, name, |entry, me| entry.only_tombstones(me, now_ms))
     }
@@ -255,7 +259,7 @@ impl Keyspace {
     }
 }
 
-/// Returns what `state_of` takes from an entry, without the sealed incarnations.
+/// Returns the state that `state_of` takes from an entry, without causally stable incarnations.
 fn without_stable(
     shard: &Shard,
     key: KeyRef<'_>,
@@ -268,15 +272,15 @@ fn without_stable(
 }
 
 impl Keys<'_> {
-    /// As [`Keyspace::state`], for a key that the scope holds.
+    /// Returns the same as [`Keyspace::state`], for a key that the scope holds.
     pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         let state_of = |entry: &Entry| entry.to_key(me);
         self.with_shard(self.keyspace.lock_of(key), |shard| without_stable(shard, key, state_of))
     }
 
-    /// The whole state of a key, sealed incarnations included, for COUNTER.INFO; `None` if nothing
-    /// is known of it.
+    /// The whole state of a key, including causally stable incarnations, for COUNTER.INFO; `None`
+    /// if the key has no state.
     pub fn state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         self.with_shard(self.keyspace.lock_of(key), |shard| {
@@ -286,8 +290,8 @@ impl Keys<'_> {
 }
 
 impl Entry {
-    /// Merges a peer's state of a counter without building a whole key, and returns the new
-    /// fingerprint. Returns `None`, and changes nothing, if either state is not a mere counter of
+    /// Merges a peer's counter without building a whole key, and returns the new fingerprint.
+    /// Returns `None`, and changes nothing, unless both states are plain counters and this one has
     /// several replicas.
     fn merge_count(&mut self, theirs: &Key, me: Replica, now_ms: u64) -> Option<u64> {
         let (theirs, ends) = (theirs.only_first_incarnation()?, self.ends(me));
@@ -307,8 +311,8 @@ impl Entry {
 }
 
 impl Entry {
-    /// Merges new elements into a list in the form for long ones, without unpacking it. Returns
-    /// whether they follow on what is known, or `None` if the merge needs more than that.
+    /// Merges new elements into a long list without unpacking it. Returns false if they have a
+    /// causal gap, and `None` if the delta needs a general merge.
     fn merge_list(
         &mut self,
         theirs: &Key,
@@ -332,14 +336,14 @@ impl Entry {
     }
 }
 
-/// Whether all members know that the incarnation has expired.
+/// Whether the incarnation is causally stable: all members know that it has expired.
 pub fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
     stable.contains(&incarnation.deadline().tag())
 }
 
-/// Whether `theirs` continues an incarnation that is known here to have `expired`. Either the peer
-/// has collected that one and begun it anew, or it extended the deadline before the end had come by
-/// its clock. In both cases the peer has the whole incarnation.
+/// Whether `theirs` has the id of an incarnation that has `expired` here, but another deadline.
+/// Either the peer has dropped the incarnation and created it again, or it extended the deadline in
+/// time by its own clock. In both cases the peer has the whole incarnation.
 fn is_recreated(theirs: &Incarnation, expired: &Incarnation) -> bool {
     theirs.id() == expired.id() && theirs.deadline().tag() != expired.deadline().tag()
 }

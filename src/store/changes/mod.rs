@@ -1,6 +1,6 @@
-//! How changes reach peers and the disk, and come back from them: `drain` takes out what this node
-//! has changed, `merge` and `load` bring in what others and the log have, and `collect` drops the
-//! tombstones that nobody needs any more.
+//! The store's side of replication and persistence. `drain` takes out this node's changes, `merge`
+//! and `load` bring in those of peers and of the log, and `collect` drops the tombstones that
+//! nobody needs any more.
 
 mod change_replica_id;
 mod collect;

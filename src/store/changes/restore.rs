@@ -1,4 +1,4 @@
-//! Merging a state from a backup: RESTORE … MERGE.
+//! Merges a state from a backup, for RESTORE … MERGE.
 
 use crate::forms::State;
 use crate::key::KeyRef;
@@ -12,8 +12,8 @@ pub enum NotMerged<E> {
     /// The node retains no tombstones, so it cannot tell whether the state would restore deleted
     /// data.
     NoTombstones,
-    /// The state has counts of this replica that this node does not know, and the replica is still
-    /// counting. Counts merge by maximum, so what the replica counts next would be lost.
+    /// The state has counts of this replica that this node lacks, and the replica is still writing.
+    /// Counts merge by maximum, so its next increments would be lost.
     Ahead(Replica),
     /// The state may restore data whose tombstones were collected.
     NotAdmitted(E),
@@ -39,8 +39,8 @@ impl Keys<'_> {
         if !keyspace.keeps_history() {
             return Err(NotMerged::NoTombstones);
         }
-        // Expired incarnations are invisible. Since then, other nodes may have begun new ones with
-        // the same ids, which merging the old ones would end.
+        // Expired incarnations are invisible anyway. Other nodes may have created new ones with the
+        // same ids since, which would expire if the old ones were merged.
         theirs.drop_incarnations(|incarnation| incarnation.is_past(now_ms));
         if theirs.incarnations().is_empty() {
             return Ok(());

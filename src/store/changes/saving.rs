@@ -1,4 +1,4 @@
-//! Reading the whole keyspace for a snapshot, while commands change it.
+//! Reads the whole keyspace for a snapshot, while commands change it.
 
 use crate::key::KeyRef;
 use crate::table::{Keyspace, SHARDS, lock_number};
@@ -16,12 +16,12 @@ impl Keyspace {
         SHARDS as u32
     }
 
-    /// Reads all keys that a part of a database has now, a few at a time, with their shard locked
-    /// shared. `sink` gets their whole state, and the deadlines of their sealed incarnations. A
-    /// large collection comes in several states, which have to be merged.
+    /// Reads all keys of one part of a database, a few at a time under a shared lock. `sink` gets
+    /// each key's whole state, and the deadline tags of its causally stable incarnations. A large
+    /// collection comes in several states, which have to be merged.
     ///
     /// # Errors
-    /// The error that `sink` returns.
+    /// `sink` has returned an error.
     pub fn save<E>(
         &self,
         db: u16,
@@ -36,7 +36,7 @@ impl Keyspace {
                 let shard = self.shard(lock_number(db, part)).read();
                 for name in names {
                     let key = KeyRef::new(db, name);
-                    // The log records the removal of a key that is gone by now.
+                    // If the key is gone by now, the log has recorded its removal.
                     let Some(entry) = shard.find(key.hash, name) else { continue };
                     let (state, next) = match entry.part_from(None, MEMBERS_AT_ONCE, self.me()) {
                         Some((first, next)) => (first, Some(next)),

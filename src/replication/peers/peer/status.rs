@@ -8,8 +8,8 @@ use crate::status::{Health, PeerStatus};
 use crate::wire::Service;
 
 impl PeerState {
-    /// Whether the peer answers clients, as far as is known. A peer of an older release counts as
-    /// answering once it has sent a frame.
+    /// Whether the peer serves clients, as far as is known. A peer of an older release counts as
+    /// serving once it has sent a frame.
     pub fn service(&self) -> Service {
         let assumed = if self.has_sent_frame() { Service::Since(0) } else { Service::Loading };
         self.service.unwrap_or(assumed)
