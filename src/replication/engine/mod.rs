@@ -4,11 +4,11 @@
 //!
 //! The caller holds a lock around the engine, as several threads call it:
 //!
-//! | thread | calls | |
+//! | thread | calls | purpose |
 //! |---|---|---|
-//! | peers | [`ReplicationEngine::tick`], and what is in `links` and `incoming` | runs the protocol |
-//! | disk | [`ReplicationEngine::flush`], and what is in `disk` | takes records, and tells which are durable |
-//! | commands | what is in `commands` | CLUSTER, INFO, DUMP |
+//! | peer thread | `tick`, and the methods in `links` and `incoming` | runs the protocol |
+//! | disk thread | `flush`, and the methods in `disk` | takes records, reports them as durable |
+//! | serving threads | the methods in `commands` | CLUSTER, INFO, DUMP |
 //!
 //! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
 //! disk would also wait for the peer thread, which may be busy with a large merge. On a node
