@@ -58,31 +58,32 @@ const NONE: CommandError = CommandError::fixed("ERR No migrations ongoing");
 /// The latest move of some slots.
 struct SlotMigration<'s> {
     id: String,
-    home: &'s SlotAssignment,
+    assignment: &'s SlotAssignment,
     slots: Vec<(u16, u16)>,
 }
 
 impl SlotMigration<'_> {
     fn is_copying(&self) -> bool {
-        self.home.phase() == SlotPhase::Copying && self.home.from() != self.home.to()
+        self.assignment.phase() == SlotPhase::Copying
+            && self.assignment.from() != self.assignment.to()
     }
 
     fn operation(&self, status: &Status) -> &'static str {
-        if self.home.to() == status.group { "IMPORT" } else { "EXPORT" }
+        if self.assignment.to() == status.group { "IMPORT" } else { "EXPORT" }
     }
 
     fn state(&self) -> &'static str {
-        match self.home.phase() {
+        match self.assignment.phase() {
             SlotPhase::Copying => "copying",
             SlotPhase::HandingOver => "handing-over",
-            SlotPhase::Done if self.home.from() == self.home.to() => "cancelled",
+            SlotPhase::Done if self.assignment.from() == self.assignment.to() => "cancelled",
             SlotPhase::Done => "success",
         }
     }
 
     /// What the move waits for, if it does.
     fn message(&self, status: &Status) -> String {
-        match self.home.phase() == SlotPhase::Done || status.moves_wait_for.is_empty() {
+        match self.assignment.phase() == SlotPhase::Done || status.moves_wait_for.is_empty() {
             true => String::new(),
             false => format!("waiting for {}", status.moves_wait_for.join(", ")),
         }
@@ -99,12 +100,14 @@ fn moves(status: &Status) -> Vec<SlotMigration<'_>> {
         let id = format!("{:016x}{:08x}{:08x}{groups:08x}", stamp.0, by.node, by.epoch);
         match moves.iter_mut().find(|known| known.id == id) {
             Some(known) => known.slots.push((run.first, run.last)),
-            None => {
-                moves.push(SlotMigration { id, home: run.assignment, slots: vec![(run.first, run.last)] })
-            }
+            None => moves.push(SlotMigration {
+                id,
+                assignment: run.assignment,
+                slots: vec![(run.first, run.last)],
+            }),
         }
     }
-    moves.sort_by_key(|known| known.home.requested());
+    moves.sort_by_key(|known| known.assignment.requested());
     moves
 }
 
@@ -171,13 +174,13 @@ fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     call.reply.array(moves.len());
     for known in &moves {
-        let created_s = (known.home.requested().0.ms() / 1000).cast_signed();
+        let created_s = (known.assignment.requested().0.ms() / 1000).cast_signed();
         let texts = [
             ("name", known.id.clone()),
             ("operation", known.operation(&status).to_owned()),
             ("slot_ranges", ranges_text(&known.slots)),
-            ("target_node", node(known.home.to())),
-            ("source_node", node(known.home.from())),
+            ("target_node", node(known.assignment.to())),
+            ("source_node", node(known.assignment.from())),
             ("state", known.state().to_owned()),
             ("message", known.message(&status)),
         ];
@@ -219,7 +222,7 @@ fn cancel(call: &Call<'_, '_>, id: Option<&[u8]>) -> Result<usize, CommandError>
     let requests: Vec<(SlotSet, &str)> = moves
         .map(|known| {
             let slots = known.slots.iter().flat_map(|(first, last)| *first..=*last);
-            (slots.collect(), known.home.from())
+            (slots.collect(), known.assignment.from())
         })
         .collect();
     assign(call, &requests)?;
@@ -265,12 +268,12 @@ fn show(call: &mut Call<'_, '_>, id: Option<&[u8]>) -> Result<(), CommandError> 
     let address = |group: &str| address_of(&status, group).unwrap_or_default();
     call.reply.array(moves.len());
     for known in moves.iter().rev() {
-        let created_ms = known.home.requested().0.ms().cast_signed();
+        let created_ms = known.assignment.requested().0.ms().cast_signed();
         let texts = [
             ("id", known.id.clone()),
             ("slots", ranges_text(&known.slots)),
-            ("source", address(known.home.from())),
-            ("dest", address(known.home.to())),
+            ("source", address(known.assignment.from())),
+            ("dest", address(known.assignment.to())),
             ("operation", known.operation(&status).to_ascii_lowercase()),
             ("state", if known.state() == "success" { "completed" } else { known.state() }.into()),
             ("last_error", known.message(&status)),

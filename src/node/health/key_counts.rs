@@ -46,12 +46,12 @@ pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> O
 }
 
 /// Adds the keys of slots with this assignment to the counts of a node of `group`.
-fn add(counts: &mut KeyCounts, home: &SlotAssignment, group: &str, keys: u64) {
-    if home.owner() == group {
+fn add(counts: &mut KeyCounts, assignment: &SlotAssignment, group: &str, keys: u64) {
+    if assignment.owner() == group {
         counts.owned += keys;
     }
-    if home.is_moving() && home.is_kept_by(group) {
-        let (from, to) = (home.from(), home.to());
+    if assignment.is_moving() && assignment.is_kept_by(group) {
+        let (from, to) = (assignment.from(), assignment.to());
         match counts.moving.iter_mut().find(|it| it.from == from && it.to == to) {
             Some(moving) => moving.keys += keys,
             None => counts.moving.push(MovingKeys { from: from.into(), to: to.into(), keys }),

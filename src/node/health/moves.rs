@@ -211,9 +211,9 @@ fn measure(facts: &Facts, status: &Status) -> Vec<Move> {
     found.into_iter().map(describe).collect()
 }
 
-fn phase(home: &SlotAssignment) -> MovePhase {
-    match home.phase() {
-        _ if home.from() == home.to() => MovePhase::Cancelling,
+fn phase(assignment: &SlotAssignment) -> MovePhase {
+    match assignment.phase() {
+        _ if assignment.from() == assignment.to() => MovePhase::Cancelling,
         SlotPhase::Copying => MovePhase::Copying,
         SlotPhase::HandingOver | SlotPhase::Done => MovePhase::HandingOver,
     }
