@@ -1,6 +1,6 @@
 //! Encodings that no available server writes, built from their descriptions.
 
-use headcount_rdb::{Damage, Dialect, Kind, Problem, ReadError};
+use headcount_rdb::{Damage, Dialect, Entry, Kind, Problem, ReadError};
 
 use crate::rdb::properties::{Value, contents, forged, length, text};
 
@@ -82,6 +82,90 @@ fn deadlines_of_fields_in_a_listpack() {
     assert_eq!(only(25, &new).expect("a hash"), (Kind::TimedHash, expected));
     // Three entries cannot be split into pairs.
     assert_eq!(problem(16, &old), Problem::Odd("listpack"));
+}
+
+/// Encodes a zipmap, the small hash of Redis before 2.6, with `unused` bytes after each value.
+fn zipmap(count: u8, fields: &[(&str, &str)], unused: u8) -> Vec<u8> {
+    let size = |string: &str| match u8::try_from(string.len()) {
+        Ok(short @ ..254) => vec![short],
+        _ => [&[254][..], &(string.len() as u32).to_le_bytes()].concat(),
+    };
+    let mut bytes = vec![count];
+    for (name, value) in fields {
+        bytes.extend([&size(name), name.as_bytes(), &size(value), &[unused]].concat());
+        bytes.extend(value.bytes().chain(vec![b'?'; unused.into()]));
+    }
+    bytes.push(255);
+    bytes
+}
+
+#[test]
+fn zipmaps() {
+    let long = [253, 254, 255, 300, 20_000].map(|len| "x".repeat(len));
+    let mut fields = vec![("home", "12"), ("", ""), (&long[1], "a long name")];
+    fields.extend(["a", "b", "c", "d", "e"].into_iter().zip(long.iter().map(String::as_str)));
+    let expected = fields.iter().map(|(name, value)| field(name, value, None)).collect();
+    let expected = (Kind::Hash, Value::Hash(expected));
+    // A count of 254 means that the number of fields is unknown.
+    for (count, unused) in [(8, 0), (8, 3), (254, 0)] {
+        assert_eq!(only(9, &text(&zipmap(count, &fields, unused))).expect("a hash"), expected);
+    }
+    assert_eq!(problem(9, &text(&zipmap(7, &fields, 0))), Problem::Packed("zipmap"));
+}
+
+#[test]
+fn a_compressed_zipmap() {
+    let plain = zipmap(1, &[("f", &"ab".repeat(10))], 0);
+    // LZF: 7 literal bytes, a copy of 18 bytes from 2 bytes back, and 1 literal byte.
+    let lzf = [&[6], &plain[..7], &[0xe0, 9, 1], &[0, 255]].concat();
+    let value = [vec![0xc3], length(lzf.len() as u64), length(plain.len() as u64), lzf].concat();
+    let expected = Value::Hash(vec![field("f", &"ab".repeat(10), None)]);
+    assert_eq!(only(9, &value).expect("a hash"), (Kind::Hash, expected));
+}
+
+/// Before Redis 3.2, a short list is a single ziplist.
+#[test]
+fn a_list_as_one_ziplist() {
+    let ziplist = b"\x11\0\0\0\x0e\0\0\0\x02\0\0\x02ab\x04\xf8\xff";
+    let expected = Value::List(vec![b"ab".to_vec(), b"7".to_vec()]);
+    assert_eq!(only(10, &text(ziplist)).expect("a list"), (Kind::List, expected));
+}
+
+/// Encodes the ID of a module's type: nine characters of six bits each, then ten bits of version.
+fn module_id(name: &str) -> Vec<u8> {
+    let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    let code = |letter| letters.find(letter).expect("a valid letter") as u64;
+    length(name.chars().fold(0, |id, letter| id << 6 | code(letter)) << 10 | 3)
+}
+
+#[test]
+fn data_of_modules_is_skipped_with_its_name() {
+    // The parts are a signed and an unsigned integer, a float, a double, a string, and the end.
+    let parts = [
+        [vec![1], length(u64::MAX)].concat(),
+        [vec![2], length(70_000)].concat(),
+        [&[3][..], &1.5_f32.to_le_bytes()].concat(),
+        [&[4][..], &1.5_f64.to_le_bytes()].concat(),
+        [vec![5], text(b"string")].concat(),
+        vec![0],
+    ]
+    .concat();
+    // Data outside keys first says whether it is loaded before (1) or after (2) the keys.
+    let outside =
+        |name, when, parts: &[u8]| (247, [&module_id(name), &[2, when][..], parts].concat());
+    let entries = [
+        outside("search_09", 1, &parts),
+        (7, [text(b"doc"), module_id("Docs-Type"), parts.clone()].concat()),
+        outside("noContent", 2, &[0]),
+        (0, [text(b"last"), text(b"done")].concat()),
+    ];
+    let file = contents(&forged(12, &entries)).expect("a good file");
+    assert_eq!(file.keys[&(0, b"doc".to_vec())].0.kind.to_string(), "module type Docs-Type");
+    let [Entry::ModuleData(first), Entry::ModuleData(second)] = &file.others[..] else {
+        panic!("{:?}", file.others);
+    };
+    assert_eq!([first.to_string(), second.to_string()], ["search_09", "noContent"]);
+    assert_eq!(file.keys[&(0, b"last".to_vec())].1, Value::Text(b"done".to_vec()));
 }
 
 #[test]

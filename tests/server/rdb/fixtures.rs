@@ -32,93 +32,92 @@ fn fields<'a>(contents: &'a Contents, key: &str) -> &'a [(Vec<u8>, Vec<u8>, Opti
     }
 }
 
+fn strings<const N: usize>(strings: [&str; N]) -> Vec<Vec<u8>> {
+    strings.map(Vec::from).into()
+}
+
+/// Checks the key that comes last in the file, after everything that the reader skips.
+fn assert_is_read_to_the_end(file: &Contents) {
+    assert_eq!(file.keys[&(1, b"last".to_vec())].1, Value::Text(b"done".to_vec()));
+}
+
 #[test]
-fn ziplists_and_zipmaps_are_read() {
-    let file = fixture("before-redis-4.rdb");
-    assert_eq!(file.keys.len(), 14);
-    let same = hash(&[("a", "aa"), ("aa", "aaaa"), ("aaaaa", "aaaaaaaaaaaaaa")]);
-    assert_eq!(*value(&file, "zipmap_compresses_easily"), same);
-    assert_eq!(*value(&file, "Zipmap_compresses_easily"), same);
-    assert_eq!(*value(&file, "zimap_doesnt_compress"), hash(&[("MKD1G6", "2"), ("YNNXK", "F7TI")]));
-    let big: Vec<_> = fields(&file, "zipmap_with_big_values")
-        .iter()
-        .map(|(name, value, _)| (String::from_utf8_lossy(name).into_owned(), value.len()))
-        .collect();
-    let expected = ["253bytes", "254bytes", "255bytes", "300bytes", "20kbytes"];
-    let lengths = [253, 254, 255, 300, 20_000];
-    assert_eq!(big, expected.map(str::to_owned).into_iter().zip(lengths).collect::<Vec<_>>());
-    let scored = |member: &str, score| (member.as_bytes().to_vec(), score);
-    let expected = vec![
-        scored("8b6ba6718a786daefa69438148361901", 1.0),
-        scored("cb7a24bb7528f934b841b34c3a73e0c7", 2.37),
-        scored("523af537946b79c4f8369ed39ba78605", 3.423),
-    ];
-    assert_eq!(*value(&file, "sorted_set_as_ziplist"), Value::SortedSet(expected));
+fn ziplists_are_read() {
+    let file = fixture("redis-6.2.rdb");
+    assert_eq!(file.keys.len(), 15);
+    let visits = hash(&[("home", "12"), ("cart", "7"), ("checkout", "nobody")]);
+    assert_eq!(*value(&file, "visits"), visits);
+    let compressed = hash(&[("day:1", &"click".repeat(4)), ("day:2", &"click".repeat(5))]);
+    assert_eq!(*value(&file, "compressed"), compressed);
+    // At these lengths the header of an entry, or that of the next one, changes its size.
+    let lengths = [63, 64, 250, 251, 254, 16_383, 16_384, 20_000];
+    let expected = lengths.map(|len| (len.to_string().into_bytes(), vec![b'x'; len], None));
+    assert_eq!(fields(&file, "lengths"), expected);
+    let ranking = strings(["cy", "ann", "bob"]).into_iter().zip([0.1, 1.0, 2.25]).collect();
+    assert_eq!(*value(&file, "ranking"), Value::SortedSet(ranking));
+    assert_eq!(*value(&file, "queue"), Value::List(strings(["first", "2", "third"])));
 }
 
 #[test]
 fn integers_of_all_widths_are_read() {
-    let file = fixture("before-redis-4.rdb");
+    let file = fixture("redis-6.2.rdb");
     let expected = [
-        ("0", "1"),
-        ("2", "3"),
-        ("4", "5"),
-        ("6", "7"),
-        ("8", "9"),
-        ("10", "11"),
-        ("12", "-2"),
-        ("13", "25"),
-        ("-61", "63"),
-        ("16380", "-16000"),
-        ("65535", "-65523"),
-        ("4194304", "9223372036854775807"),
+        ("0", "12"),
+        ("13", "-1"),
+        ("127", "-128"),
+        ("128", "-129"),
+        ("32767", "-32768"),
+        ("32768", "-32769"),
+        ("8388607", "-8388608"),
+        ("8388608", "-8388609"),
+        ("2147483647", "-2147483648"),
+        ("2147483648", "-2147483649"),
+        ("9223372036854775807", "-9223372036854775808"),
     ];
-    assert_eq!(*value(&file, "ziplist_with_integers"), hash(&expected));
-    let members = ["9223090557583032316", "9223090557583032317", "9223090557583032318"];
-    let members = members.map(|member| member.as_bytes().to_vec());
-    assert_eq!(*value(&file, "intset_64"), Value::Set(members.into()));
-    for name in ["125", "-123", "43947", "-29477", "183358245", "-183358245"] {
-        assert!(matches!(value(&file, name), Value::Text(text) if text.ends_with(b"bit integer")));
+    assert_eq!(*value(&file, "integers"), hash(&expected));
+    for (name, members) in [
+        ("intset:16", ["-32768", "32767"]),
+        ("intset:32", ["-2147483648", "2147483647"]),
+        ("intset:64", ["-9223372036854775808", "9223372036854775807"]),
+    ] {
+        assert_eq!(*value(&file, name), Value::Set(strings(members)));
+    }
+    for name in ["127", "-128", "32767", "-32768", "2147483647", "-2147483648"] {
+        assert_eq!(*value(&file, name), Value::Text(name.into()));
     }
 }
 
 #[test]
 fn hash_fields_keep_their_deadlines() {
     let file = fixture("redis-7.4.rdb");
-    let text = |text: &str| text.as_bytes().to_vec();
+    let field = |name: &str, value: &str, deadline_ms| (name.into(), value.into(), deadline_ms);
     let expected = [
-        (text("f1"), text("v1"), Some(1_791_672_333_180)),
-        (text("f2"), text("v2"), None),
-        (text("f3"), text("v3"), None),
+        field("home", "1", Some(4_102_444_800_001)),
+        field("cart", "2", None),
+        field("checkout", "3", None),
     ];
-    assert_eq!(fields(&file, "hfe_small"), expected);
-    let big = fields(&file, "hfe_big");
-    assert_eq!(big.len(), 200);
-    let timed: Vec<_> = big.iter().filter(|(.., deadline_ms)| deadline_ms.is_some()).collect();
-    assert!(timed.iter().all(|(.., deadline_ms)| *deadline_ms == Some(1_791_672_334_259)));
-    assert_eq!(timed.len(), 2);
-    assert_eq!(file.keys[&(0, text("ttl_str"))].0.deadline_ms, Some(1_791_672_334_103));
-    // This key is the last one in the file, behind everything that the reader skips.
-    assert_eq!(*value(&file, "after_all"), Value::Text(text("done")));
-    let kinds = ["list", "lp_ints", "stream", "empty_stream"].map(|name| kind(&file, name));
+    assert_eq!(fields(&file, "small"), expected);
+    let mut large = fields(&file, "large").to_vec();
+    assert_eq!(large.len(), 600);
+    large.retain(|(.., deadline_ms)| deadline_ms.is_some());
+    large.sort();
+    let expected = [
+        field("user:7", "7", Some(4_102_444_800_002)),
+        field("user:8", "8", Some(4_102_444_900_003)),
+    ];
+    assert_eq!(large, expected);
+    assert_eq!(file.keys[&(0, b"session".to_vec())].0.deadline_ms, Some(4_102_444_800_004));
+    let kinds = ["queue", "numbers", "events", "empty"].map(|name| kind(&file, name));
     assert_eq!(kinds, ["list", "list", "stream", "stream"]);
     assert!(matches!(&file.others[..], [Entry::Library(code)] if code.starts_with(b"#!lua name=")));
+    assert_is_read_to_the_end(&file);
 }
 
 #[test]
-fn data_of_modules_is_skipped_with_its_name() {
-    let file = fixture("redis-stack-7.4.rdb");
-    assert_eq!(kind(&file, "doc"), "module type ReJSON-RL");
-    let data: Vec<_> = file
-        .others
-        .iter()
-        .filter_map(|entry| match entry {
-            Entry::ModuleData(name) => Some(name.to_string()),
-            _ => None,
-        })
-        .collect();
-    assert_eq!(data, ["scdtype00", "ft_index0", "scdtype00"]);
-    assert_eq!(*value(&file, "after_all"), Value::Text(b"done".to_vec()));
+fn the_value_of_a_module_is_skipped_with_its_name() {
+    let file = fixture("redis-8.8-module.rdb");
+    assert_eq!(kind(&file, "vectors"), "module type vectorset");
+    assert_is_read_to_the_end(&file);
 }
 
 fn kind(contents: &Contents, key: &str) -> String {
