@@ -24,7 +24,7 @@ use std::time::Duration;
 
 const PRELUDE: &str = include_str!("prelude.lua");
 /// Number of Lua instructions between two checks whether a script must end.
-const LOOK_INSTRUCTIONS: u32 = 100_000;
+const HOOK_INSTRUCTIONS: u32 = 100_000;
 /// Maximum number of compiled scripts in the cache of a state. A full cache is cleared.
 const COMPILED_MAX: usize = 1024;
 const NO_STATE: &str = "ERR no memory for Lua";
@@ -125,7 +125,7 @@ impl Engine {
             interrupt,
             memory_max_bytes,
         };
-        engine.look_after()?;
+        engine.install_hook()?;
         Ok(engine)
     }
 
@@ -209,7 +209,7 @@ impl Engine {
         Err(failure)
     }
 
-    /// Adds to an error of Lua itself what it means and what to do.
+    /// Extends one of Lua's own errors with what it means and what to do.
     pub(super) fn explained(&self, text: String) -> String {
         match &*text {
             OUT_OF_MEMORY => format!(
@@ -230,7 +230,7 @@ impl Engine {
         let was_killed = self.interrupt.take_killed();
         if was_killed {
             self.lua.remove_hook();
-            let _ = self.look_after();
+            let _ = self.install_hook();
         }
         was_killed
     }
@@ -243,44 +243,50 @@ impl Engine {
         protocol: Protocol,
         out: &mut Vec<u8>,
     ) -> Result<Ran> {
-        let (keys, arguments) = self.words(keys, arguments)?;
+        let (keys, arguments) = self.argument_tables(keys, arguments)?;
         let run = if is_script { &self.run_script } else { &self.run_function };
         let (is_done, value): (bool, Value) =
             self.calls.with_host(host, || run.call((function, keys, arguments)))?;
         // Reading a table creates the names of its fields.
         let _unlimited = Unlimited::new(&self.lua, 0);
         if !is_done {
-            return self.problem(&value).map(Ran::Failed);
+            return self.raised_error(&value).map(Ran::Failed);
         }
         let (script, interrupt) = (self.calls.protocol(), &self.interrupt);
         ToReply { protocol, script, out, interrupt }.write(&value).map(Ran::Replied)
     }
 
     /// Reads an error. The error handler in the prelude returns a table; if it did not run, there
-    /// is only a text of Lua.
-    fn problem(&self, value: &Value) -> Result<Problem> {
+    /// is only Lua's own message.
+    fn raised_error(&self, value: &Value) -> Result<RaisedError> {
         let Value::Table(table) = value else {
             let text = self.explained(value.to_string()?);
-            return Ok(Problem { failure: Failure::new(format!("ERR {text}")), place: None });
+            return Ok(RaisedError {
+                failure: Failure::new(format!("ERR {text}")),
+                position: None,
+            });
         };
-        Problem::of(table)
+        RaisedError::of(table)
     }
 
     /// Creates the tables KEYS and ARGV.
-    fn words(&self, keys: &[&[u8]], arguments: &[&[u8]]) -> Result<(Table, Table)> {
-        let bytes = |words: &[&[u8]]| words.iter().map(|word| word.len() + 64).sum::<usize>();
+    fn argument_tables(&self, keys: &[&[u8]], arguments: &[&[u8]]) -> Result<(Table, Table)> {
+        let bytes =
+            |strings: &[&[u8]]| strings.iter().map(|string| string.len() + 64).sum::<usize>();
         let _unlimited = Unlimited::new(&self.lua, bytes(keys) + bytes(arguments));
-        let table = |words: &[&[u8]]| self.lua.create_sequence_from(words.iter().map(|w| word(w)));
+        let table = |strings: &[&[u8]]| {
+            self.lua.create_sequence_from(strings.iter().map(|it| to_lua_string(it)))
+        };
         Ok((table(keys)?, table(arguments)?))
     }
 
     /// Installs a hook that regularly checks whether the script must end. Once it must, every
     /// further instruction fails, because the script could catch a single error.
-    fn look_after(&self) -> Result<()> {
+    fn install_hook(&self) -> Result<()> {
         let interrupt = self.interrupt.clone();
-        let every = HookTriggers::new().every_nth_instruction(LOOK_INSTRUCTIONS);
+        let every = HookTriggers::new().every_nth_instruction(HOOK_INSTRUCTIONS);
         self.lua.set_global_hook(every, move |lua, _| {
-            if !interrupt.is_due() {
+            if !interrupt.must_stop() {
                 return Ok(VmState::Continue);
             }
             let each = HookTriggers::new().every_nth_instruction(1);
@@ -294,39 +300,39 @@ impl Engine {
 enum Ran {
     /// The script returned a reply, which has been written. If it is an error, it is also here.
     Replied(Option<Failure>),
-    Failed(Problem),
+    Failed(RaisedError),
 }
 
 /// An error as the error handler in the prelude describes it.
-struct Problem {
+struct RaisedError {
     failure: Failure,
     /// The source and line where the error occurred.
-    place: Option<(String, i64)>,
+    position: Option<(String, i64)>,
 }
 
-impl Problem {
-    fn of(table: &Table) -> Result<Problem> {
+impl RaisedError {
+    fn of(table: &Table) -> Result<RaisedError> {
         let failure = failure_of(table)?.unwrap_or_else(|| Failure::new("ERR unknown error"));
         let source = match table.raw_get::<Value>("source")? {
             Value::String(source) => Some(source.to_string_lossy()),
             _ => None,
         };
         let line = table.raw_get::<Value>("line")?.as_i64();
-        Ok(Problem { failure, place: source.zip(line) })
+        Ok(RaisedError { failure, position: source.zip(line) })
     }
 
     fn explained(self, label: &str) -> Failure {
-        let Problem { mut failure, place } = self;
-        if let Some((source, line)) = place {
-            let place = format!(" script: {label}, on {source}:{line}.");
-            failure.text.extend_from_slice(place.as_bytes());
+        let RaisedError { mut failure, position } = self;
+        if let Some((source, line)) = position {
+            let position = format!(" script: {label}, on {source}:{line}.");
+            failure.text.extend_from_slice(position.as_bytes());
         }
         failure
     }
 }
 
-/// Prepares a word for Lua. mlua pushes a `&str` directly, but makes other bytes a value first.
-fn word(bytes: &[u8]) -> Either<&str, BString> {
+/// Prepares an argument for Lua. mlua pushes a `&str` directly, but makes other bytes a value first.
+fn to_lua_string(bytes: &[u8]) -> Either<&str, BString> {
     std::str::from_utf8(bytes).map_or_else(|_| Either::Right(bytes.into()), Either::Left)
 }
 
@@ -378,7 +384,7 @@ fn add_functions(lua: &Lua, server: &Table, seed: u64) -> Result<()> {
     server.raw_set("clock", lua.create_function(clock)?)?;
     lua.set_app_data(Raised::default());
     server.raw_set("raised", lua.create_function(raised)?)?;
-    server.raw_set("place", lua.create_function(|lua, ()| Ok(place(lua)))?)
+    server.raw_set("place", lua.create_function(|lua, ()| Ok(position(lua)))?)
 }
 
 /// Returns the Lua value of an error that Rust code has raised: the value that was passed to
@@ -393,7 +399,7 @@ fn raised(lua: &Lua, failure: Value) -> Result<Value> {
 
 /// Returns the position of the running script: the source, the line, and Lua's short name of the
 /// source.
-fn place(lua: &Lua) -> (Option<String>, Option<usize>, Option<String>) {
+fn position(lua: &Lua) -> (Option<String>, Option<usize>, Option<String>) {
     const LEVELS: usize = 32;
     for level in 1..LEVELS {
         let found = lua.inspect_stack(level, |frame| {
@@ -409,7 +415,7 @@ fn place(lua: &Lua) -> (Option<String>, Option<usize>, Option<String>) {
         match found {
             None => break,
             Some(None) => {}
-            Some(Some(place)) => return place,
+            Some(Some(position)) => return position,
         }
     }
     (None, None, None)

@@ -16,7 +16,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 const NO_COMMAND: &str = "ERR Please specify at least one argument for this redis lib call";
-const NOT_WORDS: &str = "ERR Lua redis lib command arguments must be strings or integers";
+const BAD_ARGUMENT_TYPE: &str = "ERR Lua redis lib command arguments must be strings or integers";
 const UNKNOWN: &str = "ERR Invalid command passed to redis.acl_check_cmd()";
 
 const NOT_RUNNING: &str = "redis.call needs a running script";
@@ -37,20 +37,20 @@ pub struct HostCalls {
 
 #[derive(Default)]
 struct Buffers {
-    words: Words,
+    arguments: Arguments,
     reply: Vec<u8>,
 }
 
 /// The arguments of a command, stored one after the other.
 #[derive(Default)]
-struct Words {
+struct Arguments {
     bytes: Vec<u8>,
     spans: Vec<Span>,
 }
 
-impl Words {
+impl Arguments {
     /// Stores the arguments. Returns false if a value is neither a string nor a number.
-    fn take(&mut self, values: impl Iterator<Item = Value>) -> bool {
+    fn store(&mut self, values: impl Iterator<Item = Value>) -> bool {
         self.bytes.clear();
         self.spans.clear();
         for value in values {
@@ -84,8 +84,8 @@ impl Buffers {
     const KEPT_BYTES: usize = 64 * 1024;
 
     fn shrink(&mut self) {
-        if self.words.bytes.capacity() > Buffers::KEPT_BYTES {
-            self.words = Words::default();
+        if self.arguments.bytes.capacity() > Buffers::KEPT_BYTES {
+            self.arguments = Arguments::default();
         }
         if self.reply.capacity() > Buffers::KEPT_BYTES {
             self.reply = Vec::new();
@@ -116,7 +116,7 @@ impl HostCalls {
         Ok(made)
     }
 
-    /// Does `work`, in which a script runs that calls `host`.
+    /// Runs `work`, during which the calls of scripts go to `host`.
     pub fn with_host<R>(&self, host: &mut dyn Host, work: impl FnOnce() -> R) -> R {
         self.protocol.set(Protocol::Resp2);
         HOST.set(host, work)
@@ -130,17 +130,18 @@ impl HostCalls {
     /// Implements `redis.call` and `redis.pcall`: runs a command and returns its reply or an error.
     fn call(&self, lua: &Lua, args: MultiValue) -> Result<Answer> {
         if args.is_empty() {
-            return refused(lua, NO_COMMAND, false);
+            return error_table(lua, NO_COMMAND, false);
         }
         let mut buffers = self.buffers.try_borrow_mut().map_err(mlua::Error::external)?;
-        let Buffers { words, reply } = &mut *buffers;
-        if !words.take(args.into_iter()) {
-            return refused(lua, NOT_WORDS, false);
+        let Buffers { arguments, reply } = &mut *buffers;
+        if !arguments.store(args.into_iter()) {
+            return error_table(lua, BAD_ARGUMENT_TYPE, false);
         }
-        Interrupt::read(lua, words.bytes.len())?;
+        Interrupt::read(lua, arguments.bytes.len())?;
         reply.clear();
-        if let Err(text) = ask(|host| host.call(&words.bytes, &words.spans, reply))? {
-            return refused(lua, &text, true);
+        if let Err(text) = with_server(|host| host.call(&arguments.bytes, &arguments.spans, reply))?
+        {
+            return error_table(lua, &text, true);
         }
         let _unlimited = Unlimited::new(lua, reply.len());
         let value = Replies::new(lua, reply).next()?;
@@ -158,15 +159,16 @@ impl HostCalls {
     /// Implements `redis.acl_check_cmd`.
     fn may_call(&self, lua: &Lua, args: MultiValue) -> Result<Answer> {
         if args.is_empty() {
-            return refused(lua, NO_COMMAND, false);
+            return error_table(lua, NO_COMMAND, false);
         }
-        let words = &mut self.buffers.try_borrow_mut().map_err(mlua::Error::external)?.words;
-        if !words.take(args.into_iter()) {
-            return refused(lua, NOT_WORDS, false);
+        let arguments =
+            &mut self.buffers.try_borrow_mut().map_err(mlua::Error::external)?.arguments;
+        if !arguments.store(args.into_iter()) {
+            return error_table(lua, BAD_ARGUMENT_TYPE, false);
         }
-        match ask(|host| host.may_call(&words.bytes, &words.spans))? {
+        match with_server(|host| host.may_call(&arguments.bytes, &arguments.spans))? {
             Some(may) => Ok(Ok(Value::Boolean(may))),
-            None => refused(lua, UNKNOWN, false),
+            None => error_table(lua, UNKNOWN, false),
         }
     }
 
@@ -178,21 +180,21 @@ impl HostCalls {
                 let is_3 = first.as_i64() == Some(3);
                 let protocol = if is_3 { Protocol::Resp3 } else { Protocol::Resp2 };
                 self.protocol.set(protocol);
-                ask(|host| host.set_protocol(protocol))
+                with_server(|host| host.set_protocol(protocol))
             }
             (_, Value::String(text)) => {
                 let text = String::from_utf8_lossy(&text.as_bytes()).into_owned();
-                ask(|host| host.log(first.as_i64().unwrap_or(0), &text))
+                with_server(|host| host.log(first.as_i64().unwrap_or(0), &text))
             }
             _ => Ok(()),
         }
     }
 }
 
-/// Asks the server of the running script.
-fn ask<R>(question: impl FnOnce(&mut dyn Host) -> R) -> Result<R> {
+/// Calls `request` with the server of the running script.
+fn with_server<R>(request: impl FnOnce(&mut dyn Host) -> R) -> Result<R> {
     match HOST.is_set() {
-        true => Ok(HOST.with(question)),
+        true => Ok(HOST.with(request)),
         false => Err(mlua::Error::runtime(NOT_RUNNING)),
     }
 }
@@ -202,7 +204,7 @@ type Answer = std::result::Result<Value, Value>;
 
 /// Creates the table of an error. `is_counted` means that the server's error statistics already
 /// include it.
-fn refused(lua: &Lua, text: &str, is_counted: bool) -> Result<Answer> {
+fn error_table(lua: &Lua, text: &str, is_counted: bool) -> Result<Answer> {
     let table = lua.create_table()?;
     table.raw_set("err", text)?;
     if is_counted {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 pub const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 /// Number of values that are processed between two checks.
 const STEPS: u32 = 4096;
-/// Size of a text whose processing is worth a check of its own.
+/// Size of a string whose processing is worth a check of its own.
 const LONG_BYTES: usize = 64 * 1024;
 /// Maximum size of a script's reply, or of what it encodes. Nested tables that share their parts
 /// can expand to far more than the memory that they use.
@@ -37,12 +37,12 @@ impl Interrupt {
     }
 
     /// Returns whether the script must end. If so, the script is recorded as killed.
-    pub fn is_due(&self) -> bool {
-        let is_due = (self.must_end)();
-        if is_due {
+    pub fn must_stop(&self) -> bool {
+        let must_stop = (self.must_end)();
+        if must_stop {
             self.is_killed.set(true);
         }
-        is_due
+        must_stop
     }
 
     /// Returns whether a script was killed since the last call of this function.
@@ -50,13 +50,13 @@ impl Interrupt {
         self.is_killed.replace(false)
     }
 
-    /// Must be called by a function that reads a whole text and returns little. (Lua counts the
-    /// texts that it creates itself.)
+    /// Must be called by a function that reads a whole string and returns little. (Lua counts the
+    /// strings that it creates itself.)
     ///
     /// # Errors
     /// The script must end.
-    pub fn read(lua: &Lua, text_bytes: usize) -> Result<()> {
-        match text_bytes >= LONG_BYTES && Interrupt::of(lua)?.is_due() {
+    pub fn read(lua: &Lua, input_bytes: usize) -> Result<()> {
+        match input_bytes >= LONG_BYTES && Interrupt::of(lua)?.must_stop() {
             true => Err(Error::runtime(KILLED)),
             false => Ok(()),
         }
@@ -71,7 +71,7 @@ impl Interrupt {
             return Err(Error::MemoryError(TOO_LONG.to_owned()));
         }
         self.steps.set(self.steps.get().wrapping_add(1));
-        match self.steps.get().is_multiple_of(STEPS) && self.is_due() {
+        match self.steps.get().is_multiple_of(STEPS) && self.must_stop() {
             true => Err(Error::runtime(KILLED)),
             false => Ok(()),
         }

@@ -11,6 +11,7 @@
 //! - `memory_limit`: how much memory a script may use.
 //! - `interrupt`: ends scripts that take too long or produce too much output.
 //! - `json`, `msgpack`, `packing` (`struct`), `bits`, `strings`, `pattern`, `unpack`: libraries.
+//! - `interpreter`: the build script, which compiles Lua itself.
 //! - `format`: formats numbers like C.
 
 mod bits;

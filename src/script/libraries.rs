@@ -66,7 +66,7 @@ impl Libraries {
         Some((loaded, loaded.functions.get(*at)?))
     }
 
-    /// Whether the library exists with exactly the text that has this digest.
+    /// Whether the library exists with exactly the source that has this digest.
     pub fn has(&self, name: &str, digest: &Digest) -> bool {
         self.get(name).is_some_and(|loaded| loaded.library.digest == *digest)
     }

@@ -1,4 +1,4 @@
-//! The text of a function library, and the functions that it registers.
+//! The source of a function library, and the functions that it registers.
 
 use super::ScriptFlags;
 use super::text::{Digest, digest_of};
@@ -10,9 +10,9 @@ const BAD_NAME: &str = "Library names can only contain letters, numbers, or unde
 #[derive(Debug)]
 pub struct Library {
     pub name: Box<str>,
-    /// The whole text, including the first line.
+    /// The whole source, including the first line.
     pub text: Box<[u8]>,
-    /// The digest of the text.
+    /// The digest of the source.
     pub digest: Digest,
     /// Start of the Lua code. It includes the end of the first line, so that errors report the
     /// right line numbers.
@@ -91,14 +91,14 @@ impl FunctionFlags {
     /// Adds a flag. Returns false if there is no flag with this name.
     pub fn add(&mut self, name: &[u8]) -> bool {
         let is_it = |known: &&str| name.eq_ignore_ascii_case(known.as_bytes());
-        let place = FunctionFlags::NAMES.iter().position(is_it);
-        self.0 |= place.map_or(0, |place| 1 << place);
-        place.is_some()
+        let bit = FunctionFlags::NAMES.iter().position(is_it);
+        self.0 |= bit.map_or(0, |bit| 1 << bit);
+        bit.is_some()
     }
 
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let has = move |place: &usize| self.0 >> place & 1 == 1;
-        (0..FunctionFlags::NAMES.len()).filter(has).map(|place| FunctionFlags::NAMES[place])
+        let has = move |bit: &usize| self.0 >> bit & 1 == 1;
+        (0..FunctionFlags::NAMES.len()).filter(has).map(|bit| FunctionFlags::NAMES[bit])
     }
 
     /// Returns the flags that affect execution. The others concern stale replicas and cluster

@@ -72,7 +72,7 @@ impl Packer {
         self.interrupt.step(self.out.len())?;
         let out = &mut self.out;
         match value {
-            Value::String(text) => put_text(out, &text.as_bytes()),
+            Value::String(text) => put_string(out, &text.as_bytes()),
             Value::Boolean(value) => out.push(if *value { 0xc3 } else { 0xc2 }),
             Value::Integer(number) => put_integer(out, *number),
             Value::Number(number) => put_number(out, *number),
@@ -107,7 +107,7 @@ impl Packer {
     }
 }
 
-fn put_text(out: &mut Vec<u8>, text: &[u8]) {
+fn put_string(out: &mut Vec<u8>, text: &[u8]) {
     match text.len() {
         len @ 0..32 => out.push(0xa0 | len as u8),
         len @ 32..0x100 => out.extend_from_slice(&[0xd9, len as u8]),

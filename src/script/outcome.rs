@@ -32,12 +32,12 @@ pub fn raise(lua: &Lua, value: Value) -> mlua::Error {
 /// Creates an error with this text, preceded by the position from which the running function was
 /// called.
 pub fn raise_text(lua: &Lua, text: &str) -> mlua::Error {
-    let place = lua.inspect_stack(1, |frame| {
+    let position = lua.inspect_stack(1, |frame| {
         let line = frame.current_line()?;
         Some(format!("{}:{line}: ", frame.source().short_src.unwrap_or_default()))
     });
-    let place = place.flatten().unwrap_or_default();
-    match lua.create_string(format!("{place}{text}")) {
+    let position = position.flatten().unwrap_or_default();
+    match lua.create_string(format!("{position}{text}")) {
         Ok(text) => raise(lua, Value::String(text)),
         Err(error) => error,
     }

@@ -26,7 +26,7 @@ impl From<Error> for Stop {
 
 type Matched<T> = Result<T, Stop>;
 
-/// A part of the text that the pattern captures.
+/// A part of the subject that the pattern captures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Capture {
     /// The capture has started but not ended.
@@ -43,10 +43,10 @@ pub enum Capture {
     },
 }
 
-/// The state of matching a pattern against a text. Both consist of bytes, and positions are counted
-/// from 0.
+/// The state of matching a pattern against a subject. Both consist of bytes, and positions are
+/// counted from 0.
 pub struct Matcher<'a> {
-    text: &'a [u8],
+    subject: &'a [u8],
     pattern: &'a [u8],
     interrupt: Interrupt,
     captures: Vec<Capture>,
@@ -55,9 +55,9 @@ pub struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     /// Creates a matcher. As in C, a zero byte ends the pattern.
-    pub fn new(text: &'a [u8], pattern: &'a [u8], interrupt: Interrupt) -> Matcher<'a> {
+    pub fn new(subject: &'a [u8], pattern: &'a [u8], interrupt: Interrupt) -> Matcher<'a> {
         let end = memchr::memchr(0, pattern).unwrap_or(pattern.len());
-        Matcher { text, pattern: &pattern[..end], interrupt, captures: Vec::new(), depth: 0 }
+        Matcher { subject, pattern: &pattern[..end], interrupt, captures: Vec::new(), depth: 0 }
     }
 
     /// Removes a leading `^` from the pattern, and returns whether there was one.
@@ -103,7 +103,7 @@ impl<'a> Matcher<'a> {
                 (b'(', b')') => return self.capture(Capture::Position { at }, at, sign + 2),
                 (b'(', _) => return self.capture(Capture::Open { from: at }, at, sign + 1),
                 (b')', _) => return self.end_capture(at, sign + 1),
-                (b'$', 0) => return Ok((at == self.text.len()).then_some(at)),
+                (b'$', 0) => return Ok((at == self.subject.len()).then_some(at)),
                 (b'%', b'b') => {
                     let Some(end) = self.balanced(at, sign + 2)? else { return Ok(None) };
                     (at, sign) = (end, sign + 4);
@@ -199,7 +199,7 @@ impl<'a> Matcher<'a> {
             None | Some(Capture::Open { .. }) => Err(Stop::Malformed("invalid capture index")),
             Some(Capture::Position { .. }) => Ok(None),
             Some(Capture::Text { from, len }) => {
-                let again = self.text[at..].starts_with(&self.text[*from..from + len]);
+                let again = self.subject[at..].starts_with(&self.subject[*from..from + len]);
                 Ok(again.then_some(at + len))
             }
         }
@@ -211,15 +211,15 @@ impl<'a> Matcher<'a> {
         if begin == 0 || end == 0 {
             return Err(Stop::Malformed("unbalanced pattern"));
         }
-        if self.text.get(at) != Some(&begin) {
+        if self.subject.get(at) != Some(&begin) {
             return Ok(None);
         }
         let mut depth = 1;
-        for (place, byte) in self.text.iter().enumerate().skip(at + 1) {
+        for (offset, byte) in self.subject.iter().enumerate().skip(at + 1) {
             if *byte == end {
                 depth -= 1;
                 if depth == 0 {
-                    return Ok(Some(place + 1));
+                    return Ok(Some(offset + 1));
                 }
             } else if *byte == begin {
                 depth += 1;
@@ -234,7 +234,7 @@ impl<'a> Matcher<'a> {
             return Err(Stop::Malformed("missing '[' after '%f' in pattern"));
         }
         let end = self.end_of_class(sign)?;
-        let byte = |at: Option<usize>| at.and_then(|at| self.text.get(at)).copied().unwrap_or(0);
+        let byte = |at: Option<usize>| at.and_then(|at| self.subject.get(at)).copied().unwrap_or(0);
         let begins = !self.is_in_set(byte(at.checked_sub(1)), sign, end - 1)
             && self.is_in_set(byte(Some(at)), sign, end - 1);
         Ok(begins.then_some(end))
@@ -265,7 +265,7 @@ impl<'a> Matcher<'a> {
     }
 
     fn fits(&self, at: usize, class: usize, end: usize) -> bool {
-        let Some(byte) = self.text.get(at).copied() else { return false };
+        let Some(byte) = self.subject.get(at).copied() else { return false };
         match self.sign(class) {
             b'.' => true,
             b'%' => is_of_class(byte, self.sign(class + 1)),

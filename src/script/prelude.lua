@@ -1,10 +1,10 @@
 -- What scripts see: Redis's globals, none of which they can change. Runs once in each Lua state.
 --
--- Redis patches its Lua for tables that are read-only. Here a script is given empty stand-ins whose metatables
--- lead to the real tables; what would reach around them (`rawset`, `next` ...) is wrapped.
+-- Redis patches its Lua for tables that are read-only. Here a script is given empty proxies whose metatables
+-- lead to the real tables; the functions that would bypass them (`rawset`, `next` ...) are wrapped.
 --
--- Functions that scripts call last (`return redis.call(...)`) are the server's own wherever they can fail: a function of
--- Lua would take the place of the script on the stack, and nobody could tell on which line it was.
+-- Functions that can fail in a tail call (`return redis.call(...)`) are written in Rust. A Lua function would replace
+-- the script's stack frame, and the error could not name the script's line.
 
 local server, settings = ...
 
@@ -17,11 +17,11 @@ local find, gsub, sub, byte, concat = string.find, string.gsub, string.sub, stri
 
 local READONLY = 'Attempt to modify a readonly table'
 local TEXT_MAX_BYTES = 512 * 1024 * 1024
--- table.insert moves the elements behind the place one by one, also those that are not there.
+-- table.insert moves the elements after the position one by one, including absent ones.
 local GAP_MAX = 1000000
 
 local G = {}          -- the globals
-local real = {}       -- the table behind each stand-in
+local real = {}       -- the real table of each proxy
 
 local function stand_in(behind)
   local proxy = {}
@@ -32,7 +32,7 @@ local function stand_in(behind)
   })
 end
 
--- Text of an error as if it had been raised where the script called.
+-- Replaces the prelude's position in an error message by that of the script's call.
 local function tidy(message, source, line)
   if type(message) == 'string' and sub(message, 1, 10) == 'headcount:' then
     local place = source and line and line > 0 and (source .. ':' .. line .. ': ') or ''
@@ -45,7 +45,7 @@ local function refuse(text)
   error({ err = 'ERR ' .. text }, 0)
 end
 
--- What the server raises, Lua sees as an opaque object: the value is fetched when it is caught.
+-- Lua sees an error from Rust as an opaque object. This function fetches the error's value.
 local function caught(failure)
   if type(failure) == 'userdata' then
     return server.raised(failure)
@@ -117,7 +117,7 @@ function G.getmetatable(value)
   return getmetatable(value)
 end
 
--- What is collected and when is the server's affair.
+-- Scripts may run the garbage collector, but not stop or tune it.
 function G.collectgarbage(option, argument)
   if option == nil or option == 'collect' or option == 'count' or option == 'step' then
     return collectgarbage(option, argument)
@@ -125,7 +125,7 @@ function G.collectgarbage(option, argument)
   return 0
 end
 
--- What is loaded sees the globals of whoever loads it.
+-- A loaded chunk sees the same globals as the code that loads it.
 local function add_loaders(globals, seen)
   function globals.loadstring(text, name)
     if type(text) == 'string' and byte(text) == 27 then
@@ -166,7 +166,7 @@ strings.gfind = strings.gmatch
 
 local rep = string.rep
 
--- It appends the text again and again, be it empty, and nothing can stop it meanwhile.
+-- Lua's string.rep loops even for an empty string and cannot be interrupted, so its arguments are checked first.
 function strings.rep(...)
   local text, count = ...
   local times = tonumber(count)
@@ -268,7 +268,7 @@ function redis.setresp(...)
   tell(1, version)
 end
 
--- What scripts write is always replicated and logged: the effects, as states that merge.
+-- The effects of a script are always replicated and logged, so the flags are only checked.
 function redis.set_repl(...)
   if select('#', ...) ~= 1 then refuse('redis.set_repl() requires one argument.') end
   local flags = tonumber((...)) or 0
@@ -318,7 +318,7 @@ local missing = {
   end,
 }
 
--- Functions see the same, but for what belongs to EVAL.
+-- Functions see the same globals, except those that belong to EVAL.
 local F, redis_of_functions = copy(G), copy(redis)
 redis_of_functions.replicate_commands, redis_of_functions.breakpoint, redis_of_functions.debug = nil, nil, nil
 F.redis = stand_in(redis_of_functions)
@@ -329,7 +329,7 @@ environment = stand_in(G)
 G._G = environment
 add_loaders(G, environment)
 
--- What a library sees while it is loaded, which is little.
+-- These few globals are all that a library sees while it is loaded.
 local L, redis_of_loading = {}, { log = redis.log }
 for name, value in pairs(redis) do
   if find(name, '^LOG_') or find(name, '^REDIS_') or find(name, '^SERVER_') then redis_of_loading[name] = value end
@@ -339,7 +339,7 @@ L.redis = stand_in(redis_of_loading)
 L.server = L.redis
 setmetatable(L, missing)
 
--- One table for both: what was loaded is called later.
+-- A library keeps its environment after loading, so one proxy switches between both sets of globals.
 local behind_library = { __newindex = function() error(READONLY, 2) end }
 library = setmetatable({}, behind_library)
 
@@ -354,19 +354,19 @@ show(F)
 
 -- Running a script -------------------------------------------------------------------------------
 
--- Words as the server takes them: numbers too.
+-- Converts a string or number to a string. Other values give nil.
 local function word(value)
   if type(value) == 'string' or type(value) == 'number' then return tostring(value) end
 end
 
--- The text of an error that is a table without a text. What its metatable says is shown, too, unless that fails.
+-- Returns the message for a raised table that has no field `err`, from its __tostring if that works.
 local function text_of(failure)
   local ok, text = pcall(tostring, failure)
   if ok and type(text) == 'string' and not find(text, '^table: 0x') then return 'ERR ' .. text end
   return "ERR the script raised a table without a text in its field 'err'"
 end
 
--- The table is a new one: that of the script may be read-only.
+-- The error handler of scripts. It returns a new table, because the raised one may be read-only.
 local function explain(failure)
   local source, line, short = server.place()
   failure = caught(failure)
@@ -389,7 +389,7 @@ local function end_loading()
 end
 
 local function run_script(script, keys, arguments)
-  -- A library that was killed while it was loaded has not ended that.
+  -- A library that was killed while it was loaded has left the loading state behind.
   if registered then end_loading() end
   G.KEYS, G.ARGV = keys, arguments
   return xpcall(script, explain)
@@ -469,7 +469,7 @@ function redis_of_loading.register_function(...)
   registered[key], registered[#registered + 1] = true, it
 end
 
--- Answers whether it went well, what was registered or why not, and what there is to log.
+-- Runs a library's code. Returns whether it succeeded, the registered functions or the error, and the log messages.
 local function load_library(chunk)
   local logged = {}
   tell = function(_, level, text) logged[#logged + 1] = { level, text } end

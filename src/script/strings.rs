@@ -54,7 +54,7 @@ fn wrong(lua: &Lua, args: &MultiValue, at: usize, name: &str, wanted: &str) -> S
     bad_argument(number_of(lua, at), name, wanted, args.get(at))
 }
 
-fn text_at(lua: &Lua, args: &MultiValue, at: usize, name: &str) -> Argument<LuaString> {
+fn string_at(lua: &Lua, args: &MultiValue, at: usize, name: &str) -> Argument<LuaString> {
     let found = args.get(at).and_then(|value| text(lua, value));
     found.ok_or_else(|| wrong(lua, args, at, name, "string"))
 }
@@ -69,34 +69,34 @@ fn number_at(lua: &Lua, args: &MultiValue, at: usize, name: &str, default: i64) 
     }
 }
 
-/// Implements `find(text, pattern [, first [, is_plain]])` and `match(text, pattern [, first])`.
+/// Implements `find(s, pattern [, first [, is_plain]])` and `match(s, pattern [, first])`.
 fn search(lua: &Lua, args: &MultiValue, name: &str) -> Result<Outcome> {
-    let text = argument!(text_at(lua, args, 0, name));
-    let pattern = argument!(text_at(lua, args, 1, name));
+    let subject = argument!(string_at(lua, args, 0, name));
+    let pattern = argument!(string_at(lua, args, 1, name));
     let first = argument!(number_at(lua, args, 2, name, 1));
-    let (text, pattern) = (text.as_bytes(), pattern.as_bytes());
-    let len = text.len() as i64;
+    let (subject, pattern) = (subject.as_bytes(), pattern.as_bytes());
+    let len = subject.len() as i64;
     let first = if first < 0 { first + len + 1 } else { first };
     let first = (first - 1).clamp(0, len) as usize;
     let finds = name == "find";
     let is_plain = || !matches!(args.get(3), None | Some(Value::Nil | Value::Boolean(false)));
     let signs = pattern.split(|byte| *byte == 0).next().unwrap_or_default();
     if finds && (is_plain() || !signs.iter().any(|sign| SPECIALS.contains(sign))) {
-        Interrupt::read(lua, text.len())?;
-        let found = memchr::memmem::find(&text[first..], &pattern).map(|at| first + at);
+        Interrupt::read(lua, subject.len())?;
+        let found = memchr::memmem::find(&subject[first..], &pattern).map(|at| first + at);
         return Ok(Ok(match found {
             Some(at) => places(at, at + pattern.len()).into_iter().collect(),
             None => one(Value::Nil),
         }));
     }
-    let mut matcher = Matcher::new(&text, &pattern, Interrupt::of(lua)?);
-    let last = if matcher.take_anchor() { first } else { text.len() };
+    let mut matcher = Matcher::new(&subject, &pattern, Interrupt::of(lua)?);
+    let last = if matcher.take_anchor() { first } else { subject.len() };
     for at in first..=last {
         let Some(end) = attempt!(matcher.match_at(at)) else { continue };
         if !finds {
-            return captures(lua, &matcher, &text, Some((at, end)));
+            return captures(lua, &matcher, &subject, Some((at, end)));
         }
-        let found = argument!(captures(lua, &matcher, &text, None)?);
+        let found = argument!(captures(lua, &matcher, &subject, None)?);
         return Ok(Ok(places(at, end).into_iter().chain(found).collect()));
     }
     Ok(Ok(one(Value::Nil)))
@@ -107,15 +107,15 @@ fn places(at: usize, end: usize) -> [Value; 2] {
     [Value::Integer(at as i64 + 1), Value::Integer(end as i64)]
 }
 
-/// Returns all captures. If there are none, the range `whole` of the text is returned instead.
+/// Returns all captures. If there are none, the range `whole` of the subject is returned instead.
 fn captures(
     lua: &Lua,
     matcher: &Matcher<'_>,
-    text: &[u8],
+    subject: &[u8],
     whole: Option<(usize, usize)>,
 ) -> Result<Outcome> {
     let count = matcher.captures().len().max(usize::from(whole.is_some()));
-    let found = (0..count).map(|at| capture(lua, matcher, text, at, whole.unwrap_or_default()));
+    let found = (0..count).map(|at| capture(lua, matcher, subject, at, whole.unwrap_or_default()));
     found.collect::<Result<Argument<MultiValue>>>()
 }
 
@@ -123,7 +123,7 @@ fn captures(
 fn capture(
     lua: &Lua,
     matcher: &Matcher<'_>,
-    text: &[u8],
+    subject: &[u8],
     at: usize,
     (from, end): (usize, usize),
 ) -> Result<Argument<Value>> {
@@ -134,24 +134,24 @@ fn capture(
         None if at == 0 => from..end,
         None => return Ok(Err("invalid capture index".to_owned())),
     };
-    Ok(Ok(Value::String(lua.create_string(&text[range])?)))
+    Ok(Ok(Value::String(lua.create_string(&subject[range])?)))
 }
 
-/// Implements `gmatch(text, pattern)`: returns a function that finds one match after the other.
+/// Implements `gmatch(s, pattern)`: returns a function that finds one match after the other.
 fn gmatch(lua: &Lua, args: &MultiValue) -> Result<Outcome> {
-    let text = argument!(text_at(lua, args, 0, "gmatch"));
-    let pattern = argument!(text_at(lua, args, 1, "gmatch"));
+    let subject = argument!(string_at(lua, args, 0, "gmatch"));
+    let pattern = argument!(string_at(lua, args, 1, "gmatch"));
     let next = Cell::new(0);
     let step = move |lua: &Lua, _: MultiValue| {
-        let (text, pattern) = (text.as_bytes(), pattern.as_bytes());
-        let mut matcher = Matcher::new(&text, &pattern, Interrupt::of(lua)?);
-        for at in next.get()..=text.len() {
+        let (subject, pattern) = (subject.as_bytes(), pattern.as_bytes());
+        let mut matcher = Matcher::new(&subject, &pattern, Interrupt::of(lua)?);
+        for at in next.get()..=subject.len() {
             if let Some(end) = attempt!(matcher.match_at(at)) {
                 next.set(end + usize::from(end == at));
-                return captures(lua, &matcher, &text, Some((at, end)));
+                return captures(lua, &matcher, &subject, Some((at, end)));
             }
         }
-        next.set(text.len() + 1);
+        next.set(subject.len() + 1);
         Ok(Ok(MultiValue::new()))
     };
     Ok(Ok(one(Value::Function(function(lua, step)?))))
@@ -165,25 +165,25 @@ enum Replacement<'a> {
     Function(&'a Function, &'a Function),
 }
 
-/// Implements `gsub(text, pattern, replacement [, max])`.
+/// Implements `gsub(s, pattern, replacement [, max])`.
 fn gsub(lua: &Lua, args: &MultiValue, pcall: &Function) -> Result<Outcome> {
-    let text = argument!(text_at(lua, args, 0, "gsub"));
-    let pattern = argument!(text_at(lua, args, 1, "gsub"));
+    let subject = argument!(string_at(lua, args, 0, "gsub"));
+    let pattern = argument!(string_at(lua, args, 1, "gsub"));
     let replacement = match args.get(2) {
         Some(Value::Table(table)) => Replacement::Table(table),
         Some(Value::Function(function)) => Replacement::Function(pcall, function),
         value => match value.and_then(|value| super::outcome::text(lua, value)) {
-            Some(text) => Replacement::Text(text),
+            Some(template) => Replacement::Text(template),
             None => {
                 let (number, wanted) = (number_of(lua, 2), "string/function/table expected");
                 return Ok(Err(format!("bad argument #{number} to 'gsub' ({wanted})")));
             }
         },
     };
-    let (text, pattern) = (text.as_bytes(), pattern.as_bytes());
-    let max = argument!(number_at(lua, args, 3, "gsub", text.len() as i64 + 1));
+    let (subject, pattern) = (subject.as_bytes(), pattern.as_bytes());
+    let max = argument!(number_at(lua, args, 3, "gsub", subject.len() as i64 + 1));
     let interrupt = Interrupt::of(lua)?;
-    let mut matcher = Matcher::new(&text, &pattern, interrupt.clone());
+    let mut matcher = Matcher::new(&subject, &pattern, interrupt.clone());
     let is_anchored = matcher.take_anchor();
     let (mut out, mut at, mut count) = (Vec::new(), 0, 0);
     while count < max {
@@ -191,9 +191,9 @@ fn gsub(lua: &Lua, args: &MultiValue, pcall: &Function) -> Result<Outcome> {
         let end = attempt!(matcher.match_at(at));
         if let Some(end) = end {
             count += 1;
-            argument!(replace(lua, &matcher, &text, (at, end), &replacement, &mut out)?);
+            argument!(replace(lua, &matcher, &subject, (at, end), &replacement, &mut out)?);
         }
-        match (end, text.get(at)) {
+        match (end, subject.get(at)) {
             (Some(end), _) if end > at => at = end,
             (_, Some(byte)) => {
                 out.push(*byte);
@@ -205,7 +205,7 @@ fn gsub(lua: &Lua, args: &MultiValue, pcall: &Function) -> Result<Outcome> {
             break;
         }
     }
-    out.extend_from_slice(&text[at..]);
+    out.extend_from_slice(&subject[at..]);
     let replaced = Value::String(lua.create_string(out)?);
     Ok(Ok([replaced, Value::Integer(count)].into_iter().collect()))
 }
@@ -214,21 +214,21 @@ fn gsub(lua: &Lua, args: &MultiValue, pcall: &Function) -> Result<Outcome> {
 fn replace(
     lua: &Lua,
     matcher: &Matcher<'_>,
-    text: &[u8],
+    subject: &[u8],
     matched: (usize, usize),
     replacement: &Replacement<'_>,
     out: &mut Vec<u8>,
 ) -> Result<Argument<()>> {
     let value = match replacement {
         Replacement::Text(template) => {
-            return fill(lua, matcher, text, matched, &template.as_bytes(), out);
+            return fill(lua, matcher, subject, matched, &template.as_bytes(), out);
         }
         Replacement::Table(table) => {
-            let key = argument!(capture(lua, matcher, text, 0, matched)?);
+            let key = argument!(capture(lua, matcher, subject, 0, matched)?);
             table.get(key)?
         }
         Replacement::Function(pcall, function) => {
-            let mut words = argument!(captures(lua, matcher, text, Some(matched))?);
+            let mut words = argument!(captures(lua, matcher, subject, Some(matched))?);
             words.push_front(Value::Function((*function).clone()));
             match pcall.call::<(bool, Value)>(words)? {
                 (true, value) => value,
@@ -238,20 +238,20 @@ fn replace(
         }
     };
     match &value {
-        Value::Nil | Value::Boolean(false) => out.extend_from_slice(&text[matched.0..matched.1]),
+        Value::Nil | Value::Boolean(false) => out.extend_from_slice(&subject[matched.0..matched.1]),
         value => match super::outcome::text(lua, value) {
-            Some(text) => out.extend_from_slice(&text.as_bytes()),
+            Some(string) => out.extend_from_slice(&string.as_bytes()),
             None => return Ok(Err(format!("invalid replacement value (a {})", type_name(value)))),
         },
     }
     Ok(Ok(()))
 }
 
-/// Appends a template in which `%1` stands for the first capture and `%0` for the whole match.
+/// Appends a template in which `%1` means the first capture and `%0` for the whole match.
 fn fill(
     lua: &Lua,
     matcher: &Matcher<'_>,
-    text: &[u8],
+    subject: &[u8],
     matched: (usize, usize),
     template: &[u8],
     out: &mut Vec<u8>,
@@ -264,10 +264,10 @@ fn fill(
         }
         // As in C, a zero byte follows the template's last byte.
         match signs.next().unwrap_or(0) {
-            b'0' => out.extend_from_slice(&text[matched.0..matched.1]),
+            b'0' => out.extend_from_slice(&subject[matched.0..matched.1]),
             digit @ b'1'..=b'9' => {
                 let at = usize::from(digit - b'1');
-                let value = argument!(capture(lua, matcher, text, at, matched)?);
+                let value = argument!(capture(lua, matcher, subject, at, matched)?);
                 let value = super::outcome::text(lua, &value);
                 value.into_iter().for_each(|value| out.extend_from_slice(&value.as_bytes()));
             }

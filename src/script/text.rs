@@ -1,8 +1,8 @@
-//! The text of a script and its properties.
+//! The source of a script and its properties.
 
 use sha1::{Digest as _, Sha1};
 
-/// The name of a script: the SHA-1 of its text in 40 lower-case hexadecimal digits.
+/// The name of a script: the SHA-1 of its source in 40 lower-case hexadecimal digits.
 pub type Digest = [u8; 40];
 
 /// The flags in a script's shebang line.
@@ -49,7 +49,7 @@ impl Script {
     }
 }
 
-/// Returns the digest by which a script with this text is called.
+/// Returns the digest by which a script with this source is called.
 pub fn digest_of(body: &[u8]) -> Digest {
     hexadecimal(&Sha1::digest(body))
 }
@@ -57,9 +57,9 @@ pub fn digest_of(body: &[u8]) -> Digest {
 fn hexadecimal(bytes: &[u8]) -> Digest {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut digest = [b'0'; 40];
-    for (place, byte) in digest.chunks_exact_mut(2).zip(bytes) {
-        place[0] = DIGITS[usize::from(byte >> 4)];
-        place[1] = DIGITS[usize::from(byte & 15)];
+    for (pair, byte) in digest.chunks_exact_mut(2).zip(bytes) {
+        pair[0] = DIGITS[usize::from(byte >> 4)];
+        pair[1] = DIGITS[usize::from(byte & 15)];
     }
     digest
 }
@@ -95,9 +95,9 @@ fn read_shebang(body: &[u8]) -> Result<(ScriptFlags, usize), String> {
 }
 
 /// Whether the code contains no word of Lua that could repeat anything, and no function that is
-/// slow on long texts. Words in strings and comments count too, which is the safe side.
+/// slow on long strings. Arguments in strings and comments count too, which is the safe side.
 fn is_brief(code: &[u8]) -> bool {
-    const LASTING: &[&[u8]] = &[
+    const SLOW_WORDS: &[&[u8]] = &[
         b"while",
         b"repeat",
         b"for",
@@ -129,7 +129,7 @@ fn is_brief(code: &[u8]) -> bool {
     let mut words = code.split(|byte| !is_of_word(byte)).filter(|word| !word.is_empty());
     code.len() <= MAX_BYTES
         && code.iter().filter(|byte| **byte == b'{').count() <= TABLES_MAX
-        && !words.any(|word| LASTING.contains(&word))
+        && !words.any(|word| SLOW_WORDS.contains(&word))
 }
 
 #[cfg(test)]

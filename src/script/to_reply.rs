@@ -37,7 +37,7 @@ impl ToReply<'_> {
         match value {
             Value::String(text) => self.writer().bulk(&text.as_bytes()),
             Value::Integer(number) => self.writer().integer(*number),
-            Value::Number(number) => self.writer().integer(cut(*number)),
+            Value::Number(number) => self.writer().integer(truncate(*number)),
             Value::Boolean(value) if self.script == Protocol::Resp3 => {
                 self.writer().boolean(*value)
             }
@@ -79,7 +79,7 @@ impl ToReply<'_> {
             && let Value::String(text) = verbatim.raw_get::<Value>("string")?
         {
             let format = String::from_utf8_lossy(&format.as_bytes()).into_owned();
-            self.writer().verbatim(&three(&format), &text.as_bytes());
+            self.writer().verbatim(&verbatim_format(&format), &text.as_bytes());
             return Ok(());
         }
         self.array(table, depth)
@@ -139,12 +139,12 @@ pub fn failure_of(table: &Table) -> Result<Option<Failure>> {
 
 /// Converts a number to an integer like C on x86, where numbers out of range become the smallest
 /// integer.
-fn cut(number: f64) -> i64 {
+fn truncate(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
     if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
-/// Pads or truncates the format of a verbatim string to three characters.
-fn three(format: &str) -> String {
+/// Pads or truncates the format of a verbatim string to verbatim_format characters.
+fn verbatim_format(format: &str) -> String {
     format.chars().chain("   ".chars()).take(3).collect()
 }

@@ -160,7 +160,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the byte `ahead` of the current position, or 0 at the end. So a NUL byte ends the
-    /// text, as in the original library.
+    /// input, as in the original library.
     fn peek(&self, ahead: usize) -> u8 {
         self.text.get(self.at + ahead).copied().unwrap_or(0)
     }
@@ -294,7 +294,7 @@ fn unescaped(letter: u8) -> Option<u8> {
     })
 }
 
-/// Whether a text begins with a number that C accepts but JSON does not.
+/// Whether the input begins with a number that C accepts but JSON does not.
 fn is_invalid_number(text: &[u8]) -> bool {
     if text.first() == Some(&b'+') {
         return true;
@@ -311,7 +311,7 @@ fn starts_with(text: &[u8], word: &[u8]) -> bool {
     text.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word))
 }
 
-/// Parses the number at the start of a text like C's `strtod`, and returns its length as well.
+/// Parses the number at the start of the input like C's `strtod`, and returns its length as well.
 fn number_prefix(text: &[u8]) -> Option<(f64, usize)> {
     let signs = usize::from(matches!(text.first(), Some(b'-' | b'+')));
     let sign = if text.first() == Some(&b'-') { -1.0 } else { 1.0 };

@@ -6,7 +6,7 @@ use crate::interrupt::Interrupt;
 use crate::outcome::type_name;
 use mlua::{Result, Table, Value};
 
-/// Nothing, or the text of an error.
+/// The outcome of encoding a value: success, or the message of an error.
 type Written = Result<std::result::Result<(), String>>;
 
 pub struct Encoder<'a> {
