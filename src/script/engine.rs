@@ -248,7 +248,7 @@ impl Engine {
         let (is_done, value): (bool, Value) =
             self.calls.with_host(host, || run.call((function, keys, arguments)))?;
         // Reading a table creates the names of its fields.
-        let _unlimited = Unlimited::new(&self.lua, 0);
+        let _unlimited = value.is_table().then(|| Unlimited::new(&self.lua, 0));
         if !is_done {
             return self.raised_error(&value).map(Ran::Failed);
         }

@@ -143,7 +143,9 @@ impl HostCalls {
         {
             return error_table(lua, &text, true);
         }
-        let _unlimited = Unlimited::new(lua, reply.len());
+        // An integer takes no memory in Lua.
+        let is_integer = reply.first() == Some(&b':');
+        let _unlimited = (!is_integer).then(|| Unlimited::new(lua, reply.len()));
         let value = Replies::new(lua, reply).next()?;
         let is_error = reply.first() == Some(&b'-');
         buffers.shrink();

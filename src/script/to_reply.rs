@@ -27,9 +27,7 @@ impl ToReply<'_> {
     /// Writes the reply. If it is an error, the error is also returned.
     pub fn write(&mut self, value: &Value) -> Result<Option<Failure>> {
         let Value::Table(table) = value else { return self.any(value, 0).map(|()| None) };
-        let Some(failure) = failure_of(table)? else { return self.any(value, 0).map(|()| None) };
-        self.line(b'-', &failure.text);
-        Ok(Some(failure))
+        self.table(table, 0)
     }
 
     fn any(&mut self, value: &Value, depth: usize) -> Result<()> {
@@ -43,17 +41,23 @@ impl ToReply<'_> {
             }
             Value::Boolean(true) => self.writer().integer(1),
             Value::Table(_) if depth > DEPTH_MAX => self.writer().error(TOO_DEEP),
-            Value::Table(table) => return self.table(table, depth),
+            Value::Table(table) => return self.table(table, depth).map(drop),
             _ => self.writer().null(),
         }
         Ok(())
     }
 
-    fn table(&mut self, table: &Table, depth: usize) -> Result<()> {
-        if let Some(failure) = failure_of(table)? {
-            self.line(b'-', &failure.text);
-            return Ok(());
+    /// Writes a table. If it represents an error, the error is also returned.
+    fn table(&mut self, table: &Table, depth: usize) -> Result<Option<Failure>> {
+        let failure = failure_of(table)?;
+        match &failure {
+            Some(failure) => self.line(b'-', &failure.text),
+            None => self.successful_table(table, depth)?,
         }
+        Ok(failure)
+    }
+
+    fn successful_table(&mut self, table: &Table, depth: usize) -> Result<()> {
         if let Value::String(text) = table.raw_get::<Value>("ok")? {
             self.line(b'+', &text.as_bytes());
             return Ok(());
