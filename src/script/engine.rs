@@ -331,7 +331,8 @@ impl RaisedError {
     }
 }
 
-/// Prepares an argument for Lua. mlua pushes a `&str` directly, but makes other bytes a value first.
+/// Prepares an argument for Lua. mlua pushes a `&str` directly, but first makes a value of other
+/// bytes.
 fn to_lua_string(bytes: &[u8]) -> Either<&str, BString> {
     std::str::from_utf8(bytes).map_or_else(|_| Either::Right(bytes.into()), Either::Left)
 }
