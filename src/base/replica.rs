@@ -23,7 +23,7 @@ impl Replica {
     /// No replica. It sorts before all others and never writes.
     pub const NOBODY: Replica = Replica { node: 0, epoch: 0 };
 
-    /// The replica as which this one merges the writes of a guest (see `crdt/key/guest.rs`). Nobody
+    /// The replica as which this one merges the writes of a guest (see `crdt/key/external.rs`). Nobody
     /// else writes as it. So a node that has all that this replica wrote also has all of the
     /// guest's part.
     pub fn of_guest(self, node: u32) -> Replica {

@@ -18,7 +18,7 @@ mod counter;
 mod deadline;
 mod delivered;
 mod field;
-mod float_slot;
+mod float_cell;
 pub mod hll;
 mod incarnation;
 mod key;
@@ -28,7 +28,7 @@ mod local_contribution;
 mod members;
 mod overlay;
 mod packed_field;
-mod place;
+mod position;
 mod plain;
 mod rank_tree;
 mod reading;
@@ -37,9 +37,9 @@ mod repeats;
 mod replica_map;
 mod score;
 mod set;
-mod slot;
+mod counter_cell;
 mod stream;
-mod text_patch;
+mod string_patch;
 #[cfg(feature = "trial")]
 mod trial;
 mod types;
@@ -55,7 +55,7 @@ pub use counter::Counter;
 pub use deadline::DeadlineRegister;
 pub use delivered::{Delivery, Missing};
 pub use field::{Field, Hash};
-pub use float_slot::FloatSlot;
+pub use float_cell::FloatSlot;
 pub use incarnation::Incarnation;
 pub use key::{Deadline, Delta, GuestWrite, Key, KeyDelta};
 pub use limit::{Ends, Limit, Taken, Taker};
@@ -70,13 +70,13 @@ pub use repeats::{Cancel, RepeatedSlot, Repeats};
 pub use replica_map::ReplicaMap;
 pub use score::{Score, ScoreOrder, SortedSet};
 pub use set::Set;
-pub use slot::Slot;
+pub use counter_cell::Slot;
 pub use stream::{
     Activity, ChunkSize, Delivered, Entries, Entry, EntryId, GroupView, Ledger, NodeLedger,
     PartKind, PartName, Pending, PlainPart, Progress, Stream, StreamOrder, StreamPart, TokenIndex,
     TokenSettings, fields, put_fields, validate_part,
 };
-pub use text_patch::TextPatch;
+pub use string_patch::TextPatch;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
 pub use types::Kind;

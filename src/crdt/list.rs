@@ -2,7 +2,7 @@
 //! a removal affects only elements that its node has seen.
 
 use super::collection::{Index, Packer, Unpacker, Value};
-use super::place::{self, Mark};
+use super::position::{self, Mark};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
 use crate::rank_tree::{RankTree, Ranks};
@@ -80,7 +80,7 @@ impl Writer {
             End::Left => list.name_at(0),
             End::Right => list.name_at(list.count().wrapping_sub(1)),
         };
-        place::pushed(end, last.as_deref(), self.mark())
+        position::pushed(end, last.as_deref(), self.mark())
     }
 
     /// The position of an element that is inserted beside the one at `index`.
@@ -90,7 +90,7 @@ impl Writer {
             Side::After => (Some(index), index.checked_add(1)),
         };
         let at = |index: Option<usize>| list.name_at(index?);
-        place::inserted(at(left).as_deref(), at(right).as_deref(), self.mark())
+        position::inserted(at(left).as_deref(), at(right).as_deref(), self.mark())
     }
 
     /// The position of an element that replaces the one at `index`; `None` if there is none.
@@ -98,7 +98,7 @@ impl Writer {
         let old = list.name_at(index)?;
         let at = |index: Option<usize>| list.name_at(index?);
         let (left, right) = (at(index.checked_sub(1)), at(index.checked_add(1)));
-        Some(place::replaced(&old, left.as_deref(), right.as_deref(), self.mark()))
+        Some(position::replaced(&old, left.as_deref(), right.as_deref(), self.mark()))
     }
 }
 
@@ -245,11 +245,11 @@ impl Value for Item {
     }
 
     fn pack_name(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
-        place::shorten(name, latest, out);
+        position::shorten(name, latest, out);
     }
 
     fn unpack_name(packed: &[u8], latest: impl FnOnce() -> Tag) -> Either<&[u8], Name> {
-        Either::Right(place::restore(packed, latest()))
+        Either::Right(position::restore(packed, latest()))
     }
 
     fn decode(from: &mut Decoder<'_>) -> Result<Item, Malformed> {

@@ -21,7 +21,7 @@ mod cells;
 mod cluster;
 mod crates;
 mod entries;
-mod guests;
+mod external_writers;
 mod hashes;
 mod lattices;
 mod limits;

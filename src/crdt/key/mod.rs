@@ -3,7 +3,7 @@
 mod collect;
 mod delta;
 mod fingerprint;
-mod guest;
+mod external;
 mod members;
 mod overlays;
 mod repeats;
@@ -12,7 +12,7 @@ mod tombstones;
 mod undelivered;
 mod wire;
 
-pub use guest::GuestWrite;
+pub use external::GuestWrite;
 pub use wire::{Delta, KeyDelta};
 
 use super::{

@@ -13,15 +13,15 @@
 //! until the earlier amount would have ended: a node that has missed the change would bring that
 //! amount back.
 
-mod ends;
-mod portion;
+mod index;
+mod bucket;
 mod sum_tree;
-mod taken;
-mod taker;
+mod reservations;
+mod holder;
 
-pub use ends::Ends;
-pub use taken::Taken;
-pub use taker::Taker;
+pub use index::Ends;
+pub use reservations::Taken;
+pub use holder::Taker;
 
 use super::Collection;
 #[cfg(doc)]

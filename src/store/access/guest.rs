@@ -1,5 +1,5 @@
 //! Writes of guests: servers outside of the cluster, such as the Redis that `headcount follow`
-//! follows. `crdt/key/guest.rs` has the rule by which they merge.
+//! follows. `crdt/key/external.rs` has the rule by which they merge.
 
 use super::guest_lists::{pop, put_element, splice};
 use super::guest_names::{NameEdit, edit_names};

@@ -7,7 +7,7 @@
 //! about equally full. There is no index besides: a member takes little more than its bytes.
 
 mod block;
-mod places;
+mod scan;
 mod record;
 
 use super::super::Value;

@@ -1,4 +1,4 @@
-//! Writes of guests, which `crdt/key/guest.rs` explains, among those of the nodes.
+//! Writes of guests, which `crdt/key/external.rs` explains, among those of the nodes.
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{

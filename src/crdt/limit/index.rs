@@ -1,8 +1,8 @@
 //! What was taken from a limit by all takers together, so that a request need not read them all.
 
 use super::sum_tree::SumTree;
-use super::taken::Taken;
-use super::taker::Taker;
+use super::reservations::Taken;
+use super::holder::Taker;
 use crate::Index;
 use headcount_base::limit::{Portion, Usage};
 use headcount_base::{Name, Replica};

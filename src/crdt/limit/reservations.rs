@@ -1,9 +1,9 @@
 //! What one taker has taken.
 
 use super::Limit;
-use super::ends::Ends;
-use super::portion::{Bucket, BucketWriter, Buckets, put_buckets};
-use super::taker::Taker;
+use super::index::Ends;
+use super::bucket::{Bucket, BucketWriter, Buckets, put_buckets};
+use super::holder::Taker;
 use crate::wire::{Decoder, Encoder};
 use crate::{Delivery, Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;

@@ -1,4 +1,4 @@
-//! Changes of members by a guest: see `crdt/key/guest.rs`.
+//! Changes of members by a guest: see `crdt/key/external.rs`.
 
 use super::dots::{Dot, DotState};
 use super::member::Member;
