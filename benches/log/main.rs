@@ -9,8 +9,8 @@ mod nowhere;
 
 use headcount_base::{Replica, Stamp};
 use headcount_log::{
-    Block, Compression, Directory, Identity, RecordKind, Recovered, Settings, SnapshotReader,
-    SnapshotWriter, Storage, Writer, find, replay,
+    Block, Compression, Directory, LogIdentity, LogSettings, LogWriter, RecordKind, Recovered,
+    SnapshotReader, SnapshotWriter, Storage, find, replay,
 };
 use headcount_replication::batch::Deltas;
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -21,14 +21,14 @@ use std::time::{Duration, Instant};
 const RECORD_BYTES: usize = 100;
 const GROUP_RECORDS: u64 = 100;
 const KIND: RecordKind = RecordKind::new(1).expect("a caller's kind");
-const IDENTITY: Identity = Identity { node: 1, incarnation: 1 };
-const SETTINGS: Settings = Settings { segment_bytes: 64 << 20, buffer_bytes_max: 64 << 20 };
+const IDENTITY: LogIdentity = LogIdentity { node: 1, incarnation: 1 };
+const SETTINGS: LogSettings = LogSettings { segment_bytes: 64 << 20, buffer_bytes_max: 64 << 20 };
 
 fn main() {
     let place = tempfile::tempdir().expect("a temporary directory");
     let directory = Directory::new(place.path());
     println!("{:<44} {:>10} {:>10}", "records of 100 B, groups of 100", "cpu ns", "ns");
-    let mut nowhere = Writer::open(Nowhere, SETTINGS, IDENTITY, 1, &Recovered::default());
+    let mut nowhere = LogWriter::open(Nowhere, SETTINGS, IDENTITY, 1, &Recovered::default());
     append("append and commit to nowhere, per record", nowhere.as_mut().expect("no log"), 50_000);
     let mut writer = open(&directory);
     append("append and commit, per record", &mut writer, 2_000);
@@ -59,14 +59,14 @@ fn report(what: &str, (cpu, wall): (Duration, Duration), count: u64) {
     println!("{what:<44} {:>10.1} {:>10.1}", each(cpu), each(wall));
 }
 
-fn open(directory: &Directory) -> Writer<Directory> {
+fn open(directory: &Directory) -> LogWriter<Directory> {
     let found = find(directory).expect("a good log");
     let recovered = replay(directory, &found, |_| {}).expect("a good log");
     let seed = recovered.last;
-    Writer::open(directory.clone(), SETTINGS, IDENTITY, seed, &recovered).expect("a good log")
+    LogWriter::open(directory.clone(), SETTINGS, IDENTITY, seed, &recovered).expect("a good log")
 }
 
-fn append<S: Storage>(what: &str, writer: &mut Writer<S>, groups: u64) {
+fn append<S: Storage>(what: &str, writer: &mut LogWriter<S>, groups: u64) {
     writer.commit().expect("a disk");
     let record = [7; RECORD_BYTES];
     let times = measured(|| {
@@ -125,7 +125,7 @@ fn snapshot(directory: &Directory, block_bytes: usize, compression: Compression)
     let header = writer.snapshot_header().expect("it has begun");
     let mut sealed = Vec::new();
     let (sealing, _) = measured(|| {
-        let seal = |raw| Block::seal(1, 1, raw, compression).expect("a short one");
+        let seal = |raw| Block::encode(1, 1, raw, compression).expect("a short one");
         sealed = blocks.into_iter().map(seal).collect();
     });
     let mut snapshot = SnapshotWriter::create(directory.clone(), header).expect("a disk");

@@ -1,11 +1,11 @@
 //! Checks a request against the rules of a user.
 
-use super::patterns::Access;
+use super::patterns::AccessMode;
 use super::selector::Selector;
 use super::user::User;
 
 /// The parts of a request that ACL rules refer to.
-pub struct Request<'r> {
+pub struct AclRequest<'r> {
     /// The command's number in the catalog.
     pub command: usize,
     /// Whether every user may run the command, whatever the rules say (AUTH, HELLO).
@@ -21,7 +21,7 @@ pub struct KeyUse<'r> {
     /// Index of the key among the arguments.
     pub at: usize,
     pub key: &'r [u8],
-    pub needed: Access,
+    pub needed: AccessMode,
 }
 
 /// A channel, or a pattern of channels, that a request names.
@@ -47,7 +47,7 @@ impl User {
     ///
     /// # Errors
     /// Returns the reason for the refusal.
-    pub fn check(&self, request: &Request<'_>) -> Result<(), Denied> {
+    pub fn check(&self, request: &AclRequest<'_>) -> Result<(), Denied> {
         let mut reason = Denied::Command;
         for selector in self.all_selectors() {
             match selector.check(request) {
@@ -59,7 +59,7 @@ impl User {
     }
 
     /// Whether one selector allows the request and also this access to every key.
-    pub fn check_with_any_key(&self, request: &Request<'_>, needed: Access) -> bool {
+    pub fn check_with_any_key(&self, request: &AclRequest<'_>, needed: AccessMode) -> bool {
         let allows = |one: &Selector| one.check(request).is_ok() && one.keys.allow_any(needed);
         self.all_selectors().any(allows)
     }
@@ -84,7 +84,7 @@ impl User {
 }
 
 impl Selector {
-    fn check(&self, request: &Request<'_>) -> Result<(), Denied> {
+    fn check(&self, request: &AclRequest<'_>) -> Result<(), Denied> {
         if !request.is_for_all
             && !self.commands.contains(request.command)
             && !self.allows_first_arg(request)
@@ -104,7 +104,7 @@ impl Selector {
         Ok(())
     }
 
-    fn allows_first_arg(&self, request: &Request<'_>) -> bool {
+    fn allows_first_arg(&self, request: &AclRequest<'_>) -> bool {
         let allowed = self.first_args.get(&request.command);
         let is_said = |word: &[u8]| {
             allowed.is_some_and(|words| words.iter().any(|known| known.eq_ignore_ascii_case(word)))
@@ -126,34 +126,35 @@ mod tests {
         User::new(false).with_rules(&words, rules).expect("they are rules")
     }
 
-    fn check(user: &User, command: &str, keys: &[(&str, Access)]) -> Result<(), Denied> {
+    fn check(user: &User, command: &str, keys: &[(&str, AccessMode)]) -> Result<(), Denied> {
         let command = catalog().find(command.as_bytes()).expect("it is known");
-        let uses = |(at, (key, needed)): (usize, &(&'static str, Access))| KeyUse {
+        let uses = |(at, (key, needed)): (usize, &(&'static str, AccessMode))| KeyUse {
             at: at + 1,
             key: key.as_bytes(),
             needed: *needed,
         };
-        let keys: Vec<(&'static str, Access)> =
+        let keys: Vec<(&'static str, AccessMode)> =
             keys.iter().map(|(key, access)| (&*key.to_string().leak(), *access)).collect();
         let keys: Vec<KeyUse<'_>> = keys.iter().enumerate().map(uses).collect();
         let first_arg = Some(&b"0"[..]);
-        let request = Request { command, is_for_all: false, first_arg, keys: &keys, channels: &[] };
+        let request =
+            AclRequest { command, is_for_all: false, first_arg, keys: &keys, channels: &[] };
         user.check(&request)
     }
 
-    const WRITE: Access = Access { read: false, write: true };
+    const WRITE: AccessMode = AccessMode { read: false, write: true };
 
     #[test]
     fn commands_and_keys_must_be_allowed_together() {
         let user = user("(+get %R~r*) (+set %W~w*) +select|0");
-        assert_eq!(check(&user, "get", &[("r1", Access::READ)]), Ok(()));
-        assert_eq!(check(&user, "get", &[("w1", Access::READ)]), Err(Denied::Key(1)));
+        assert_eq!(check(&user, "get", &[("r1", AccessMode::READ)]), Ok(()));
+        assert_eq!(check(&user, "get", &[("w1", AccessMode::READ)]), Err(Denied::Key(1)));
         assert_eq!(check(&user, "set", &[("w1", WRITE)]), Ok(()));
-        assert_eq!(check(&user, "set", &[("w1", Access::BOTH)]), Err(Denied::Key(1)));
+        assert_eq!(check(&user, "set", &[("w1", AccessMode::BOTH)]), Err(Denied::Key(1)));
         assert_eq!(check(&user, "set", &[("w", WRITE), ("r", WRITE)]), Err(Denied::Key(2)));
         assert_eq!(check(&user, "incr", &[]), Err(Denied::Command));
         assert_eq!(check(&user, "select", &[]), Ok(()));
-        assert_eq!(check(&user, "get", &[("r", Access::default())]), Ok(()));
+        assert_eq!(check(&user, "get", &[("r", AccessMode::default())]), Ok(()));
     }
 
     #[test]

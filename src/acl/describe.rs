@@ -2,7 +2,7 @@
 
 use super::catalog::{Catalog, Category};
 use super::command_set::CommandSet;
-use super::patterns::{Access, KeyPattern, Patterns};
+use super::patterns::{AccessMode, AllowedPatterns, KeyPattern};
 use super::selector::Selector;
 use super::user::User;
 
@@ -66,15 +66,15 @@ impl Selector {
     pub fn describe_keys(&self) -> Vec<u8> {
         let write = |key: &KeyPattern| {
             let sign: &[u8] = match key.access {
-                Access { read: true, write: false } => b"%R~",
-                Access { read: false, write: true } => b"%W~",
+                AccessMode { read: true, write: false } => b"%R~",
+                AccessMode { read: false, write: true } => b"%W~",
                 _ => b"~",
             };
             [sign, &key.pattern].concat()
         };
         match &self.keys {
-            Patterns::All => b"~*".to_vec(),
-            Patterns::Listed(keys) => keys.iter().map(write).collect::<Vec<_>>().join(&b' '),
+            AllowedPatterns::All => b"~*".to_vec(),
+            AllowedPatterns::Listed(keys) => keys.iter().map(write).collect::<Vec<_>>().join(&b' '),
         }
     }
 
@@ -82,8 +82,8 @@ impl Selector {
     pub fn describe_channels(&self) -> Vec<u8> {
         let write = |channel: &Vec<u8>| [b"&", &channel[..]].concat();
         match &self.channels {
-            Patterns::All => b"&*".to_vec(),
-            Patterns::Listed(all) => all.iter().map(write).collect::<Vec<_>>().join(&b' '),
+            AllowedPatterns::All => b"&*".to_vec(),
+            AllowedPatterns::Listed(all) => all.iter().map(write).collect::<Vec<_>>().join(&b' '),
         }
     }
 

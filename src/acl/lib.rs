@@ -18,10 +18,10 @@ mod unknown;
 mod user;
 
 pub use catalog::Catalog;
-pub use check::{ChannelUse, Denied, KeyUse, Request};
+pub use check::{AclRequest, ChannelUse, Denied, KeyUse};
 pub use file::{Users, parse_file, write_file};
-pub use log::{Context, Denial, Log, LogEntry, Reason};
-pub use patterns::Access;
+pub use log::{AclLog, Denial, DenialContext, LogEntry, Reason};
+pub use patterns::AccessMode;
 pub use rules::{RuleContext, RuleError, is_valid_name, merge_selectors};
 pub use selector::Selector;
 pub use user::User;

@@ -31,18 +31,18 @@ impl Reason {
 
 /// Where the refused command was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Context {
+pub enum DenialContext {
     TopLevel,
     Multi,
     Script,
 }
 
-impl Context {
+impl DenialContext {
     pub fn name(self) -> &'static str {
         match self {
-            Context::TopLevel => "toplevel",
-            Context::Multi => "multi",
-            Context::Script => "lua",
+            DenialContext::TopLevel => "toplevel",
+            DenialContext::Multi => "multi",
+            DenialContext::Script => "lua",
         }
     }
 }
@@ -51,7 +51,7 @@ impl Context {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denial {
     pub reason: Reason,
-    pub context: Context,
+    pub context: DenialContext,
     /// The name of the command, key or channel that was refused.
     pub object: Vec<u8>,
     pub user: Vec<u8>,
@@ -72,12 +72,12 @@ pub struct LogEntry {
 
 /// The entries of the log, latest first.
 #[derive(Default)]
-pub struct Log {
+pub struct AclLog {
     entries: VecDeque<LogEntry>,
     next_id: u64,
 }
 
-impl Log {
+impl AclLog {
     /// Records a denial and keeps at most `max` entries.
     pub fn record(&mut self, denial: Denial, now_ms: u64, max: usize) {
         let is_same = |entry: &LogEntry| {
@@ -119,28 +119,28 @@ mod tests {
     fn denial(object: &str) -> Denial {
         Denial {
             reason: Reason::Key,
-            context: Context::TopLevel,
+            context: DenialContext::TopLevel,
             object: object.into(),
             user: b"ann".to_vec(),
             client: String::new(),
         }
     }
 
-    fn shown(log: &Log) -> Vec<(String, u64)> {
+    fn shown(log: &AclLog) -> Vec<(String, u64)> {
         let object = |entry: &LogEntry| String::from_utf8_lossy(&entry.denial.object).into_owned();
         log.latest(100).iter().map(|entry| (object(entry), entry.count)).collect()
     }
 
     #[test]
     fn the_same_again_is_counted_for_a_minute() {
-        let mut log = Log::default();
+        let mut log = AclLog::default();
         log.record(denial("a"), 0, 10);
         log.record(denial("b"), 1, 10);
         log.record(denial("a"), SAME_MS, 10);
         assert_eq!(shown(&log), [("a".to_owned(), 2), ("b".to_owned(), 1)]);
         log.record(denial("a"), 2 * SAME_MS + 1, 10);
         assert_eq!(shown(&log).len(), 3);
-        let other = Denial { context: Context::Multi, ..denial("a") };
+        let other = Denial { context: DenialContext::Multi, ..denial("a") };
         log.record(other, 2 * SAME_MS + 1, 10);
         assert_eq!(shown(&log).len(), 4);
         let ids: Vec<u64> = log.latest(2).iter().map(|entry| entry.id).collect();
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn it_is_bounded() {
-        let mut log = Log::default();
+        let mut log = AclLog::default();
         (0..20).for_each(|number| log.record(denial(&number.to_string()), 0, 5));
         assert_eq!(shown(&log).len(), 5);
         log.clear();

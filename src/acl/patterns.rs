@@ -4,40 +4,40 @@ use headcount_base::glob;
 
 /// Allows either everything or what matches one of the listed patterns.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Patterns<P> {
+pub enum AllowedPatterns<P> {
     All,
     Listed(Vec<P>),
 }
 
-impl<P> Patterns<P> {
-    pub const NONE: Patterns<P> = Patterns::Listed(Vec::new());
+impl<P> AllowedPatterns<P> {
+    pub const NONE: AllowedPatterns<P> = AllowedPatterns::Listed(Vec::new());
 
     pub fn is_all(&self) -> bool {
-        matches!(self, Patterns::All)
+        matches!(self, AllowedPatterns::All)
     }
 
     /// Returns the listed patterns, or none if everything is allowed.
     pub fn listed(&self) -> &[P] {
         match self {
-            Patterns::All => &[],
-            Patterns::Listed(patterns) => patterns,
+            AllowedPatterns::All => &[],
+            AllowedPatterns::Listed(patterns) => patterns,
         }
     }
 }
 
 /// How a command accesses a key, or which access a rule allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Access {
+pub struct AccessMode {
     pub read: bool,
     pub write: bool,
 }
 
-impl Access {
-    pub const BOTH: Access = Access { read: true, write: true };
-    pub const READ: Access = Access { read: true, write: false };
+impl AccessMode {
+    pub const BOTH: AccessMode = AccessMode { read: true, write: true };
+    pub const READ: AccessMode = AccessMode { read: true, write: false };
 
     /// Whether this access includes all of `needed`.
-    pub fn covers(self, needed: Access) -> bool {
+    pub fn covers(self, needed: AccessMode) -> bool {
         (self.read || !needed.read) && (self.write || !needed.write)
     }
 }
@@ -46,12 +46,12 @@ impl Access {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyPattern {
     pub pattern: Vec<u8>,
-    pub access: Access,
+    pub access: AccessMode,
 }
 
-impl Patterns<KeyPattern> {
+impl AllowedPatterns<KeyPattern> {
     /// Whether the patterns allow this access to `key`.
-    pub fn allow(&self, key: &[u8], needed: Access) -> bool {
+    pub fn allow(&self, key: &[u8], needed: AccessMode) -> bool {
         let fits = |listed: &KeyPattern| {
             listed.access.covers(needed) && glob::matches(&listed.pattern, key, false)
         };
@@ -59,13 +59,13 @@ impl Patterns<KeyPattern> {
     }
 
     /// Whether the patterns allow this access to every key.
-    pub fn allow_any(&self, needed: Access) -> bool {
+    pub fn allow_any(&self, needed: AccessMode) -> bool {
         let fits = |listed: &KeyPattern| listed.access.covers(needed) && listed.pattern == b"*";
         self.is_all() || self.listed().iter().any(fits)
     }
 }
 
-impl Patterns<Vec<u8>> {
+impl AllowedPatterns<Vec<u8>> {
     /// Whether the patterns allow a channel. A pattern of channels is allowed only if a rule
     /// contains the identical pattern, as in Redis.
     pub fn allow(&self, channel: &[u8], is_pattern: bool) -> bool {

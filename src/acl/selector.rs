@@ -2,7 +2,7 @@
 
 use super::catalog::Catalog;
 use super::command_set::CommandSet;
-use super::patterns::{Access, KeyPattern, Patterns};
+use super::patterns::{AccessMode, AllowedPatterns, KeyPattern};
 use super::rules::{RuleContext, RuleError, is_plain};
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ pub struct Selector {
     /// For commands that `commands` does not contain: the first arguments with which they are
     /// allowed.
     pub(super) first_args: BTreeMap<usize, Vec<Vec<u8>>>,
-    pub(super) keys: Patterns<KeyPattern>,
-    pub(super) channels: Patterns<Vec<u8>>,
+    pub(super) keys: AllowedPatterns<KeyPattern>,
+    pub(super) channels: AllowedPatterns<Vec<u8>>,
     /// Rules on unknown commands, in lower case and in the order in which they apply.
     pub(super) unknown: Vec<Vec<u8>>,
 }
@@ -26,15 +26,15 @@ impl Selector {
         Selector {
             commands: CommandSet::NONE,
             first_args: BTreeMap::new(),
-            keys: Patterns::NONE,
-            channels: if all_channels { Patterns::All } else { Patterns::NONE },
+            keys: AllowedPatterns::NONE,
+            channels: if all_channels { AllowedPatterns::All } else { AllowedPatterns::NONE },
             unknown: Vec::new(),
         }
     }
 
     /// Creates a selector that allows everything.
     pub fn everything() -> Selector {
-        Selector { commands: CommandSet::ALL, keys: Patterns::All, ..Selector::new(true) }
+        Selector { commands: CommandSet::ALL, keys: AllowedPatterns::All, ..Selector::new(true) }
     }
 
     pub fn is_everything(&self) -> bool {
@@ -47,10 +47,10 @@ impl Selector {
     /// The rule is invalid; the selector is unchanged.
     pub fn set(&mut self, rule: &[u8], context: RuleContext<'_>) -> Result<(), RuleError> {
         match rule.to_ascii_lowercase().as_slice() {
-            b"allkeys" | b"~*" => self.keys = Patterns::All,
-            b"resetkeys" => self.keys = Patterns::NONE,
-            b"allchannels" | b"&*" => self.channels = Patterns::All,
-            b"resetchannels" => self.channels = Patterns::NONE,
+            b"allkeys" | b"~*" => self.keys = AllowedPatterns::All,
+            b"resetkeys" => self.keys = AllowedPatterns::NONE,
+            b"allchannels" | b"&*" => self.channels = AllowedPatterns::All,
+            b"resetchannels" => self.channels = AllowedPatterns::NONE,
             b"allcommands" | b"+@all" => self.set_commands(CommandSet::ALL),
             b"nocommands" | b"-@all" => self.set_commands(CommandSet::NONE),
             // Valkey's `alldbs` allows all databases, which every user may access here.
@@ -78,7 +78,7 @@ impl Selector {
 
     fn set_one(&mut self, rule: &[u8], catalog: &Catalog) -> Result<(), RuleError> {
         match rule {
-            [b'~', pattern @ ..] => self.add_keys(pattern, Access::BOTH),
+            [b'~', pattern @ ..] => self.add_keys(pattern, AccessMode::BOTH),
             [b'%', rest @ ..] => {
                 let (access, pattern) = key_access(rest).ok_or(RuleError::Syntax)?;
                 self.add_keys(pattern, access)
@@ -103,8 +103,10 @@ impl Selector {
         }
     }
 
-    fn add_keys(&mut self, pattern: &[u8], access: Access) -> Result<(), RuleError> {
-        let Patterns::Listed(listed) = &mut self.keys else { return Err(RuleError::AfterAllKeys) };
+    fn add_keys(&mut self, pattern: &[u8], access: AccessMode) -> Result<(), RuleError> {
+        let AllowedPatterns::Listed(listed) = &mut self.keys else {
+            return Err(RuleError::AfterAllKeys);
+        };
         if !is_plain(pattern) {
             return Err(RuleError::Syntax);
         }
@@ -119,7 +121,7 @@ impl Selector {
     }
 
     fn add_channels(&mut self, pattern: &[u8]) -> Result<(), RuleError> {
-        let Patterns::Listed(listed) = &mut self.channels else {
+        let AllowedPatterns::Listed(listed) = &mut self.channels else {
             return Err(RuleError::AfterAllChannels);
         };
         if !is_plain(pattern) {
@@ -167,8 +169,8 @@ impl Selector {
 }
 
 /// Parses the access in front of a key pattern: `R~pattern`, `W~pattern` or `RW~pattern`.
-fn key_access(rule: &[u8]) -> Option<(Access, &[u8])> {
-    let mut access = Access::default();
+fn key_access(rule: &[u8]) -> Option<(AccessMode, &[u8])> {
+    let mut access = AccessMode::default();
     let mut rest = rule;
     while let [first, after @ ..] = rest {
         match first.to_ascii_uppercase() {
@@ -182,5 +184,5 @@ fn key_access(rule: &[u8]) -> Option<(Access, &[u8])> {
         }
         rest = after;
     }
-    (access != Access::default()).then_some((access, rest))
+    (access != AccessMode::default()).then_some((access, rest))
 }

@@ -1,7 +1,7 @@
 //! A user: whether it can log in, with which passwords, and what it may do.
 
 use super::password::Password;
-use super::patterns::Access;
+use super::patterns::AccessMode;
 use super::rules::{RuleContext, RuleError, merge_selectors};
 use super::selector::Selector;
 use headcount_config::split_words;
@@ -77,7 +77,7 @@ impl User {
 
     /// Whether there is no key that the user may not write.
     pub fn writes_all_keys(&self) -> bool {
-        let write = Access { read: false, write: true };
+        let write = AccessMode { read: false, write: true };
         self.all_selectors().any(|selector| selector.keys.allow_any(write))
     }
 

@@ -10,7 +10,7 @@ use super::shared::stream_keys;
 use super::sorted_set::pop;
 use super::stream;
 use super::{After, Args, Call, CommandError, ResolvedRequest};
-use headcount_acl::Context;
+use headcount_acl::DenialContext;
 use headcount_base::double::parse_f64;
 use headcount_base::key_slot;
 use headcount_node::clients::flag;
@@ -236,7 +236,7 @@ fn permit(
     let account = client.account().unwrap_or_else(|| node.access.default_account().clone());
     let caller = Caller { client, account: &account };
     let request = ResolvedRequest::new(entry, args);
-    permission::permit(node, caller, &request, Context::TopLevel, now_ms)
+    permission::permit(node, caller, &request, DenialContext::TopLevel, now_ms)
         .map_err(CommandError::text)
 }
 

@@ -4,14 +4,14 @@
 use super::choice::AppendFsync;
 use super::modules::loaded_modules;
 use super::settings::Config;
-use super::share::Share;
+use super::share::MemoryAmount;
 use super::signals::OnSignals;
 use super::table::{self, Directive};
 
 /// A directive that prevents the server from starting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct Refusal {
+pub struct RefusedLine {
     pub directive: &'static str,
     pub reason: String,
 }
@@ -33,10 +33,10 @@ impl Config {
     ///
     /// # Errors
     /// Returns the first directive that cannot be honoured.
-    pub fn check(&self) -> Result<(), Refusal> {
+    pub fn check(&self) -> Result<(), RefusedLine> {
         let refused = |directive: &Directive| {
             let reason = directive.refusal(self)?.to_owned();
-            Some(Refusal { directive: directive.name, reason })
+            Some(RefusedLine { directive: directive.name, reason })
         };
         if let Some(refusal) = table::directives().find_map(refused) {
             return Err(refusal);
@@ -44,12 +44,12 @@ impl Config {
         if !self.cluster_peer.is_empty() && self.cluster_port == 0 {
             let reason =
                 "cluster-peer needs a cluster-port: without one this node would stay alone";
-            return Err(Refusal { directive: "cluster-peer", reason: reason.to_owned() });
+            return Err(RefusedLine { directive: "cluster-peer", reason: reason.to_owned() });
         }
         if self.cluster_member.redirects && self.cluster_port == 0 {
             let reason =
                 "cluster-enabled needs a cluster-port, at which the other nodes reach this one";
-            return Err(Refusal { directive: "cluster-enabled", reason: reason.to_owned() });
+            return Err(RefusedLine { directive: "cluster-enabled", reason: reason.to_owned() });
         }
         Ok(())
     }
@@ -75,7 +75,7 @@ impl Config {
         warnings.extend(self.partly_honoured());
         warnings.extend(self.values_with_blanks());
         let events = self.notify_keyspace_events.letters();
-        let is_part = matches!(self.maxmemory_clients, Share::Percent(_));
+        let is_part = matches!(self.maxmemory_clients, MemoryAmount::Percent(_));
         let is_always = self.appendfsync == AppendFsync::Always;
         let others = [
             (

@@ -1,6 +1,6 @@
 //! Implements CONFIG GET and CONFIG SET.
 
-use super::table::{self, Change, Directive, Visibility};
+use super::table::{self, Directive, Mutability, Visibility};
 use super::{Config, ConfigError};
 
 /// Reason why CONFIG SET was refused. The text is Redis's error reply, including the code.
@@ -82,7 +82,7 @@ impl Config {
         }
         let mut config = self.clone();
         // What is fixed at start has its value already.
-        changes.retain(|(directive, _)| directive.change != Change::AtStart);
+        changes.retain(|(directive, _)| directive.change != Mutability::AtStart);
         for (directive, value) in changes {
             let failed = |reason| SetError::failed(directive.name.as_bytes(), reason);
             set_value(&mut config, directive, value).map_err(|error| failed(error.to_string()))?;
@@ -106,10 +106,10 @@ impl Config {
             table::find(name).filter(|directive| directive.visibility != Visibility::FilesOnly);
         let directive = directive.ok_or_else(|| SetError::Unknown { name: lossy(name) })?;
         match directive.change {
-            Change::AtStart if directive.show(self) != value => {
+            Mutability::AtStart if directive.show(self) != value => {
                 Err(SetError::failed(name, "can't set immutable config"))
             }
-            Change::Protected if !protected_allowed => {
+            Mutability::Protected if !protected_allowed => {
                 Err(SetError::failed(name, "can't set protected config"))
             }
             _ => Ok(directive),

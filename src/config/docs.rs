@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use super::Config;
-use super::table::{Change, Directive, SECTIONS, WITHOUT_EFFECT};
+use super::table::{Directive, Mutability, SECTIONS, WITHOUT_EFFECT};
 
 const EXAMPLE_HEAD: &str = "\
 # Headcount's configuration: every directive with its default.
@@ -44,9 +44,9 @@ fn example_entry(directive: &Directive, default: &Config) -> String {
 
 fn when(directive: &Directive) -> &'static str {
     match directive.change {
-        Change::AtStart => "Fixed at start.",
-        Change::AtRunTime => "CONFIG SET changes it.",
-        Change::Protected => "CONFIG SET changes it if enable-protected-configs lets it.",
+        Mutability::AtStart => "Fixed at start.",
+        Mutability::AtRunTime => "CONFIG SET changes it.",
+        Mutability::Protected => "CONFIG SET changes it if enable-protected-configs lets it.",
     }
 }
 

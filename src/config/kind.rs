@@ -13,8 +13,8 @@ pub struct Directive {
     pub name: &'static str,
     /// Other names of the directive in any release of Redis or Valkey.
     pub aliases: &'static [&'static str],
-    pub change: Change,
-    pub kind: Kind,
+    pub change: Mutability,
+    pub kind: ValueKind,
     /// Documentation for users. The first line is a summary.
     pub about: &'static str,
     /// Reason why only the default value is accepted, or `None` if the server honours every value.
@@ -38,7 +38,7 @@ pub enum Visibility {
 
 /// When a directive can be changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum Mutability {
     /// Only before the server starts.
     AtStart,
     /// At any time, with CONFIG SET.
@@ -48,7 +48,7 @@ pub enum Change {
 }
 
 /// Type of a directive's value, with the functions that access its field in `Config`.
-pub enum Kind {
+pub enum ValueKind {
     /// `yes` or `no`.
     YesNo { get: fn(&Config) -> bool, set: fn(&mut Config, bool) },
     /// A number within a range. `set` returns `false` if the field's type cannot hold the value.
@@ -67,14 +67,14 @@ pub enum Kind {
     /// Any bytes, such as a path or a password.
     Text { get: fn(&Config) -> Vec<u8>, set: fn(&mut Config, &[u8]) -> Result<(), &'static str> },
     /// Several words.
-    Words(Words),
+    Words(CustomSyntax),
     /// A value that is stored and returned but has no effect. Only a list may consist of several
     /// arguments.
     Inert { default: &'static str, is_list: bool },
 }
 
 /// A directive with a syntax of its own.
-pub struct Words {
+pub struct CustomSyntax {
     /// Syntax of the arguments, for the documentation.
     pub syntax: &'static str,
     /// Returns the value for CONFIG GET.
@@ -91,8 +91,8 @@ impl Directive {
     /// Creates a directive without special rules.
     pub(super) const fn new(
         name: &'static str,
-        change: Change,
-        kind: Kind,
+        change: Mutability,
+        kind: ValueKind,
         about: &'static str,
     ) -> Directive {
         Directive {
@@ -133,7 +133,7 @@ impl Directive {
 
     /// Returns whether the directive takes any number of arguments.
     pub fn takes_words(&self) -> bool {
-        matches!(self.kind, Kind::Words(_))
+        matches!(self.kind, ValueKind::Words(_))
     }
 
     /// Returns the directive's name and its aliases.
@@ -147,7 +147,7 @@ impl Directive {
     /// Fails if the arguments are invalid, and leaves `config` unchanged.
     pub fn set(&self, config: &mut Config, arguments: &[&[u8]]) -> Result<(), ConfigError> {
         match self.kind {
-            Kind::Inert { default, is_list } if is_list || arguments.len() == 1 => {
+            ValueKind::Inert { default, is_list } if is_list || arguments.len() == 1 => {
                 self.set_inert(config, default, &arguments.join(&b' '));
                 Ok(())
             }
@@ -197,7 +197,7 @@ impl Directive {
 
     /// Resets values that accumulate over several lines of a file.
     pub(super) fn reset(&self, config: &mut Config) {
-        if let Kind::Words(words) = &self.kind {
+        if let ValueKind::Words(words) = &self.kind {
             (words.reset)(config);
         }
     }
@@ -214,12 +214,12 @@ impl Directive {
     /// Returns the value for CONFIG GET.
     pub fn show(&self, config: &Config) -> Vec<u8> {
         match &self.kind {
-            Kind::YesNo { get, .. } => yes_no(get(config)).into(),
-            Kind::Number { unit, get, .. } => unit.show(get(config)).into(),
-            Kind::Choice { get, .. } => get(config).into(),
-            Kind::Text { get, .. } => get(config),
-            Kind::Words(words) => (words.show)(config).into(),
-            Kind::Inert { default, .. } => {
+            ValueKind::YesNo { get, .. } => yes_no(get(config)).into(),
+            ValueKind::Number { unit, get, .. } => unit.show(get(config)).into(),
+            ValueKind::Choice { get, .. } => get(config).into(),
+            ValueKind::Text { get, .. } => get(config),
+            ValueKind::Words(words) => (words.show)(config).into(),
+            ValueKind::Inert { default, .. } => {
                 config.inert.values.get(self.name).cloned().unwrap_or_else(|| (*default).into())
             }
         }
@@ -228,12 +228,12 @@ impl Directive {
     /// Returns the lines of redis.conf that set the current value.
     pub fn lines(&self, config: &Config) -> Vec<String> {
         let arguments = match &self.kind {
-            Kind::YesNo { get, .. } => vec![yes_no(get(config)).to_owned()],
-            Kind::Number { unit, get, .. } => vec![unit.write(get(config))],
-            Kind::Choice { get, .. } => vec![get(config).to_owned()],
-            Kind::Text { get, .. } => vec![quote(&get(config))],
-            Kind::Words(words) => (words.lines)(config),
-            Kind::Inert { .. } => vec![written(&self.show(config))],
+            ValueKind::YesNo { get, .. } => vec![yes_no(get(config)).to_owned()],
+            ValueKind::Number { unit, get, .. } => vec![unit.write(get(config))],
+            ValueKind::Choice { get, .. } => vec![get(config).to_owned()],
+            ValueKind::Text { get, .. } => vec![quote(&get(config))],
+            ValueKind::Words(words) => (words.lines)(config),
+            ValueKind::Inert { .. } => vec![written(&self.show(config))],
         };
         arguments.iter().map(|arguments| format!("{} {arguments}", self.name)).collect()
     }
@@ -241,15 +241,15 @@ impl Directive {
     /// Returns a description of the valid values, for the documentation.
     pub fn syntax(&self) -> String {
         match &self.kind {
-            Kind::Inert { default, .. } if self.only_default.is_some() => {
+            ValueKind::Inert { default, .. } if self.only_default.is_some() => {
                 written(default.as_bytes())
             }
-            Kind::YesNo { .. } => "yes|no".to_owned(),
-            Kind::Choice { names, .. } => names.join("|"),
-            Kind::Number { unit, range, .. } => number_syntax(*unit, range),
-            Kind::Text { .. } => "text".to_owned(),
-            Kind::Words(words) => words.syntax.to_owned(),
-            Kind::Inert { .. } => "any".to_owned(),
+            ValueKind::YesNo { .. } => "yes|no".to_owned(),
+            ValueKind::Choice { names, .. } => names.join("|"),
+            ValueKind::Number { unit, range, .. } => number_syntax(*unit, range),
+            ValueKind::Text { .. } => "text".to_owned(),
+            ValueKind::Words(words) => words.syntax.to_owned(),
+            ValueKind::Inert { .. } => "any".to_owned(),
         }
     }
 }
@@ -265,27 +265,31 @@ fn normalize(default: &str, value: &[u8]) -> Vec<u8> {
     }
 }
 
-impl Kind {
+impl ValueKind {
     fn set(&self, config: &mut Config, arguments: &[&[u8]]) -> Result<(), ConfigError> {
         match (self, arguments) {
-            (Kind::Words(words), _) => (words.set)(config, arguments).map_err(ConfigError::invalid),
-            (Kind::YesNo { set, .. }, [value]) => {
+            (ValueKind::Words(words), _) => {
+                (words.set)(config, arguments).map_err(ConfigError::invalid)
+            }
+            (ValueKind::YesNo { set, .. }, [value]) => {
                 set(config, parse_yes_no(value)?);
                 Ok(())
             }
-            (Kind::Number { unit, range, set, .. }, [value]) => {
+            (ValueKind::Number { unit, range, set, .. }, [value]) => {
                 let number = unit.parse(value).map_err(ConfigError::invalid)?;
                 let fits = range.contains(&number) && set(config, number);
                 if fits { Ok(()) } else { Err(out_of_range(*unit, range)) }
             }
-            (Kind::Choice { names, set, .. }, [value]) => {
+            (ValueKind::Choice { names, set, .. }, [value]) => {
                 if set(config, value) {
                     Ok(())
                 } else {
                     Err(no_such_choice(names))
                 }
             }
-            (Kind::Text { set, .. }, [value]) => set(config, value).map_err(ConfigError::invalid),
+            (ValueKind::Text { set, .. }, [value]) => {
+                set(config, value).map_err(ConfigError::invalid)
+            }
             _ => Err(ConfigError::WrongNumberOfArguments),
         }
     }

@@ -1,7 +1,7 @@
 //! Settings of the slow log and of latency monitoring.
 
 use super::Config;
-use super::kind::Words;
+use super::kind::CustomSyntax;
 
 /// Settings of SLOWLOG.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl Default for Latency {
     }
 }
 
-pub(super) const PERCENTILES: Words = Words {
+pub(super) const PERCENTILES: CustomSyntax = CustomSyntax {
     syntax: "percent …",
     show: |config| words(config).join(" "),
     lines: |config| match words(config) {

@@ -33,7 +33,7 @@ mod tls;
 mod users;
 
 pub use backups::Backups;
-pub use check::Refusal;
+pub use check::RefusedLine;
 pub use choice::{
     AppendFsync, LogFormat, LogLevel, MaxmemoryPolicy, Permission, PubsubDefault, Supervised,
     TlsAuthClients, TlsCluster,
@@ -46,18 +46,19 @@ pub use http::Http;
 pub use latency::{Latency, percentile_text};
 pub use line::{Line, lines, quote, split_words};
 pub use linearizable::Linearizable;
-pub use mistakes::Form;
+pub use mistakes::LineSource;
 pub use number::parse_memory;
 pub use plain_text::plain_text;
 pub use renaming::RenamedCommand;
-pub use rewrite::{Extent, rewrite};
+pub use rewrite::{RewriteScope, rewrite};
 pub use settings::{
-    Background, BindAddress, BufferLimit, BufferLimits, Config, LogOutput, Process, SavePoint,
+    BackgroundSettings, BindAddress, BufferLimit, BufferLimits, Config, LogOutput, Process,
+    SavePoint,
 };
-pub use share::Share;
+pub use share::MemoryAmount;
 pub use signals::{OnSignal, OnSignals};
-pub use tls::{Tls, TlsFiles};
-pub use users::{UserLine, Users};
+pub use tls::{TlsFiles, TlsSettings};
+pub use users::{UserLine, UserSettings};
 
 /// Reason why a directive was refused. The texts are those of Redis if it has one for the case.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Configuration of linearizable keys: their prefixes, the voters, the quorums and the timeouts.
 
 use super::cluster::{add_addresses, lines_of};
-use super::kind::Words;
+use super::kind::CustomSyntax;
 use super::line::quote;
 use super::settings::Config;
 
@@ -46,7 +46,7 @@ impl Linearizable {
 }
 
 /// A line may name one or several prefixes, which cannot contain blanks.
-pub(super) const PREFIX: Words = Words {
+pub(super) const PREFIX: CustomSyntax = CustomSyntax {
     syntax: "prefix …",
     show: |config| shown(config).join(" "),
     lines: |config| match config.linearizable.prefixes.as_slice() {
@@ -103,7 +103,7 @@ fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static
     Ok(())
 }
 
-pub(super) const VOTERS: Words = Words {
+pub(super) const VOTERS: CustomSyntax = CustomSyntax {
     syntax: "host:port …",
     show: |config| config.linearizable.voters.join(" "),
     lines: |config| lines_of(&config.linearizable.voters),

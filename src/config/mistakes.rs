@@ -6,7 +6,7 @@ use super::{Config, ConfigError, Line};
 
 /// Where a line comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum LineSource {
     File,
     /// The line was made from a flag, so its quotes are not the author's.
     Flag,
@@ -24,7 +24,7 @@ impl Config {
     ///
     /// # Errors
     /// Fails if the line is invalid or misleading, and leaves `self` unchanged.
-    pub fn apply_line(&mut self, line: &Line<'_>, form: Form) -> Result<(), ConfigError> {
+    pub fn apply_line(&mut self, line: &Line<'_>, form: LineSource) -> Result<(), ConfigError> {
         let words = line.words.as_ref().map_err(Clone::clone)?;
         let [name, arguments @ ..] = words.as_slice() else { return Ok(()) };
         let directive = table::find(name);
@@ -36,7 +36,7 @@ impl Config {
             }
         }
         if let [first, _, ..] = arguments
-            && form == Form::Flag
+            && form == LineSource::Flag
             && first.starts_with(b"--")
         {
             return Err(ConfigError::invalid("the flag has no value: another flag follows it"));
@@ -49,12 +49,12 @@ fn words_of<'a>(
     directive: &Directive,
     arguments: &'a [Vec<u8>],
     line: &Line<'_>,
-    form: Form,
+    form: LineSource,
 ) -> Vec<Word<'a>> {
     let mut words = Vec::new();
     for (argument, is_quoted) in arguments.iter().zip(line.quoted().into_iter().skip(1)) {
         let parts = directive.split(argument);
-        let is_quoted = is_quoted && form == Form::File && parts.len() == 1;
+        let is_quoted = is_quoted && form == LineSource::File && parts.len() == 1;
         words.extend(parts.into_iter().map(|text| Word { text, is_quoted }));
     }
     words
@@ -84,11 +84,15 @@ fn check_comment(directive: &Directive, words: &[Word<'_>]) -> Result<(), Config
 
 /// Refuses prefixes that look like the syntax of another format. Every word is a valid prefix, and
 /// with a wrong one the keys would not be linearizable although nothing fails.
-fn check_prefixes(words: &[Word<'_>], line: &Line<'_>, form: Form) -> Result<(), ConfigError> {
+fn check_prefixes(
+    words: &[Word<'_>],
+    line: &Line<'_>,
+    form: LineSource,
+) -> Result<(), ConfigError> {
     let is_meant = |word: &Word<'_>| match word.text {
         text if needs_escape(text) => String::from_utf8_lossy(line.text).contains(&written(text)),
         // A shell takes a leading `#` for a comment, so the user has put this one in quotes.
-        [b'#', rest @ ..] if form == Form::Flag => !needs_quotes(rest),
+        [b'#', rest @ ..] if form == LineSource::Flag => !needs_quotes(rest),
         text => word.is_quoted || !needs_quotes(text),
     };
     match words.iter().find(|word| !is_meant(word)) {

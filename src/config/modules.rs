@@ -1,7 +1,7 @@
 //! The directive `loadmodule`, and the settings of the modules of Redis 8 and Valkey. Modules
 //! cannot be loaded, but configuration files that name them are accepted.
 
-use super::kind::Words;
+use super::kind::CustomSyntax;
 use super::settings::Config;
 use super::table;
 use super::users::written;
@@ -23,7 +23,7 @@ pub(super) fn is_setting(name: &[u8]) -> bool {
 }
 
 /// The lines are kept as written, so that CONFIG REWRITE preserves them.
-pub(super) const LOAD_MODULE: Words = Words {
+pub(super) const LOAD_MODULE: CustomSyntax = CustomSyntax {
     syntax: "path argument …",
     show: |config| loaded_modules(config).join(" "),
     lines: loaded_modules,

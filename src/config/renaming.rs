@@ -1,6 +1,6 @@
 //! The directive `rename-command`, which renames or disables commands.
 
-use super::kind::Words;
+use super::kind::CustomSyntax;
 use super::settings::Config;
 use super::users::written;
 
@@ -13,7 +13,7 @@ pub struct RenamedCommand {
 }
 
 /// The lines are applied in order, so a command can take a name that an earlier line has freed.
-pub(super) const RENAME_COMMAND: Words = Words {
+pub(super) const RENAME_COMMAND: CustomSyntax = CustomSyntax {
     syntax: "command new-name",
     show: |config| lines(config).join(" "),
     lines,

@@ -17,13 +17,13 @@ const UNREADABLE: &[u8] = b"# ??? ";
 /// the file are rewritten in place, and others are appended if they do not have their default
 /// value. Surplus lines are removed, and consecutive empty lines are merged. `include` lines are
 /// preserved, but included files are not read. Settings of modules are preserved, too.
-pub fn rewrite(old: &[u8], config: &Config, extent: Extent) -> Vec<u8> {
+pub fn rewrite(old: &[u8], config: &Config, extent: RewriteScope) -> Vec<u8> {
     let mut file = File::read(old);
     let default = Config::default();
     for directive in table::directives() {
         let defaults = match extent {
-            Extent::Changed => directive.lines(&default),
-            Extent::All => Vec::new(),
+            RewriteScope::Changed => directive.lines(&default),
+            RewriteScope::All => Vec::new(),
         };
         file.put(directive, config, &defaults);
     }
@@ -32,7 +32,7 @@ pub fn rewrite(old: &[u8], config: &Config, extent: Extent) -> Vec<u8> {
 
 /// Directives that a rewritten file contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
+pub enum RewriteScope {
     /// The directives that the file contained before, and those that do not have their default
     /// value.
     Changed,

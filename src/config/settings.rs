@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use super::backups::Backups;
 use super::choice::{AppendFsync, LogFormat, LogLevel, MaxmemoryPolicy, Permission, Supervised};
-use super::cluster::{Announce, Member};
+use super::cluster::{Announce, MemberSettings};
 use super::encodings::Encodings;
 use super::events::EventClasses;
 use super::http::Http;
@@ -16,11 +16,11 @@ use super::latency::{Latency, Slowlog};
 use super::linearizable::Linearizable;
 use super::once::Once;
 use super::renaming::RenamedCommand;
-use super::share::Share;
+use super::share::MemoryAmount;
 use super::signals::OnSignals;
-use super::syslog::Syslog;
-use super::tls::Tls;
-use super::users::Users;
+use super::syslog::SyslogSettings;
+use super::tls::TlsSettings;
+use super::users::UserSettings;
 
 const MB: u64 = 1 << 20;
 const GB: u64 = 1 << 30;
@@ -41,8 +41,8 @@ pub struct Config {
     pub tcp: Tcp,
     /// Maximum idle time of a client in seconds, or 0 for no limit.
     pub timeout_s: u32,
-    pub unix_socket: UnixSocket,
-    pub tls: Tls,
+    pub unix_socket: UnixSocketSettings,
+    pub tls: TlsSettings,
     pub http: Http,
 
     pub maxclients: u32,
@@ -54,26 +54,26 @@ pub struct Config {
 
     pub requirepass: Option<Vec<u8>>,
     pub renamed_commands: Vec<RenamedCommand>,
-    pub users: Users,
+    pub users: UserSettings,
     pub enable: Enable,
 
     pub databases: u32,
     pub io_threads: u32,
     pub log: LogOutput,
     pub process: Process,
-    pub syslog: Syslog,
+    pub syslog: SyslogSettings,
     pub shutdown_on: OnSignals,
 
     /// Memory limit in bytes, or 0 for no limit.
     pub maxmemory_bytes: u64,
     /// Memory limit for all clients together, where 0 means no limit.
-    pub maxmemory_clients: Share,
+    pub maxmemory_clients: MemoryAmount,
     pub maxmemory_policy: MaxmemoryPolicy,
     pub eviction: Eviction,
     pub once: Once,
     pub linearizable: Linearizable,
 
-    pub background: Background,
+    pub background: BackgroundSettings,
 
     /// Port for other nodes, or 0 if the node is not in a cluster. The cluster settings below have
     /// no effect in that case.
@@ -81,7 +81,7 @@ pub struct Config {
     /// Addresses of other nodes' cluster-ports, as `host:port`.
     pub cluster_peer: Vec<String>,
     pub cluster_announce: Announce,
-    pub cluster_member: Member,
+    pub cluster_member: MemberSettings,
     /// Shared secret of the cluster, which may be empty. It must not appear in logs.
     pub cluster_secret: String,
     pub cluster_window_bytes: u64,
@@ -135,7 +135,7 @@ pub struct Tcp {
 
 /// The Unix socket for clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UnixSocket {
+pub struct UnixSocketSettings {
     /// `None` for no socket.
     pub path: Option<PathBuf>,
     /// Mode of the socket, or 0 to leave it to the umask.
@@ -198,7 +198,7 @@ impl Default for Eviction {
 
 /// Settings of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Background {
+pub struct BackgroundSettings {
     /// Effort spent on expired keys, from 1 to 10.
     pub active_expire_effort: u32,
     /// Rounds of background work per second, from 1 to 500.
@@ -206,9 +206,9 @@ pub struct Background {
     pub lazyfree_lazy: LazyFree,
 }
 
-impl Default for Background {
-    fn default() -> Background {
-        Background { active_expire_effort: 1, hz: 10, lazyfree_lazy: LazyFree::default() }
+impl Default for BackgroundSettings {
+    fn default() -> BackgroundSettings {
+        BackgroundSettings { active_expire_effort: 1, hz: 10, lazyfree_lazy: LazyFree::default() }
     }
 }
 
@@ -321,8 +321,8 @@ impl Default for Config {
             protected_mode: true,
             tcp: Tcp { backlog: 511, keepalive_s: 300 },
             timeout_s: 0,
-            unix_socket: UnixSocket::default(),
-            tls: Tls::default(),
+            unix_socket: UnixSocketSettings::default(),
+            tls: TlsSettings::default(),
             http: Http::default(),
             maxclients: 10_000,
             client_output_buffer_limit: BufferLimits::default(),
@@ -331,25 +331,25 @@ impl Default for Config {
             proto_max_multibulk_len: i32::MAX as u32,
             requirepass: None,
             renamed_commands: Vec::new(),
-            users: Users::default(),
+            users: UserSettings::default(),
             enable: Enable::default(),
             databases: 16,
             io_threads: 0,
             log: LogOutput { file: None, level: LogLevel::Notice, format: LogFormat::Legacy },
             process: Process::default(),
-            syslog: Syslog::default(),
+            syslog: SyslogSettings::default(),
             shutdown_on: OnSignals::default(),
             maxmemory_bytes: 0,
-            maxmemory_clients: Share::Bytes(0),
+            maxmemory_clients: MemoryAmount::Bytes(0),
             maxmemory_policy: MaxmemoryPolicy::NoEviction,
             eviction: Eviction::default(),
             once: Once::default(),
             linearizable: Linearizable::default(),
-            background: Background::default(),
+            background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),
             cluster_announce: Announce::default(),
-            cluster_member: Member::default(),
+            cluster_member: MemberSettings::default(),
             cluster_secret: String::new(),
             cluster_window_bytes: 64 * MB,
             cluster_sync_interval_s: 10,

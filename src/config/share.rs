@@ -4,19 +4,19 @@ use super::number::{Unit, parse_memory};
 
 /// An amount of memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Share {
+pub enum MemoryAmount {
     Bytes(u64),
     /// A percentage of `maxmemory`. It means no limit if `maxmemory` is not set.
     Percent(u8),
 }
 
-impl Share {
+impl MemoryAmount {
     /// Returns the size in bytes, where 0 means no limit. `whole_bytes` is the size to which a
     /// percentage refers.
     pub fn of(self, whole_bytes: u64) -> u64 {
         match self {
-            Share::Bytes(bytes) => bytes,
-            Share::Percent(percent) => {
+            MemoryAmount::Bytes(bytes) => bytes,
+            MemoryAmount::Percent(percent) => {
                 let bytes = u128::from(whole_bytes) * u128::from(percent) / 100;
                 u64::try_from(bytes).unwrap_or(u64::MAX)
             }
@@ -25,8 +25,8 @@ impl Share {
 
     pub(super) fn text(self) -> String {
         match self {
-            Share::Bytes(bytes) => Unit::Memory.show(bytes.into()),
-            Share::Percent(percent) => format!("{percent}%"),
+            MemoryAmount::Bytes(bytes) => Unit::Memory.show(bytes.into()),
+            MemoryAmount::Percent(percent) => format!("{percent}%"),
         }
     }
 
@@ -34,14 +34,14 @@ impl Share {
     ///
     /// # Errors
     /// Returns Redis's error message.
-    pub(super) fn parse(text: &[u8]) -> Result<Share, &'static str> {
+    pub(super) fn parse(text: &[u8]) -> Result<MemoryAmount, &'static str> {
         const NEITHER: &str = "argument must be a memory or percent value";
         let Some(percent) = text.strip_suffix(b"%") else {
-            return parse_memory(text).map(Share::Bytes).ok_or(NEITHER);
+            return parse_memory(text).map(MemoryAmount::Bytes).ok_or(NEITHER);
         };
         let percent = std::str::from_utf8(percent).ok().and_then(|text| text.parse::<u32>().ok());
         match percent.ok_or(NEITHER)? {
-            percent @ 0..=100 => Ok(Share::Percent(percent as u8)),
+            percent @ 0..=100 => Ok(MemoryAmount::Percent(percent as u8)),
             _ => Err("percentage argument must be less or equal to 100"),
         }
     }

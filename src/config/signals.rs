@@ -1,6 +1,6 @@
 //! The directives `shutdown-on-sigint` and `shutdown-on-sigterm`.
 
-use super::kind::Words;
+use super::kind::CustomSyntax;
 
 /// Modifiers of the SHUTDOWN that a signal triggers. Without any, the signal acts like a plain
 /// SHUTDOWN.
@@ -25,7 +25,7 @@ pub struct OnSignals {
     pub sigterm: OnSignal,
 }
 
-pub(super) const ON_SIGINT: Words = Words {
+pub(super) const ON_SIGINT: CustomSyntax = CustomSyntax {
     syntax: FORM,
     show: |config| config.shutdown_on.sigint.text(),
     lines: |config| vec![config.shutdown_on.sigint.text()],
@@ -33,7 +33,7 @@ pub(super) const ON_SIGINT: Words = Words {
     reset: |_| {},
 };
 
-pub(super) const ON_SIGTERM: Words = Words {
+pub(super) const ON_SIGTERM: CustomSyntax = CustomSyntax {
     syntax: FORM,
     show: |config| config.shutdown_on.sigterm.text(),
     lines: |config| vec![config.shutdown_on.sigterm.text()],

@@ -1,14 +1,14 @@
 //! Directives that take several words: `bind`, `client-output-buffer-limit`, `replicaof` and
 //! `save`.
 
-use super::kind::Words;
+use super::kind::CustomSyntax;
 use super::number::{parse_memory, write_memory};
 use super::settings::{BindAddress, BufferLimit, BufferLimits, Config, SavePoint};
 
 /// Maximum number of addresses that `bind` accepts, as in Redis.
 const MAX_BIND_ADDRESSES: usize = 16;
 
-pub(super) const BIND: Words = Words {
+pub(super) const BIND: CustomSyntax = CustomSyntax {
     syntax: "address …",
     show: |config| bind_words(&config.bind).join(" "),
     lines: |config| vec![or_quotes(bind_words(&config.bind))],
@@ -16,7 +16,7 @@ pub(super) const BIND: Words = Words {
     reset: |_| {},
 };
 
-pub(super) const HTTP_BIND: Words = Words {
+pub(super) const HTTP_BIND: CustomSyntax = CustomSyntax {
     syntax: "address …",
     show: |config| bind_words(&config.http.bind).join(" "),
     lines: |config| vec![or_quotes(bind_words(&config.http.bind))],
@@ -24,7 +24,7 @@ pub(super) const HTTP_BIND: Words = Words {
     reset: |_| {},
 };
 
-pub(super) const HTTP_ALLOW_ORIGIN: Words = Words {
+pub(super) const HTTP_ALLOW_ORIGIN: CustomSyntax = CustomSyntax {
     syntax: "origin …",
     show: |config| config.http.allow_origin.join(" "),
     lines: |config| vec![or_quotes(config.http.allow_origin.clone())],
@@ -85,7 +85,7 @@ pub(super) fn set_source_address(config: &mut Config, value: &[u8]) -> Result<()
     Ok(())
 }
 
-pub(super) const CLIENT_OUTPUT_BUFFER_LIMIT: Words = Words {
+pub(super) const CLIENT_OUTPUT_BUFFER_LIMIT: CustomSyntax = CustomSyntax {
     syntax: "class hard-size soft-size soft-seconds …",
     show: show_buffer_limits,
     lines: buffer_limit_lines,
@@ -153,7 +153,7 @@ fn parse_buffer_limit(hard: &[u8], soft: &[u8], soft_s: &[u8]) -> Option<BufferL
 /// The directive `replicaof`. Headcount cannot be a replica of another server. A value other than
 /// `no one` is stored at first, and refused only after all files and flags have been read, because
 /// a later line may override it.
-pub(super) const REPLICA_OF: Words = Words {
+pub(super) const REPLICA_OF: CustomSyntax = CustomSyntax {
     syntax: "no one",
     show: |config| replica_of(config).unwrap_or_default(),
     lines: |config| vec![replica_of(config).unwrap_or_else(|| "no one".to_owned())],
@@ -185,7 +185,7 @@ fn parse_port(word: &[u8]) -> Option<u16> {
 
 /// The directive `save`. The save points of several lines are combined, as in Redis, and `""`
 /// removes all earlier ones.
-pub(super) const SAVE: Words = Words {
+pub(super) const SAVE: CustomSyntax = CustomSyntax {
     syntax: "seconds changes …",
     show: |config| save_points(config).join(" "),
     // Without explicit save points no line is written, because the ones that apply depend on

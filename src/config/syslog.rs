@@ -3,14 +3,18 @@
 use super::choice::SyslogFacility;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Syslog {
+pub struct SyslogSettings {
     pub enabled: bool,
     pub facility: SyslogFacility,
     pub ident: String,
 }
 
-impl Default for Syslog {
-    fn default() -> Syslog {
-        Syslog { enabled: false, facility: SyslogFacility::Local0, ident: "redis".to_owned() }
+impl Default for SyslogSettings {
+    fn default() -> SyslogSettings {
+        SyslogSettings {
+            enabled: false,
+            facility: SyslogFacility::Local0,
+            ident: "redis".to_owned(),
+        }
     }
 }

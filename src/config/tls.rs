@@ -4,7 +4,7 @@ use super::choice::{TlsAuthClients, TlsCluster};
 use std::path::PathBuf;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tls {
+pub struct TlsSettings {
     /// TCP port for clients that use TLS, or 0 for none.
     pub port: u16,
     pub auth_clients: TlsAuthClients,
@@ -30,9 +30,9 @@ pub struct TlsFiles {
     pub key_file_pass: Vec<u8>,
 }
 
-impl Default for Tls {
-    fn default() -> Tls {
-        Tls {
+impl Default for TlsSettings {
+    fn default() -> TlsSettings {
+        TlsSettings {
             port: 0,
             auth_clients: TlsAuthClients::Yes,
             cluster: TlsCluster::No,
@@ -46,7 +46,7 @@ impl Default for Tls {
     }
 }
 
-impl Tls {
+impl TlsSettings {
     /// Returns whether TLS 1.2 and TLS 1.3 are accepted.
     pub fn versions(&self) -> (bool, bool) {
         let has = |version: &str| {

@@ -1,14 +1,14 @@
 //! Settings of ACL users. Their rules are opaque here.
 
 use super::choice::PubsubDefault;
-use super::kind::Words;
+use super::kind::CustomSyntax;
 use super::line::quote;
 use super::settings::Config;
 use std::path::PathBuf;
 
 /// Settings of ACL users.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Users {
+pub struct UserSettings {
     /// `acl-pubsub-default`: the channels that a new user may access.
     pub channels: PubsubDefault,
     /// `acllog-max-len`: the maximum number of entries in ACL LOG.
@@ -19,10 +19,10 @@ pub struct Users {
     pub lines: Vec<UserLine>,
 }
 
-impl Default for Users {
-    fn default() -> Users {
+impl Default for UserSettings {
+    fn default() -> UserSettings {
         let channels = PubsubDefault::ResetChannels;
-        Users { channels, log_max_len: 128, file: None, lines: Vec::new() }
+        UserSettings { channels, log_max_len: 128, file: None, lines: Vec::new() }
     }
 }
 
@@ -33,7 +33,7 @@ pub struct UserLine {
     pub rules: Vec<Vec<u8>>,
 }
 
-pub(super) const USER: Words = Words {
+pub(super) const USER: CustomSyntax = CustomSyntax {
     syntax: "name rule …",
     show: |config| lines(config).join(" "),
     lines,

@@ -2,7 +2,7 @@
 //! it reflects are durable. The consensus thread uses this code, and so do simulations with virtual
 //! disks, networks and clocks.
 
-use super::store::Store;
+use super::store::VoterLog;
 use headcount_log::Storage;
 use headcount_paxos::Outcome;
 use headcount_paxos::envelope::Envelope;
@@ -33,7 +33,7 @@ pub trait Runtime {
 /// The records could not be written. The router has stopped voting.
 pub fn run_effects<S: Storage + Clone>(
     router: &mut Router,
-    mut store: Option<&mut Store<S>>,
+    mut store: Option<&mut VoterLog<S>>,
     runtime: &mut impl Runtime,
 ) -> Result<(), String> {
     let mut failed = Ok(());

@@ -5,7 +5,7 @@ mod effects;
 mod store;
 
 pub use effects::{Runtime, run_effects};
-pub use store::{Limits, Store, Voter, check_log, is_voters, repair_log};
+pub use store::{VoterIdentity, VoterLog, VoterLogLimits, check_log, is_voters, repair_log};
 
 /// The log's folder within `dir`.
 pub const FOLDER: &str = "linearizable";

@@ -11,8 +11,9 @@ pub use inspect::{check_log, is_voters, repair_log};
 
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_log::{
-    Block, Compression, Directory, Fault, Identity, RecordKind, Settings, SnapshotReader,
-    SnapshotWriter, Storage, Writer, ZeroFilled, find, remove_covered, remove_unfinished, replay,
+    Block, Compression, Directory, LogIdentity, LogSettings, LogWriter, RecordKind, SnapshotReader,
+    SnapshotWriter, Storage, WriteFault, ZeroFilled, find, remove_covered, remove_unfinished,
+    replay,
 };
 use headcount_paxos::message::Record;
 use headcount_paxos::wire::{decode_record, encode_record};
@@ -21,15 +22,15 @@ use std::path::Path;
 
 /// Limits on the size of the log and its files.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    pub log: Settings,
+pub struct VoterLogLimits {
+    pub log: LogSettings,
     /// A snapshot is written once the log is at least this long, and at least as long as the last
     /// snapshot.
     pub log_bytes_min: u64,
 }
 
-const LIMITS: Limits = Limits {
-    log: Settings { segment_bytes: 64 << 20, buffer_bytes_max: 256 << 20 },
+const LIMITS: VoterLogLimits = VoterLogLimits {
+    log: LogSettings { segment_bytes: 64 << 20, buffer_bytes_max: 256 << 20 },
     log_bytes_min: 64 << 20,
 };
 /// Approximate length of a snapshot's blocks before compression.
@@ -40,7 +41,7 @@ const VOTER: u8 = 2;
 
 /// The identity of this node as a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Voter {
+pub struct VoterIdentity {
     pub node: u64,
     /// Hash of the linearizable prefixes, and of the voters and quorums for the first
     /// configuration. The voter commits to them on disk before it contacts other nodes, so that it
@@ -50,18 +51,18 @@ pub struct Voter {
 
 /// The contents of a log.
 #[derive(Default)]
-struct Stored {
-    voter: Option<Voter>,
+struct LogContents {
+    voter: Option<VoterIdentity>,
     records: Vec<Record>,
 }
 
-impl Stored {
+impl LogContents {
     fn take(&mut self, kind: u8, payload: &[u8]) -> Result<(), Malformed> {
         match kind {
             VOTER => {
                 let mut reader = Reader::new(payload);
                 let (node, bootstrap_hash) = (reader.varint()?, reader.varint()?);
-                self.voter = Some(Voter { node, bootstrap_hash });
+                self.voter = Some(VoterIdentity { node, bootstrap_hash });
             }
             RECORDS => self.records.push(decode_record(payload)?),
             _ => return Err(Malformed("an unknown kind of record")),
@@ -83,7 +84,7 @@ impl Stored {
     }
 }
 
-impl Voter {
+impl VoterIdentity {
     fn to_bytes(self) -> Vec<u8> {
         let mut bytes = Vec::new();
         put_varint(&mut bytes, self.node);
@@ -93,56 +94,56 @@ impl Voter {
 }
 
 /// The open log of a voter.
-pub struct Store<S: Storage = ZeroFilled> {
+pub struct VoterLog<S: Storage = ZeroFilled> {
     directory: S,
-    limits: Limits,
-    pub voter: Voter,
-    writer: Writer<S>,
+    limits: VoterLogLimits,
+    pub voter: VoterIdentity,
+    writer: LogWriter<S>,
     /// Bytes written since the last snapshot.
     log_bytes: u64,
     snapshot_bytes: u64,
-    snapshot: Option<Snapshot<S>>,
+    snapshot: Option<OpenSnapshot<S>>,
     pub fsyncs: u64,
 }
 
 /// A snapshot in progress, which is written one range at a time.
-struct Snapshot<S: Storage> {
+struct OpenSnapshot<S: Storage> {
     number: u64,
     writer: SnapshotWriter<S>,
     ranges: std::ops::RangeInclusive<u8>,
 }
 
-impl Store {
+impl VoterLog {
     /// Opens the log in a folder and returns its records in order. If there is none, creates the
     /// log of a new voter, which commits to `bootstrap_hash`.
     ///
     /// # Errors
     /// The log cannot be read or created. The message names the file and position.
-    pub fn open(folder: &Path, bootstrap_hash: u64) -> Result<(Store, Vec<Record>), String> {
+    pub fn open(folder: &Path, bootstrap_hash: u64) -> Result<(VoterLog, Vec<Record>), String> {
         let directory = Directory::create(folder).map_err(text);
         directory
             .and_then(|directory| {
-                Store::open_in(ZeroFilled::new(directory), LIMITS, bootstrap_hash, rand::random)
+                VoterLog::open_in(ZeroFilled::new(directory), LIMITS, bootstrap_hash, rand::random)
             })
             .map_err(|error| format!("{}: {error}", folder.display()))
     }
 }
 
-impl<S: Storage + Clone> Store<S> {
-    /// Opens a log in any storage, like [`Store::open`]. `random` must never return the same number
+impl<S: Storage + Clone> VoterLog<S> {
+    /// Opens a log in any storage, like [`VoterLog::open`]. `random` must never return the same number
     /// twice.
     ///
     /// # Errors
-    /// See [`Store::open`].
+    /// See [`VoterLog::open`].
     pub fn open_in(
         directory: S,
-        limits: Limits,
+        limits: VoterLogLimits,
         bootstrap_hash: u64,
         mut random: impl FnMut() -> u64,
-    ) -> Result<(Store<S>, Vec<Record>), String> {
+    ) -> Result<(VoterLog<S>, Vec<Record>), String> {
         remove_unfinished(&directory).map_err(text)?;
         let found = find(&directory).map_err(text)?;
-        let mut stored = Stored::default();
+        let mut stored = LogContents::default();
         let recovered = read_all(&directory, &found, &mut stored)?;
         stored.check_complete(&recovered)?;
         let snapshot_bytes = found.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes);
@@ -153,17 +154,17 @@ impl<S: Storage + Clone> Store<S> {
         }
         let node = stored.voter.map_or_else(&mut random, |voter| voter.node);
         // The header of the log has no room for more of the id.
-        let identity = Identity { node: (node >> 32) as u32, incarnation: node };
-        let opened = Writer::open(directory.clone(), limits.log, identity, random(), &recovered);
+        let identity = LogIdentity { node: (node >> 32) as u32, incarnation: node };
+        let opened = LogWriter::open(directory.clone(), limits.log, identity, random(), &recovered);
         let mut writer = opened.map_err(text)?;
-        let voter = stored.voter.unwrap_or(Voter { node, bootstrap_hash });
+        let voter = stored.voter.unwrap_or(VoterIdentity { node, bootstrap_hash });
         if stored.voter.is_none() {
             let kind = RecordKind::new(VOTER).ok_or("no kind of records")?;
             writer.append(kind, &voter.to_bytes()).map_err(text)?;
         }
         writer.commit().map_err(text)?;
         let log_bytes = found.segments.iter().map(|segment| segment.bytes).sum();
-        let store = Store {
+        let store = VoterLog {
             directory,
             limits,
             voter,
@@ -233,11 +234,11 @@ impl<S: Storage + Clone> Store<S> {
         let mut writer = created.map_err(text)?;
         add(&mut writer, VOTER, self.voter.to_bytes(), 1).map_err(text)?;
         add_all(&mut writer, engine.records().into_iter()).map_err(text)?;
-        self.snapshot = Some(Snapshot { number: header.number, writer, ranges: 0..=u8::MAX });
+        self.snapshot = Some(OpenSnapshot { number: header.number, writer, ranges: 0..=u8::MAX });
         Ok(())
     }
 
-    fn finish(&mut self, snapshot: Snapshot<S>) -> Result<(), String> {
+    fn finish(&mut self, snapshot: OpenSnapshot<S>) -> Result<(), String> {
         let bytes = snapshot.writer.bytes();
         snapshot.writer.finish().map_err(text)?;
         self.snapshot_bytes = bytes;
@@ -247,7 +248,7 @@ impl<S: Storage + Clone> Store<S> {
     /// Closes the log with an end mark.
     ///
     /// # Errors
-    /// See [`Store::write`].
+    /// See [`VoterLog::write`].
     pub fn close(self) -> Result<(), String> {
         self.writer.close().map_err(text)
     }
@@ -257,7 +258,7 @@ impl<S: Storage + Clone> Store<S> {
 fn add_all<S: Storage>(
     writer: &mut SnapshotWriter<S>,
     records: impl Iterator<Item = Record>,
-) -> Result<(), Fault> {
+) -> Result<(), WriteFault> {
     let (mut bytes, mut count) = (Vec::new(), 0);
     for record in records {
         put_bytes(&mut bytes, &encode_record(&record));
@@ -274,15 +275,19 @@ fn add<S: Storage>(
     kind: u8,
     bytes: Vec<u8>,
     count: u32,
-) -> Result<(), Fault> {
+) -> Result<(), WriteFault> {
     // A register's state is far smaller than the maximum block, so sealing does not fail.
-    match Block::seal(kind, count, bytes, Compression::Lz4) {
+    match Block::encode(kind, count, bytes, Compression::Lz4) {
         Some(block) => writer.add(&block),
         None => Ok(()),
     }
 }
 
-fn read_snapshot(directory: &impl Storage, file: &str, stored: &mut Stored) -> Result<(), String> {
+fn read_snapshot(
+    directory: &impl Storage,
+    file: &str,
+    stored: &mut LogContents,
+) -> Result<(), String> {
     let mut reader = SnapshotReader::open(directory, file).map_err(text)?;
     while let Some(block) = reader.next_block().map_err(text)? {
         let bytes = block.open().map_err(text)?;
@@ -292,7 +297,7 @@ fn read_snapshot(directory: &impl Storage, file: &str, stored: &mut Stored) -> R
     Ok(())
 }
 
-fn read_block(kind: u8, bytes: &[u8], stored: &mut Stored) -> Result<(), Malformed> {
+fn read_block(kind: u8, bytes: &[u8], stored: &mut LogContents) -> Result<(), Malformed> {
     if kind != RECORDS {
         return stored.take(kind, bytes);
     }
@@ -306,8 +311,8 @@ fn read_block(kind: u8, bytes: &[u8], stored: &mut Stored) -> Result<(), Malform
 /// Reads the latest snapshot and the log after it.
 fn read_all(
     directory: &impl Storage,
-    found: &headcount_log::Found,
-    stored: &mut Stored,
+    found: &headcount_log::LogFiles,
+    stored: &mut LogContents,
 ) -> Result<headcount_log::Recovered, String> {
     if let Some(snapshot) = &found.snapshot {
         read_snapshot(directory, &snapshot.file, stored)?;

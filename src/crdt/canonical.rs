@@ -1,7 +1,7 @@
 //! Canonical byte encoding of the live part of a state. Equal live states give equal bytes, so
 //! digests and fingerprints are hashes of these bytes.
 
-use super::{Counter, DeadlineRegister, FloatSlot, Kind, Slot};
+use super::{Counter, CounterCell, DeadlineRegister, FloatSlot, Kind};
 use headcount_base::codec::{put_varint, put_varint_128};
 use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -14,12 +14,12 @@ pub(super) struct CanonicalForm {
 
 /// Tag byte that says which kind of data follows. Collections have the others.
 #[derive(Clone, Copy)]
-pub(super) enum Mark {
+pub(super) enum Marker {
     Incarnation = 0,
     Deadline = 1,
     Counter = 2,
     Base = 3,
-    Slot = 4,
+    Cell = 4,
     Float = 5,
     Bits = 9,
     Registers = 10,
@@ -54,16 +54,16 @@ impl CanonicalForm {
     /// over deadlines that are still under way. An earlier one has come with the value. A limit
     /// has no such stamp, and takes no PERSIST: there such a write is left from a deleted key,
     /// which other nodes may have collected.
-    pub fn incarnation(&mut self, id: Tag, ends: &DeadlineRegister, created: Option<Stamp>) {
-        self.mark(Mark::Incarnation);
+    pub fn incarnation(&mut self, id: Tag, deadline: &DeadlineRegister, created: Option<Stamp>) {
+        self.mark(Marker::Incarnation);
         self.tag(id);
-        if let Some(at_ms) = ends.at_ms() {
-            self.mark(Mark::Deadline);
-            self.tag(ends.tag());
+        if let Some(at_ms) = deadline.at_ms() {
+            self.mark(Marker::Deadline);
+            self.tag(deadline.tag());
             put_varint(&mut self.bytes, at_ms);
-        } else if created.is_some_and(|created| ends.tag().stamp > created) {
-            self.mark(Mark::NoDeadline);
-            self.tag(ends.tag());
+        } else if created.is_some_and(|created| deadline.tag().stamp > created) {
+            self.mark(Marker::NoDeadline);
+            self.tag(deadline.tag());
         }
     }
 
@@ -72,14 +72,14 @@ impl CanonicalForm {
         if let Some((tag, value)) = counter.base().get() {
             self.base(tag, value);
         }
-        for (replica, slot) in counter.slots().filter(|(_, slot)| !slot.is_forgotten()) {
-            self.slot(replica, slot);
+        for (replica, cell) in counter.cells().filter(|(_, cell)| !cell.is_reset()) {
+            self.cell(replica, cell);
         }
-        for (replica, slot) in counter.floats().filter(|(_, slot)| !slot.is_forgotten()) {
-            self.float(replica, slot);
+        for (replica, cell) in counter.floats().filter(|(_, cell)| !cell.is_reset()) {
+            self.float(replica, cell);
         }
-        let bits = counter.bits().map(|bits| (Mark::Bits, bits.digest()));
-        let registers = counter.registers().map(|all| (Mark::Registers, all.digest()));
+        let bits = counter.bits().map(|bits| (Marker::Bits, bits.digest()));
+        let registers = counter.registers().map(|all| (Marker::Registers, all.digest()));
         for (mark, digest) in bits.into_iter().chain(registers) {
             self.mark(mark);
             self.bytes.extend_from_slice(&digest.to_le_bytes());
@@ -88,27 +88,27 @@ impl CanonicalForm {
 
     /// Writes the header with which [`CanonicalForm::counter`] begins.
     pub fn counter_created(&mut self, created: Stamp) {
-        self.mark(Mark::Counter);
+        self.mark(Marker::Counter);
         self.stamp(created);
     }
 
     pub fn base(&mut self, tag: Tag, value: &[u8]) {
-        self.mark(Mark::Base);
+        self.mark(Marker::Base);
         self.tag(tag);
         put_varint(&mut self.bytes, value.len() as u64);
         self.bytes.extend_from_slice(&xxh3_64(value).to_le_bytes());
     }
 
-    pub fn slot(&mut self, replica: Replica, slot: &Slot) {
-        self.mark(Mark::Slot);
-        self.tag(Tag::new(slot.opened(), replica));
-        slot.sums().into_iter().for_each(|sum| put_varint_128(&mut self.bytes, sum));
+    pub fn cell(&mut self, replica: Replica, cell: &CounterCell) {
+        self.mark(Marker::Cell);
+        self.tag(Tag::new(cell.opened(), replica));
+        cell.sums().into_iter().for_each(|sum| put_varint_128(&mut self.bytes, sum));
     }
 
-    fn float(&mut self, replica: Replica, slot: &FloatSlot) {
-        self.mark(Mark::Float);
-        self.tag(Tag::new(slot.opened(), replica));
-        for (seq, sum) in slot.sums() {
+    fn float(&mut self, replica: Replica, cell: &FloatSlot) {
+        self.mark(Marker::Float);
+        self.tag(Tag::new(cell.opened(), replica));
+        for (seq, sum) in cell.sums() {
             put_varint(&mut self.bytes, seq);
             self.bytes.extend_from_slice(&xxh3_64(&sum.to_bytes()).to_le_bytes());
         }
@@ -124,7 +124,7 @@ impl CanonicalForm {
         self.bytes.extend_from_slice(&digest.to_le_bytes());
     }
 
-    fn mark(&mut self, mark: Mark) {
+    fn mark(&mut self, mark: Marker) {
         self.bytes.push(mark as u8);
     }
 

@@ -3,7 +3,7 @@
 use super::collection::Value;
 use super::members::FullMembers;
 use super::wire::Decoder;
-use super::{Collection, Delivery, Kind, Members, Tombstones};
+use super::{Collection, DeliveredWrites, Kind, Members, Tombstones};
 use crate::for_collection_types;
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
@@ -74,7 +74,7 @@ macro_rules! collections {
             /// Applies [`Collection::undelivered`] to each type.
             pub(super) fn undelivered(
                 &self,
-                delivered: &Delivery<'_>,
+                delivered: &DeliveredWrites<'_>,
                 theirs: &Collections,
             ) -> Collections {
                 let part = Collections {

@@ -10,21 +10,22 @@ use headcount_base::Stamp;
 /// opens a new one, which replaces the old slot as a whole because its `opened` is later. If the
 /// two were merged by maximum, the counts from before a deletion would swallow those after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Slot {
+pub struct CounterCell {
     opened: Stamp,
     sums: Sums,
 }
 
 /// Selects one of the four sums.
 #[derive(Clone, Copy)]
-enum Sum {
+enum SumKind {
     Added,
     Subtracted,
-    AddedForgotten,
-    SubtractedForgotten,
+    AddedReset,
+    SubtractedReset,
 }
 
-const SUMS: [Sum; 4] = [Sum::Added, Sum::Subtracted, Sum::AddedForgotten, Sum::SubtractedForgotten];
+const SUMS: [SumKind; 4] =
+    [SumKind::Added, SumKind::Subtracted, SumKind::AddedReset, SumKind::SubtractedReset];
 
 /// The four sums, in 64 bits each as long as they fit. Three INCRBY commands can exceed that.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,18 +34,18 @@ enum Sums {
     Wide(Box<[u128; 4]>),
 }
 
-impl Slot {
-    pub fn new(opened: Stamp) -> Slot {
-        Slot { opened, sums: Sums::Narrow([0; 4]) }
+impl CounterCell {
+    pub fn new(opened: Stamp) -> CounterCell {
+        CounterCell { opened, sums: Sums::Narrow([0; 4]) }
     }
 
     /// A slot with these sums: additions, subtractions, and how much of each is forgotten.
-    pub(super) fn of(opened: Stamp, sums: [u128; 4]) -> Slot {
-        let mut slot = Slot::new(opened);
+    pub(super) fn of(opened: Stamp, sums: [u128; 4]) -> CounterCell {
+        let mut cell = CounterCell::new(opened);
         for (sum, value) in SUMS.into_iter().zip(sums) {
-            slot.set(sum, value);
+            cell.set(sum, value);
         }
-        slot
+        cell
     }
 
     pub fn opened(&self) -> Stamp {
@@ -53,20 +54,20 @@ impl Slot {
 
     /// The sum of all additions (P of the PN-Counter).
     pub fn added(&self) -> u128 {
-        self.get(Sum::Added)
+        self.get(SumKind::Added)
     }
 
     /// The sum of all subtractions (N of the PN-Counter).
     pub fn subtracted(&self) -> u128 {
-        self.get(Sum::Subtracted)
+        self.get(SumKind::Subtracted)
     }
 
     /// Counts `by`. Only the owning replica may do this.
     pub fn add(&mut self, by: i128) {
         if by >= 0 {
-            self.set(Sum::Added, self.added() + by.unsigned_abs());
+            self.set(SumKind::Added, self.added() + by.unsigned_abs());
         } else {
-            self.set(Sum::Subtracted, self.subtracted() + by.unsigned_abs());
+            self.set(SumKind::Subtracted, self.subtracted() + by.unsigned_abs());
         }
     }
 
@@ -80,22 +81,22 @@ impl Slot {
 
     /// The sum of what is not forgotten: (p − p_forgotten) − (n − n_forgotten).
     pub fn value(&self) -> i128 {
-        let added = self.added().saturating_sub(self.get(Sum::AddedForgotten));
-        let subtracted = self.subtracted().saturating_sub(self.get(Sum::SubtractedForgotten));
+        let added = self.added().saturating_sub(self.get(SumKind::AddedReset));
+        let subtracted = self.subtracted().saturating_sub(self.get(SumKind::SubtractedReset));
         // Both are far below 2^127, because one request adds at most 2^63.
         (added as i128).wrapping_sub(subtracted as i128)
     }
 
     /// Forgets everything that this node has seen of the slot.
-    pub fn forget(&mut self) {
-        self.set(Sum::AddedForgotten, self.added());
-        self.set(Sum::SubtractedForgotten, self.subtracted());
+    pub fn reset(&mut self) {
+        self.set(SumKind::AddedReset, self.added());
+        self.set(SumKind::SubtractedReset, self.subtracted());
     }
 
     /// Whether everything in the slot is forgotten. This includes a slot that never counted.
-    pub fn is_forgotten(&self) -> bool {
-        self.added() == self.get(Sum::AddedForgotten)
-            && self.subtracted() == self.get(Sum::SubtractedForgotten)
+    pub fn is_reset(&self) -> bool {
+        self.added() == self.get(SumKind::AddedReset)
+            && self.subtracted() == self.get(SumKind::SubtractedReset)
     }
 
     /// The sums of additions and subtractions, then how much of each is forgotten.
@@ -104,21 +105,21 @@ impl Slot {
     }
 
     /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
-    pub fn tombstone(&self) -> Slot {
+    pub fn tombstone(&self) -> CounterCell {
         let [_, _, added, subtracted] = self.sums();
-        Slot::of(self.opened, [added, subtracted, added, subtracted])
+        CounterCell::of(self.opened, [added, subtracted, added, subtracted])
     }
 
     /// Whether anything in the slot is forgotten.
-    pub fn has_forgotten(&self) -> bool {
-        self.get(Sum::AddedForgotten) > 0 || self.get(Sum::SubtractedForgotten) > 0
+    pub fn has_reset(&self) -> bool {
+        self.get(SumKind::AddedReset) > 0 || self.get(SumKind::SubtractedReset) > 0
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
     /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
-    pub fn exceeds(&self, known: Option<&Slot>) -> bool {
+    pub fn exceeds(&self, known: Option<&CounterCell>) -> bool {
         match known {
-            None => !self.is_forgotten(),
+            None => !self.is_reset(),
             Some(known) if self.opened != known.opened => self.opened > known.opened,
             Some(known) => self.added() > known.added() || self.subtracted() > known.subtracted(),
         }
@@ -126,7 +127,7 @@ impl Slot {
 
     /// Merges another state of the slot. The slot that was opened later replaces the other one. Of
     /// two states of one slot, the maximum of each sum wins.
-    pub fn merge(&mut self, other: &Slot) {
+    pub fn merge(&mut self, other: &CounterCell) {
         #[cfg(debug_assertions)]
         if self.merge_wrongly(other) {
             return;
@@ -142,7 +143,7 @@ impl Slot {
 
     /// Merges as the planted defect does. Returns false if none is planted.
     #[cfg(debug_assertions)]
-    fn merge_wrongly(&mut self, other: &Slot) -> bool {
+    fn merge_wrongly(&mut self, other: &CounterCell) -> bool {
         use headcount_base::planted::{self, Bug};
         if planted::is(Bug::LastWriteMerge) {
             *self = other.clone();
@@ -164,14 +165,14 @@ impl Slot {
         }
     }
 
-    fn get(&self, sum: Sum) -> u128 {
+    fn get(&self, sum: SumKind) -> u128 {
         match &self.sums {
             Sums::Narrow(sums) => u128::from(sums[sum as usize]),
             Sums::Wide(sums) => sums[sum as usize],
         }
     }
 
-    fn set(&mut self, sum: Sum, value: u128) {
+    fn set(&mut self, sum: SumKind, value: u128) {
         match (&mut self.sums, u64::try_from(value)) {
             (Sums::Narrow(sums), Ok(value)) => sums[sum as usize] = value,
             (Sums::Narrow(sums), Err(_)) => {
@@ -190,30 +191,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slot_widens_when_64_bits_do_not_hold_its_sums() {
-        let mut slot = Slot::new(Stamp(1));
+    fn a_cell_widens_when_64_bits_do_not_hold_its_sums() {
+        let mut cell = CounterCell::new(Stamp(1));
         for _ in 0..3 {
-            slot.add(i128::from(i64::MAX));
-            slot.add(-i128::from(i64::MAX));
+            cell.add(i128::from(i64::MAX));
+            cell.add(-i128::from(i64::MAX));
         }
-        assert_eq!(slot.value(), 0);
-        assert_eq!(slot.added(), 3 * i64::MAX as u128);
-        slot.add(7);
-        slot.forget();
-        slot.add(-2);
-        assert_eq!(slot.value(), -2);
+        assert_eq!(cell.value(), 0);
+        assert_eq!(cell.added(), 3 * i64::MAX as u128);
+        cell.add(7);
+        cell.reset();
+        cell.add(-2);
+        assert_eq!(cell.value(), -2);
     }
 
     #[test]
-    fn a_slot_that_was_opened_later_replaces_the_old_one() {
-        let mut old = Slot::new(Stamp(1));
+    fn a_cell_that_was_opened_later_replaces_the_old_one() {
+        let mut old = CounterCell::new(Stamp(1));
         old.add(100);
-        old.forget();
-        let mut new = Slot::new(Stamp(2));
+        old.reset();
+        let mut new = CounterCell::new(Stamp(2));
         new.add(3);
         old.merge(&new);
         assert_eq!(old.value(), 3);
-        let mut late = Slot::new(Stamp(1));
+        let mut late = CounterCell::new(Stamp(1));
         late.add(100);
         old.merge(&late);
         assert_eq!(old.value(), 3, "a late state of the old slot changes nothing");

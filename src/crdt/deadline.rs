@@ -41,7 +41,7 @@ impl DeadlineRegister {
     }
 
     /// Forgets the deadline that this node has seen.
-    pub fn forget(&mut self) {
+    pub fn reset(&mut self) {
         self.at_ms = None;
     }
 

@@ -5,7 +5,7 @@ use super::collection::{Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, MemberDeadline, Plain};
-use super::{Delivery, PlainSlot, Reading, Visible, Write};
+use super::{DeliveredWrites, PlainSlot, StringParts, Visible, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -18,25 +18,25 @@ pub type Hash = Collection<Field>;
 
 /// The value of a hash field: a [`Counter`], in the smallest form that can hold it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Field(Form);
+pub struct Field(FieldForm);
 
 /// Each counter has exactly one form, the first that can hold it, so equal counters compare equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-enum Form {
+enum FieldForm {
     #[default]
     Nothing,
     /// Only a base, which was written when the counter was created.
-    Text {
+    Written {
         tag: Tag,
-        text: Name,
+        string: Name,
     },
     /// Only the counts of one replica, of which nothing is forgotten.
     Count {
         replica: Replica,
-        slot: PlainSlot,
+        cell: PlainSlot,
     },
     /// Only a base that is forgotten.
-    Forgotten {
+    Reset {
         tag: Tag,
     },
     Whole(Box<Counter>),
@@ -44,12 +44,12 @@ enum Form {
 
 impl Field {
     /// Writes a text (HSET).
-    pub fn write(&mut self, tag: Tag, text: &[u8]) {
+    pub fn write(&mut self, tag: Tag, string: &[u8]) {
         match &mut self.0 {
-            Form::Nothing | Form::Text { .. } => {
-                self.0 = Form::Text { tag, text: Name::from_slice(text) };
+            FieldForm::Nothing | FieldForm::Written { .. } => {
+                self.0 = FieldForm::Written { tag, string: Name::from_slice(string) };
             }
-            _ => self.with(|counter| counter.write(tag, text)),
+            _ => self.with(|counter| counter.write(tag, string)),
         }
     }
 
@@ -60,8 +60,8 @@ impl Field {
             return self.with(|counter| counter.write(tag, b"0"));
         }
         match &mut self.0 {
-            Form::Count { replica, slot } if *replica == tag.replica => match slot.plus(by) {
-                Some(sum) => *slot = sum,
+            FieldForm::Count { replica, cell } if *replica == tag.replica => match cell.plus(by) {
+                Some(sum) => *cell = sum,
                 None => self.with(|counter| counter.add(tag, by)),
             },
             _ => self.with(|counter| counter.add(tag, by)),
@@ -76,50 +76,50 @@ impl Field {
     /// The visible value, or `None` if nothing is live.
     pub fn visible(&self) -> Option<Visible<'_>> {
         match &self.0 {
-            Form::Nothing | Form::Forgotten { .. } => None,
-            Form::Text { text, .. } => Some(Visible::Text(text)),
-            Form::Count { .. } | Form::Whole(_) => {
-                let mut reading = Reading::default();
+            FieldForm::Nothing | FieldForm::Reset { .. } => None,
+            FieldForm::Written { string, .. } => Some(Visible::Bytes(string)),
+            FieldForm::Count { .. } | FieldForm::Whole(_) => {
+                let mut reading = StringParts::default();
                 self.add_to(&mut reading);
                 reading.value()
             }
         }
     }
 
-    /// Adds the field to a [`Reading`] over several incarnations.
-    pub fn add_to<'a>(&'a self, reading: &mut Reading<'a>) {
+    /// Adds the field to a [`StringParts`] over several incarnations.
+    pub fn add_to<'a>(&'a self, reading: &mut StringParts<'a>) {
         match &self.0 {
-            Form::Nothing | Form::Forgotten { .. } => {}
-            Form::Text { tag, text } => reading.include_base(*tag, text),
-            Form::Count { slot, .. } => {
-                reading.include_sum(i128::from(slot.added) - i128::from(slot.subtracted));
+            FieldForm::Nothing | FieldForm::Reset { .. } => {}
+            FieldForm::Written { tag, string } => reading.include_base(*tag, string),
+            FieldForm::Count { cell, .. } => {
+                reading.include_sum(i128::from(cell.added) - i128::from(cell.subtracted));
             }
-            Form::Whole(counter) => reading.include(counter),
+            FieldForm::Whole(counter) => reading.include(counter),
         }
     }
 
     /// Applies `change` to the field as a [`Counter`].
     fn with(&mut self, change: impl FnOnce(&mut Counter)) {
         let mut counter = match std::mem::take(&mut self.0) {
-            Form::Whole(counter) => counter,
+            FieldForm::Whole(counter) => counter,
             compact => Box::new(Field(compact).to_counter()),
         };
         change(&mut counter);
-        self.0 = Form::of(counter);
+        self.0 = FieldForm::of(counter);
     }
 
     /// The field that holds a counter without bits or registers.
     pub(super) fn of_counter(counter: Counter) -> Field {
-        Field(Form::of(Box::new(counter)))
+        Field(FieldForm::of(Box::new(counter)))
     }
 
     /// The field as a [`Counter`].
     pub fn to_counter(&self) -> Counter {
         match &self.0 {
-            Form::Nothing => Counter::default(),
-            Form::Forgotten { tag } => Counter::forgotten(*tag),
-            Form::Whole(counter) => (**counter).clone(),
-            Form::Text { .. } | Form::Count { .. } => {
+            FieldForm::Nothing => Counter::default(),
+            FieldForm::Reset { tag } => Counter::reset(*tag),
+            FieldForm::Whole(counter) => (**counter).clone(),
+            FieldForm::Written { .. } | FieldForm::Count { .. } => {
                 self.plain().map(|plain| plain.to_counter()).unwrap_or_default()
             }
         }
@@ -128,42 +128,42 @@ impl Field {
     fn plain(&self) -> Option<Plain<'_>> {
         let deadline = DeadlineRegister::default();
         match &self.0 {
-            Form::Text { tag, text } => {
+            FieldForm::Written { tag, string } => {
                 let (replica, created) = (tag.replica, tag.stamp);
-                Some(Plain { deadline, replica, created, base: Some(text), counted: None })
+                Some(Plain { deadline, replica, created, base: Some(string), counted: None })
             }
-            Form::Count { replica, slot } => {
-                let (replica, created) = (*replica, slot.opened);
-                Some(Plain { deadline, replica, created, base: None, counted: Some(*slot) })
+            FieldForm::Count { replica, cell } => {
+                let (replica, created) = (*replica, cell.opened);
+                Some(Plain { deadline, replica, created, base: None, counted: Some(*cell) })
             }
             _ => None,
         }
     }
 }
 
-impl Form {
-    fn of(counter: Box<Counter>) -> Form {
-        Form::compact(&counter).unwrap_or(Form::Whole(counter))
+impl FieldForm {
+    fn of(counter: Box<Counter>) -> FieldForm {
+        FieldForm::compact(&counter).unwrap_or(FieldForm::Whole(counter))
     }
 
-    fn compact(counter: &Counter) -> Option<Form> {
+    fn compact(counter: &Counter) -> Option<FieldForm> {
         let (created, base) = (counter.created(), counter.base());
-        let mut slots = counter.slots();
-        if counter.has_floats() || slots.len() > 1 {
+        let mut cells = counter.cells();
+        if counter.has_floats() || cells.len() > 1 {
             return None;
         }
-        match (base.get(), slots.next()) {
-            (Some((tag, text)), None) if tag.stamp == created => {
-                Some(Form::Text { tag, text: Name::from_slice(text) })
+        match (base.get(), cells.next()) {
+            (Some((tag, string)), None) if tag.stamp == created => {
+                Some(FieldForm::Written { tag, string: Name::from_slice(string) })
             }
-            (None, Some((replica, slot)))
-                if base.tag() == Tag::NEVER && slot.opened() == created =>
+            (None, Some((replica, cell)))
+                if base.tag() == Tag::NEVER && cell.opened() == created =>
             {
-                Some(Form::Count { replica, slot: slot.plain()? })
+                Some(FieldForm::Count { replica, cell: cell.plain()? })
             }
             (None, None) if base.tag().stamp == created => match base.tag() == Tag::NEVER {
-                true => Some(Form::Nothing),
-                false => Some(Form::Forgotten { tag: base.tag() }),
+                true => Some(FieldForm::Nothing),
+                false => Some(FieldForm::Reset { tag: base.tag() }),
             },
             _ => None,
         }
@@ -180,16 +180,16 @@ impl Value for Field {
         let mut joined = Box::<Hash>::default();
         for hash in key.members::<Field>(write.now_ms) {
             for name in hash.iter() {
-                let text = match key.field(write.now_ms, name) {
+                let string = match key.field(write.now_ms, name) {
                     None => Vec::new(),
-                    Some(Visible::Text(text)) => text.to_vec(),
+                    Some(Visible::Bytes(string)) => string.to_vec(),
                     Some(Visible::Integer(value)) => value.to_string().into_bytes(),
-                    Some(Visible::Number(text)) => text.into_bytes(),
-                    Some(Visible::Composed(text)) => text,
+                    Some(Visible::Number(string)) => string.into_bytes(),
+                    Some(Visible::Composed(string)) => string,
                 };
                 let at_ms = hash.deadline_ms(name).flatten();
                 joined.change(write, name, MemberDeadline::Set(at_ms), |field| {
-                    field.write(write.tag, &text);
+                    field.write(write.tag, &string);
                 });
             }
         }
@@ -198,21 +198,21 @@ impl Value for Field {
 
     fn has_value(&self) -> bool {
         match &self.0 {
-            Form::Nothing | Form::Forgotten { .. } => false,
-            Form::Text { .. } | Form::Count { .. } => true,
-            Form::Whole(counter) => counter.has_value(),
+            FieldForm::Nothing | FieldForm::Reset { .. } => false,
+            FieldForm::Written { .. } | FieldForm::Count { .. } => true,
+            FieldForm::Whole(counter) => counter.has_value(),
         }
     }
 
     fn is_blank(&self) -> bool {
-        self.0 == Form::Nothing
+        self.0 == FieldForm::Nothing
     }
 
-    fn forget(&mut self) {
+    fn reset(&mut self) {
         match &self.0 {
-            Form::Nothing | Form::Forgotten { .. } => {}
-            Form::Text { tag, .. } => self.0 = Form::Forgotten { tag: *tag },
-            Form::Count { .. } | Form::Whole(_) => self.with(Counter::forget),
+            FieldForm::Nothing | FieldForm::Reset { .. } => {}
+            FieldForm::Written { tag, .. } => self.0 = FieldForm::Reset { tag: *tag },
+            FieldForm::Count { .. } | FieldForm::Whole(_) => self.with(Counter::reset),
         }
     }
 
@@ -221,7 +221,7 @@ impl Value for Field {
             self.clone_from(other);
         } else if self != other {
             self.with(|counter| match &other.0 {
-                Form::Whole(theirs) => counter.merge(theirs),
+                FieldForm::Whole(theirs) => counter.merge(theirs),
                 _ => counter.merge(&other.to_counter()),
             });
         }
@@ -229,92 +229,96 @@ impl Value for Field {
 
     fn collect(&mut self) {
         if !self.has_value() {
-            self.0 = Form::Nothing;
-        } else if let Form::Whole(_) = self.0 {
+            self.0 = FieldForm::Nothing;
+        } else if let FieldForm::Whole(_) = self.0 {
             self.with(Counter::collect);
         }
     }
 
     fn tombstones_hash(&self) -> u64 {
         match &self.0 {
-            Form::Nothing | Form::Text { .. } | Form::Count { .. } => 0,
-            Form::Forgotten { .. } => self.to_counter().tombstones_hash(),
-            Form::Whole(counter) => counter.tombstones_hash(),
+            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => 0,
+            FieldForm::Reset { .. } => self.to_counter().tombstones_hash(),
+            FieldForm::Whole(counter) => counter.tombstones_hash(),
         }
     }
 
     fn only_tombstones(&self) -> Field {
         match &self.0 {
-            Form::Nothing | Form::Text { .. } | Form::Count { .. } => Field::default(),
-            Form::Forgotten { .. } => self.clone(),
-            Form::Whole(counter) => Field(Form::of(Box::new(counter.only_tombstones()))),
+            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => {
+                Field::default()
+            }
+            FieldForm::Reset { .. } => self.clone(),
+            FieldForm::Whole(counter) => Field(FieldForm::of(Box::new(counter.only_tombstones()))),
         }
     }
 
     fn digest(&self, seed: u64) -> u64 {
         let mut form = CanonicalForm::new();
         match &self.0 {
-            Form::Nothing | Form::Forgotten { .. } => return 0,
-            Form::Text { tag, text } => {
+            FieldForm::Nothing | FieldForm::Reset { .. } => return 0,
+            FieldForm::Written { tag, string } => {
                 form.counter_created(tag.stamp);
-                form.base(*tag, text);
+                form.base(*tag, string);
             }
-            Form::Count { replica, slot } => {
-                form.counter_created(slot.opened);
-                form.slot(*replica, &slot.to_slot());
+            FieldForm::Count { replica, cell } => {
+                form.counter_created(cell.opened);
+                form.cell(*replica, &cell.to_slot());
             }
-            Form::Whole(counter) if !counter.has_value() => return 0,
-            Form::Whole(counter) => form.counter(counter),
+            FieldForm::Whole(counter) if !counter.has_value() => return 0,
+            FieldForm::Whole(counter) => form.counter(counter),
         }
         form.hash(seed)
     }
 
     fn max_stamp(&self) -> Stamp {
         match &self.0 {
-            Form::Nothing => Stamp::NEVER,
-            Form::Text { tag, .. } | Form::Forgotten { tag } => tag.stamp,
-            Form::Count { slot, .. } => slot.opened,
-            Form::Whole(counter) => counter.max_stamp(),
+            FieldForm::Nothing => Stamp::NEVER,
+            FieldForm::Written { tag, .. } | FieldForm::Reset { tag } => tag.stamp,
+            FieldForm::Count { cell, .. } => cell.opened,
+            FieldForm::Whole(counter) => counter.max_stamp(),
         }
     }
 
     fn own(&self, me: Replica) -> LocalContribution {
         match &self.0 {
-            Form::Count { replica, slot } if *replica == me => {
-                let (added, subtracted) = (slot.added.into(), slot.subtracted.into());
+            FieldForm::Count { replica, cell } if *replica == me => {
+                let (added, subtracted) = (cell.added.into(), cell.subtracted.into());
                 LocalContribution {
-                    opened: slot.opened,
+                    opened: cell.opened,
                     added,
                     subtracted,
                     ..LocalContribution::default()
                 }
             }
-            Form::Whole(counter) => counter.own(me),
+            FieldForm::Whole(counter) => counter.own(me),
             _ => LocalContribution::default(),
         }
     }
 
-    fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Field>) -> Field {
+    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Field>) -> Field {
         let theirs = theirs.map(Field::to_counter).unwrap_or_default();
         Field::of_counter(self.to_counter().undelivered(delivered, &theirs))
     }
 
     fn written_by(&self, node: u32) -> Field {
         match &self.0 {
-            Form::Whole(counter) => Field(Form::of(Box::new(counter.written_by(node)))),
-            Form::Text { tag, .. } | Form::Forgotten { tag } if tag.replica.node == node => {
+            FieldForm::Whole(counter) => Field(FieldForm::of(Box::new(counter.written_by(node)))),
+            FieldForm::Written { tag, .. } | FieldForm::Reset { tag }
+                if tag.replica.node == node =>
+            {
                 self.clone()
             }
-            Form::Count { replica, .. } if replica.node == node => self.clone(),
+            FieldForm::Count { replica, .. } if replica.node == node => self.clone(),
             _ => Field::default(),
         }
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Field>) -> bool {
         match &self.0 {
-            Form::Nothing | Form::Text { .. } | Form::Forgotten { .. } => false,
-            Form::Count { replica, .. } if *replica != me => false,
-            Form::Count { .. } | Form::Whole(_) => {
+            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Reset { .. } => false,
+            FieldForm::Count { replica, .. } if *replica != me => false,
+            FieldForm::Count { .. } | FieldForm::Whole(_) => {
                 let known = known.map(Field::to_counter);
                 self.to_counter().exceeds(me, known.as_ref())
             }
@@ -323,8 +327,8 @@ impl Value for Field {
 
     fn heap_bytes(&self) -> usize {
         match &self.0 {
-            Form::Text { text, .. } => text.heap_bytes(),
-            Form::Whole(counter) => size_of::<Counter>() + counter.heap_bytes(),
+            FieldForm::Written { string, .. } => string.heap_bytes(),
+            FieldForm::Whole(counter) => size_of::<Counter>() + counter.heap_bytes(),
             _ => 0,
         }
     }
@@ -332,49 +336,49 @@ impl Value for Field {
     fn encode(&self, out: &mut Encoder) {
         match (&self.0, self.plain()) {
             (_, Some(plain)) => out.plain_counter(&plain),
-            (Form::Whole(counter), None) => counter.encode(out),
+            (FieldForm::Whole(counter), None) => counter.encode(out),
             _ => self.to_counter().encode(out),
         }
     }
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
-            Form::Text { text, .. } if text.len() > PACKED_BYTES_MAX => None,
-            Form::Text { tag, text } if *tag == out.latest() => {
-                out.bytes(text);
-                Some(packed_field::TEXT)
+            FieldForm::Written { string, .. } if string.len() > PACKED_BYTES_MAX => None,
+            FieldForm::Written { tag, string } if *tag == out.latest() => {
+                out.bytes(string);
+                Some(packed_field::WRITTEN)
             }
-            Form::Text { tag, text } => {
+            FieldForm::Written { tag, string } => {
                 out.tag(*tag)?;
-                out.bytes(text);
-                Some(packed_field::TAGGED_TEXT)
+                out.bytes(string);
+                Some(packed_field::TAGGED)
             }
-            Form::Count { replica, slot } => {
-                out.tag(Tag::new(slot.opened, *replica))?;
-                out.varint(slot.added);
-                out.varint(slot.subtracted);
+            FieldForm::Count { replica, cell } => {
+                out.tag(Tag::new(cell.opened, *replica))?;
+                out.varint(cell.added);
+                out.varint(cell.subtracted);
                 Some(packed_field::COUNT)
             }
-            Form::Nothing | Form::Forgotten { .. } => None,
-            Form::Whole(counter) => packed_field::pack_sum(counter, out),
+            FieldForm::Nothing | FieldForm::Reset { .. } => None,
+            FieldForm::Whole(counter) => packed_field::pack_sum(counter, out),
         }
     }
 
     fn unpack(from: &Unpacker<'_>) -> Field {
         if from.kind() == packed_field::SUM {
-            return Field(Form::Whole(Box::new(packed_field::unpack_sum(from))));
+            return Field(FieldForm::Whole(Box::new(packed_field::unpack_sum(from))));
         }
         let mut reader = from.reader();
         let (kind, mut tag) = (from.kind(), from.latest());
-        if kind != packed_field::TEXT {
+        if kind != packed_field::WRITTEN {
             tag = from.tag(&mut reader);
         }
         Field(match kind {
             packed_field::COUNT => {
-                let slot = packed_field::slot(&mut reader, tag.stamp);
-                Form::Count { replica: tag.replica, slot }
+                let cell = packed_field::cell(&mut reader, tag.stamp);
+                FieldForm::Count { replica: tag.replica, cell }
             }
-            _ => Form::Text { tag, text: Name::from_slice(reader.rest()) },
+            _ => FieldForm::Written { tag, string: Name::from_slice(reader.rest()) },
         })
     }
 
@@ -383,11 +387,11 @@ impl Value for Field {
         // If the bytes are malformed, `Counter::decode` fails too, and says why.
         if let Ok(Some(plain)) = from.plain_counter(DeadlineRegister::default()) {
             return Ok(Field(match (plain.base, plain.counted) {
-                (Some(text), None) => Form::Text {
+                (Some(string), None) => FieldForm::Written {
                     tag: Tag::new(plain.created, plain.replica),
-                    text: Name::from_slice(text),
+                    string: Name::from_slice(string),
                 },
-                _ => Form::of(Box::new(plain.to_counter())),
+                _ => FieldForm::of(Box::new(plain.to_counter())),
             }));
         }
         from.roll_back(start);
@@ -395,7 +399,7 @@ impl Value for Field {
         if counter.has_overlays() {
             return Err(Malformed("a field with bits"));
         }
-        Ok(Field(Form::of(Box::new(counter))))
+        Ok(Field(FieldForm::of(Box::new(counter))))
     }
 }
 
@@ -405,7 +409,7 @@ mod tests {
 
     /// A hash with a million fields holds a million values of this type.
     #[test]
-    fn a_field_takes_no_more_than_its_text_and_its_tag() {
+    fn a_field_takes_no_more_than_its_value_and_its_tag() {
         assert!(size_of::<Field>() <= 48);
     }
 }

@@ -14,8 +14,8 @@ pub struct FloatSlot {
     opened: Stamp,
     seq: u64,
     sum: Decimal,
-    seq_forgotten: u64,
-    sum_forgotten: Decimal,
+    seq_reset: u64,
+    sum_reset: Decimal,
 }
 
 impl FloatSlot {
@@ -24,16 +24,16 @@ impl FloatSlot {
             opened,
             seq: 0,
             sum: Decimal::default(),
-            seq_forgotten: 0,
-            sum_forgotten: Decimal::default(),
+            seq_reset: 0,
+            sum_reset: Decimal::default(),
         }
     }
 
     /// Creates a slot from the number and sum of all additions, and the number and sum of the
     /// forgotten ones.
     pub(super) fn of(opened: Stamp, sums: [(u64, Decimal); 2]) -> FloatSlot {
-        let [(seq, sum), (seq_forgotten, sum_forgotten)] = sums;
-        FloatSlot { opened, seq, sum, seq_forgotten, sum_forgotten }
+        let [(seq, sum), (seq_reset, sum_reset)] = sums;
+        FloatSlot { opened, seq, sum, seq_reset, sum_reset }
     }
 
     /// Adds `by`. Only the owning replica may do this.
@@ -44,18 +44,18 @@ impl FloatSlot {
 
     /// The sum of the additions that are not forgotten.
     pub fn value(&self) -> Decimal {
-        &self.sum - &self.sum_forgotten
+        &self.sum - &self.sum_reset
     }
 
     /// Forgets everything that this node has seen of the slot.
-    pub fn forget(&mut self) {
-        self.seq_forgotten = self.seq;
-        self.sum_forgotten = self.sum.clone();
+    pub fn reset(&mut self) {
+        self.seq_reset = self.seq;
+        self.sum_reset = self.sum.clone();
     }
 
     /// Whether everything in the slot is forgotten.
-    pub fn is_forgotten(&self) -> bool {
-        self.seq == self.seq_forgotten
+    pub fn is_reset(&self) -> bool {
+        self.seq == self.seq_reset
     }
 
     pub fn opened(&self) -> Stamp {
@@ -64,24 +64,24 @@ impl FloatSlot {
 
     /// Returns the number and sum of all additions, and the number and sum of the forgotten ones.
     pub fn sums(&self) -> [(u64, &Decimal); 2] {
-        [(self.seq, &self.sum), (self.seq_forgotten, &self.sum_forgotten)]
+        [(self.seq, &self.sum), (self.seq_reset, &self.sum_reset)]
     }
 
     /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
     pub fn tombstone(&self) -> FloatSlot {
-        FloatSlot { seq: self.seq_forgotten, sum: self.sum_forgotten.clone(), ..self.clone() }
+        FloatSlot { seq: self.seq_reset, sum: self.sum_reset.clone(), ..self.clone() }
     }
 
     /// Whether anything in the slot is forgotten.
-    pub fn has_forgotten(&self) -> bool {
-        self.seq_forgotten > 0
+    pub fn has_reset(&self) -> bool {
+        self.seq_reset > 0
     }
 
     /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
     /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
     pub fn exceeds(&self, known: Option<&FloatSlot>) -> bool {
         match known {
-            None => !self.is_forgotten(),
+            None => !self.is_reset(),
             Some(known) => (self.opened, self.seq) > (known.opened, known.seq),
         }
     }
@@ -96,9 +96,9 @@ impl FloatSlot {
                 self.seq = other.seq;
                 self.sum = other.sum.clone();
             }
-            if other.seq_forgotten > self.seq_forgotten {
-                self.seq_forgotten = other.seq_forgotten;
-                self.sum_forgotten = other.sum_forgotten.clone();
+            if other.seq_reset > self.seq_reset {
+                self.seq_reset = other.seq_reset;
+                self.sum_reset = other.sum_reset.clone();
             }
         }
     }

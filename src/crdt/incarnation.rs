@@ -68,16 +68,16 @@ impl Incarnation {
     }
 
     /// Forgets what this node has seen, of every type.
-    pub(super) fn forget(&mut self, tombstones: Tombstones) {
-        self.counter.forget_with_cells(tombstones);
-        self.collections.each_mut().for_each(|members| members.forget(tombstones));
+    pub(super) fn reset(&mut self, tombstones: Tombstones) {
+        self.counter.reset_with_overlays(tombstones);
+        self.collections.each_mut().for_each(|members| members.reset(tombstones));
     }
 
     /// Merges the state of another replica. Returns false if a delta does not follow on what is
     /// known here.
     pub(super) fn merge(&mut self, other: &Incarnation, tombstones: Tombstones) -> bool {
         self.deadline.merge(&other.deadline);
-        self.counter.merge_with_cells(&other.counter, tombstones);
+        self.counter.merge_with_overlays(&other.counter, tombstones);
         self.collections.merge(&other.collections, tombstones)
     }
 
@@ -116,7 +116,7 @@ impl Incarnation {
     /// is left then.
     pub(super) fn collect(&mut self, upto: GcEpoch, whole: bool) -> bool {
         self.collections.each_mut().for_each(|members| members.collect(upto, whole));
-        self.counter.collect_with_cells(upto, whole);
+        self.counter.collect_with_overlays(upto, whole);
         !whole || self.has_anything()
     }
 

@@ -15,6 +15,7 @@ mod canonical;
 mod collection;
 mod collections;
 mod counter;
+mod counter_cell;
 mod deadline;
 mod delivered;
 mod field;
@@ -28,8 +29,8 @@ mod local_contribution;
 mod members;
 mod overlay;
 mod packed_field;
-mod position;
 mod plain;
+mod position;
 mod rank_tree;
 mod reading;
 mod register;
@@ -37,7 +38,6 @@ mod repeats;
 mod replica_map;
 mod score;
 mod set;
-mod counter_cell;
 mod stream;
 mod string_patch;
 #[cfg(feature = "trial")]
@@ -52,29 +52,29 @@ pub use collection::{
 };
 pub use collections::{Collections, InCollections};
 pub use counter::Counter;
+pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
-pub use delivered::{Delivery, Missing};
+pub use delivered::{DeliveredWrites, MissingWrites};
 pub use field::{Field, Hash};
 pub use float_cell::FloatSlot;
 pub use incarnation::Incarnation;
 pub use key::{Deadline, Delta, GuestWrite, Key, KeyDelta};
-pub use limit::{Ends, Limit, Taken, Taker};
-pub use list::{End, Item, List, LongList, Side, Texts, Writer};
+pub use limit::{HeldAmounts, Limit, LimitIndex, Taker};
+pub use list::{End, List, ListElement, ListElements, ListWriter, LongList, Side};
 pub use local_contribution::{LocalContribution, LocalFloat, LocalMembers, LocalScore};
 pub use members::Members;
-pub use overlay::{Bits, Overlay, Overlays, Registers};
+pub use overlay::{BitOverlay, Overlay, Overlays, RegisterOverlay};
 pub use plain::{Plain, PlainSlot};
-pub use reading::{LayeredBase, Reading, Visible};
+pub use reading::{LayeredBase, StringParts, Visible};
 pub use register::Register;
-pub use repeats::{Cancel, RepeatedSlot, Repeats};
+pub use repeats::{Cancel, RepeatedCounts, RepeatedSlot};
 pub use replica_map::ReplicaMap;
 pub use score::{Score, ScoreOrder, SortedSet};
 pub use set::Set;
-pub use counter_cell::Slot;
 pub use stream::{
-    Activity, ChunkSize, Delivered, Entries, Entry, EntryId, GroupView, Ledger, NodeLedger,
-    PartKind, PartName, Pending, PlainPart, Progress, Stream, StreamOrder, StreamPart, TokenIndex,
-    TokenSettings, fields, put_fields, validate_part,
+    ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryId, GroupProgress, Ledger,
+    NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntries, StreamEntry,
+    StreamOrder, StreamPart, TokenIndex, TokenSettings, fields, put_fields, validate_part,
 };
 pub use string_patch::TextPatch;
 #[cfg(feature = "trial")]

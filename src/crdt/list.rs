@@ -2,7 +2,7 @@
 //! a removal affects only elements that its node has seen.
 
 use super::collection::{Index, Packer, Unpacker, Value};
-use super::position::{self, Mark};
+use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
 use crate::rank_tree::{RankTree, Ranks};
@@ -12,12 +12,12 @@ use headcount_base::{Name, Stamp, Tag};
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// A list. The names of its members are the positions of its elements (module `place`). An element
+/// A list. The names of its members are the positions of its elements (module `position`). An element
 /// is written only once: LSET replaces it by a new element in its place.
-pub type List = Collection<Item>;
+pub type List = Collection<ListElement>;
 
 /// A long list on a node without peers.
-pub type LongList = Chunked<Item>;
+pub type LongList = Chunked<ListElement>;
 
 /// An end of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,43 +35,43 @@ pub enum Side {
 
 /// The text of a list element. It never changes, so all replicas that have the element agree on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Item(Box<[u8]>);
+pub struct ListElement(Box<[u8]>);
 
-impl Item {
-    pub fn text(&self) -> &[u8] {
+impl ListElement {
+    pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
     /// Writes the text of a new element.
-    pub fn write(&mut self, text: &[u8]) {
-        self.0 = text.into();
+    pub fn write(&mut self, element: &[u8]) {
+        self.0 = element.into();
     }
 }
 
 /// The positions of the live elements, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Order(RankTree<Name>);
+pub struct ListOrder(RankTree<Name>);
 
 /// Assigns unique positions to the elements that one write adds to lists.
 #[derive(Clone, Copy, Debug)]
-pub struct Writer {
+pub struct ListWriter {
     write: Write,
     elements: u32,
 }
 
-impl Writer {
-    pub fn new(write: Write) -> Writer {
-        Writer { write, elements: 0 }
+impl ListWriter {
+    pub fn new(write: Write) -> ListWriter {
+        ListWriter { write, elements: 0 }
     }
 
     pub fn write(&self) -> &Write {
         &self.write
     }
 
-    fn mark(&mut self) -> Mark {
+    fn mark(&mut self) -> ElementId {
         let nth = self.elements;
         self.elements += 1;
-        Mark { tag: self.write.tag, nth }
+        ElementId { tag: self.write.tag, nth }
     }
 
     /// The position of an element that is pushed at an end of `list`.
@@ -108,47 +108,47 @@ impl Ordered for List {
     }
 
     fn name_at(&self, index: usize) -> Option<Name> {
-        self.place(index).cloned()
+        self.position(index).cloned()
     }
 }
 
 impl List {
     /// The position of the element at `index`.
-    pub fn place(&self, index: usize) -> Option<&Name> {
+    pub fn position(&self, index: usize) -> Option<&Name> {
         self.index().0.get(index)
     }
 
     /// The text of the element at `index`.
-    pub fn text(&self, index: usize) -> Option<&[u8]> {
-        self.text_in(self.place(index)?)
+    pub fn element(&self, index: usize) -> Option<&[u8]> {
+        self.element_at(self.position(index)?)
     }
 
     /// The text of the element at a position.
-    pub fn text_in(&self, place: &[u8]) -> Option<&[u8]> {
-        Some(self.value(place)?.either(|packed| packed.bytes, Item::text))
+    pub fn element_at(&self, position: &[u8]) -> Option<&[u8]> {
+        Some(self.value(position)?.either(|packed| packed.bytes, ListElement::bytes))
     }
 
     /// The texts of the elements at `indexes`. Indexes past the end are ignored.
-    pub fn texts(&self, indexes: Range<usize>) -> Texts<'_> {
-        Texts { list: self, places: self.index().0.range(indexes) }
+    pub fn elements(&self, indexes: Range<usize>) -> ListElements<'_> {
+        ListElements { list: self, positions: self.index().0.range(indexes) }
     }
 
     /// Adds an element at a position.
-    pub fn put_in(&mut self, write: &Write, place: &[u8], text: &[u8]) {
-        self.change(write, place, MemberDeadline::Keep, |item| item.write(text));
+    pub fn put_in(&mut self, write: &Write, position: &[u8], element: &[u8]) {
+        self.change(write, position, MemberDeadline::Keep, |item| item.write(element));
     }
 
     /// A list of these texts, as if one write had pushed them to a list that became one at
     /// `created`.
-    pub fn of_texts<'t>(
+    pub fn of_elements<'t>(
         created: Stamp,
         write: &Write,
-        texts: impl Iterator<Item = &'t [u8]>,
+        elements: impl Iterator<Item = &'t [u8]>,
     ) -> List {
-        let (mut list, mut writer) = (List::default(), Writer::new(*write));
-        for text in texts {
-            let place = writer.pushed(&list, End::Right);
-            list.put_in(write, &place, text);
+        let (mut list, mut writer) = (List::default(), ListWriter::new(*write));
+        for element in elements {
+            let position = writer.pushed(&list, End::Right);
+            list.put_in(write, &position, element);
         }
         list.set_created(created);
         list
@@ -167,81 +167,81 @@ impl List {
 
 /// Iterator over the texts of a list, from either end.
 #[derive(Clone, Debug)]
-pub struct Texts<'l> {
+pub struct ListElements<'l> {
     list: &'l List,
-    places: Ranks<'l, Name>,
+    positions: Ranks<'l, Name>,
 }
 
-impl<'l> Texts<'l> {
-    fn at(&self, place: &Name) -> &'l [u8] {
-        self.list.text_in(place).unwrap_or_default()
+impl<'l> ListElements<'l> {
+    fn at(&self, position: &Name) -> &'l [u8] {
+        self.list.element_at(position).unwrap_or_default()
     }
 }
 
-impl<'l> Iterator for Texts<'l> {
+impl<'l> Iterator for ListElements<'l> {
     type Item = &'l [u8];
 
     fn next(&mut self) -> Option<&'l [u8]> {
-        let place = self.places.next()?;
-        Some(self.at(place))
+        let position = self.positions.next()?;
+        Some(self.at(position))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        self.places.size_hint()
+        self.positions.size_hint()
     }
 }
 
-impl DoubleEndedIterator for Texts<'_> {
+impl DoubleEndedIterator for ListElements<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
-        let place = self.places.next_back()?;
-        Some(self.at(place))
+        let position = self.positions.next_back()?;
+        Some(self.at(position))
     }
 }
 
-impl ExactSizeIterator for Texts<'_> {}
+impl ExactSizeIterator for ListElements<'_> {}
 
-impl Value for Item {
+impl Value for ListElement {
     const IS_SEQUENCE: bool = true;
     const IS_QUEUE: bool = true;
 
-    type Index = Order;
+    type Index = ListOrder;
     type Series = ();
 
     fn joined(key: &Key, write: &Write) -> Box<List> {
         let all = List::of_all_incarnations(key, write.now_ms);
-        Box::new(List::of_texts(all.created(), write, all.texts(0..all.len())))
+        Box::new(List::of_elements(all.created(), write, all.elements(0..all.len())))
     }
 
-    fn merge(&mut self, other: &Item) {
+    fn merge(&mut self, other: &ListElement) {
         if self.0.is_empty() {
             self.0.clone_from(&other.0);
         }
     }
 
     /// Drops the text, because a removed element never comes back.
-    fn forget_value(&mut self) {
+    fn drop_value(&mut self) {
         self.0 = Box::default();
     }
 
     fn digest(&self, seed: u64) -> u64 {
-        xxh3_64_with_seed(self.text(), seed)
+        xxh3_64_with_seed(self.bytes(), seed)
     }
 
     fn heap_bytes(&self) -> usize {
-        self.text().len()
+        self.bytes().len()
     }
 
     fn encode(&self, out: &mut Encoder) {
-        out.bytes(self.text());
+        out.bytes(self.bytes());
     }
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
-        out.bytes(self.text());
+        out.bytes(self.bytes());
         Some(0)
     }
 
-    fn unpack(from: &Unpacker<'_>) -> Item {
-        Item(from.reader().rest().into())
+    fn unpack(from: &Unpacker<'_>) -> ListElement {
+        ListElement(from.reader().rest().into())
     }
 
     fn pack_name(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
@@ -252,18 +252,18 @@ impl Value for Item {
         Either::Right(position::restore(packed, latest()))
     }
 
-    fn decode(from: &mut Decoder<'_>) -> Result<Item, Malformed> {
-        Ok(Item(from.bytes()?.into()))
+    fn decode(from: &mut Decoder<'_>) -> Result<ListElement, Malformed> {
+        Ok(ListElement(from.bytes()?.into()))
     }
 }
 
-impl Index<Item> for Order {
-    fn add_member(&mut self, place: &[u8], _: &Item) {
-        self.0.insert(Name::from_slice(place));
+impl Index<ListElement> for ListOrder {
+    fn add_member(&mut self, position: &[u8], _: &ListElement) {
+        self.0.insert(Name::from_slice(position));
     }
 
-    fn remove_member(&mut self, place: &[u8], _: &Item) {
-        self.0.remove(|known| (**known).cmp(place));
+    fn remove_member(&mut self, position: &[u8], _: &ListElement) {
+        self.0.remove(|known| (**known).cmp(position));
     }
 
     fn heap_bytes(&self) -> usize {

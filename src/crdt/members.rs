@@ -28,7 +28,7 @@ pub trait Members {
     fn heap_bytes(&self) -> usize;
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet.
     fn has_live_member(&self, now_ms: u64) -> bool;
-    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64;
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64;
     fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize;
     fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize;
     fn take_delta(&mut self, me: Replica) -> Collections;
@@ -37,7 +37,7 @@ pub trait Members {
         None
     }
     /// As [`Collection::part_from`]. Returns `None` for forms that are always read as a whole.
-    fn part_from(&self, _place: Option<u64>, _count: usize) -> Option<(Collections, u64)> {
+    fn part_from(&self, _cursor: Option<u64>, _count: usize) -> Option<(Collections, u64)> {
         None
     }
     /// A copy of the whole collection.
@@ -81,14 +81,14 @@ pub trait Members {
 
 /// The operations that leave tombstones or drop them. Only the full form has them.
 pub trait FullMembers: Members {
-    fn forget(&mut self, tombstones: Tombstones);
+    fn reset(&mut self, tombstones: Tombstones);
     fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
     fn collect(&mut self, upto: GcEpoch, whole: bool);
 }
 
 impl<V: Value> FullMembers for Collection<V> {
-    fn forget(&mut self, tombstones: Tombstones) {
-        Collection::forget(self, tombstones);
+    fn reset(&mut self, tombstones: Tombstones) {
+        Collection::reset(self, tombstones);
     }
 
     fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
@@ -153,8 +153,8 @@ impl<V: Value> Members for Collection<V> {
         Collection::has_live_member(self, now_ms)
     }
 
-    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, ends, name, now_ms)
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        fingerprint_alone(self, deadline, name, now_ms)
     }
 
     fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
@@ -173,8 +173,8 @@ impl<V: Value> Members for Collection<V> {
         Collection::reports_nothing(self)
     }
 
-    fn part_from(&self, place: Option<u64>, count: usize) -> Option<(Collections, u64)> {
-        let (part, next) = Collection::part_from(self, place, count);
+    fn part_from(&self, cursor: Option<u64>, count: usize) -> Option<(Collections, u64)> {
+        let (part, next) = Collection::part_from(self, cursor, count);
         Some((Box::new(part).into(), next))
     }
 
@@ -211,14 +211,14 @@ impl<V: Value> Members for Collection<V> {
 /// The fingerprint of a key whose first incarnation holds this collection and nothing else.
 pub(super) fn fingerprint_alone(
     members: &dyn Members,
-    ends: &DeadlineRegister,
+    deadline: &DeadlineRegister,
     name: &[u8],
     now_ms: u64,
 ) -> u64 {
     let mut form = CanonicalForm::new();
-    if !members.is_empty() && !ends.is_past(now_ms) {
+    if !members.is_empty() && !deadline.is_past(now_ms) {
         let created = (members.kind() != Kind::Limit).then(|| members.created());
-        form.incarnation(Tag::NEVER, ends, created);
+        form.incarnation(Tag::NEVER, deadline, created);
         form.collection(members.kind(), members.created(), members.digest());
     }
     form.fingerprint(name)

@@ -2,8 +2,8 @@
 
 use super::reading::clamp;
 use super::{
-    Compact, Counter, Field, FloatSlot, PackedValue, Packer, PlainSlot, Reading, Unpacker, Visible,
-    Write,
+    Compact, Counter, Field, FloatSlot, PackedValue, Packer, PlainSlot, StringParts, Unpacker,
+    Visible, Write,
 };
 use either::Either;
 use headcount_base::codec::{Reader, put_varint};
@@ -11,60 +11,63 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Stamp, Tag};
 
 /// Kind of a text that was written with the field's latest dot.
-pub(super) const TEXT: u8 = 0;
+pub(super) const WRITTEN: u8 = 0;
 /// Kind of a value that is a tag, then the text that was written with it.
-pub(super) const TAGGED_TEXT: u8 = 1;
+pub(super) const TAGGED: u8 = 1;
 /// Kind of a value that is the tag of a slot, then its two sums.
 pub(super) const COUNT: u8 = 2;
 /// Kind of any other value of which nothing is forgotten: see [`pack_sum`].
 pub(super) const SUM: u8 = 3;
 
 /// The parts of a [`SUM`]: whether it has a base, and the number of integer and float slots.
-struct Parts {
+struct SumLayout {
     has_base: bool,
-    slots: u8,
+    cells: u8,
     floats: u8,
 }
 
-impl Parts {
-    const SLOTS_MAX: usize = 7;
+impl SumLayout {
+    const CELLS_MAX: usize = 7;
 
-    fn of(byte: u8) -> Parts {
-        Parts { has_base: byte & 1 != 0, slots: byte >> 1 & 7, floats: byte >> 4 }
+    fn of(byte: u8) -> SumLayout {
+        SumLayout { has_base: byte & 1 != 0, cells: byte >> 1 & 7, floats: byte >> 4 }
     }
 
     fn to_byte(&self) -> u8 {
-        u8::from(self.has_base) | self.slots << 1 | self.floats << 4
+        u8::from(self.has_base) | self.cells << 1 | self.floats << 4
     }
 }
 
 /// Writes which parts a counter has and the tag of its creation, then the base with its tag, and
 /// the slots of all replicas, each with its tag. Returns `None` if anything in it is forgotten.
 pub(super) fn pack_sum(counter: &Counter, out: &mut Packer<'_>) -> Option<u8> {
-    let (base, slots, floats) = (counter.base().get(), counter.slots(), counter.floats());
-    let is_small = slots.len() <= Parts::SLOTS_MAX && floats.len() <= Parts::SLOTS_MAX;
+    let (base, cells, floats) = (counter.base().get(), counter.cells(), counter.floats());
+    let is_small = cells.len() <= SumLayout::CELLS_MAX && floats.len() <= SumLayout::CELLS_MAX;
     if !is_small || counter.has_overlays() || counter.tombstones_hash() != 0 {
         return None;
     }
-    let parts =
-        Parts { has_base: base.is_some(), slots: slots.len() as u8, floats: floats.len() as u8 };
+    let parts = SumLayout {
+        has_base: base.is_some(),
+        cells: cells.len() as u8,
+        floats: floats.len() as u8,
+    };
     out.bytes(&[parts.to_byte()]);
     out.stamp(counter.created());
-    if let Some((tag, text)) = base {
+    if let Some((tag, string)) = base {
         out.tag(tag)?;
-        out.varint(text.len() as u64);
-        out.bytes(text);
+        out.varint(string.len() as u64);
+        out.bytes(string);
     }
-    for (replica, slot) in slots {
-        let slot = slot.plain()?;
-        out.tag(Tag::new(slot.opened, replica))?;
-        out.varint(slot.added);
-        out.varint(slot.subtracted);
+    for (replica, cell) in cells {
+        let cell = cell.plain()?;
+        out.tag(Tag::new(cell.opened, replica))?;
+        out.varint(cell.added);
+        out.varint(cell.subtracted);
     }
-    for (replica, slot) in floats {
-        let [(seq, sum), (0, _)] = slot.sums() else { return None };
+    for (replica, cell) in floats {
+        let [(seq, sum), (0, _)] = cell.sums() else { return None };
         let sum = sum.to_bytes();
-        out.tag(Tag::new(slot.opened(), replica))?;
+        out.tag(Tag::new(cell.opened(), replica))?;
         out.varint(seq);
         out.varint(sum.len() as u64);
         out.bytes(&sum);
@@ -75,41 +78,41 @@ pub(super) fn pack_sum(counter: &Counter, out: &mut Packer<'_>) -> Option<u8> {
 /// Reads what [`pack_sum`] wrote.
 pub(super) fn unpack_sum(from: &Unpacker<'_>) -> Counter {
     let mut reader = from.reader();
-    let parts = Parts::of(reader.byte().unwrap_or_default());
+    let parts = SumLayout::of(reader.byte().unwrap_or_default());
     let created = from.stamp(&mut reader);
     let base = parts.has_base.then(|| {
         let tag = from.tag(&mut reader);
         (tag, reader.bytes().unwrap_or_default())
     });
     let mut counter = Counter::summed(created, base);
-    for _ in 0..parts.slots {
+    for _ in 0..parts.cells {
         let tag = from.tag(&mut reader);
-        let slot = slot(&mut reader, tag.stamp);
-        counter.put_slot(tag.replica, slot.to_slot());
+        let cell = cell(&mut reader, tag.stamp);
+        counter.put_slot(tag.replica, cell.to_slot());
     }
     for _ in 0..parts.floats {
         let tag = from.tag(&mut reader);
         let seq = reader.varint().unwrap_or_default();
         let sum = Decimal::from_bytes(reader.bytes().unwrap_or_default());
-        let slot = FloatSlot::of(tag.stamp, [(seq, sum), (0, Decimal::default())]);
-        counter.put_float(tag.replica, slot);
+        let cell = FloatSlot::of(tag.stamp, [(seq, sum), (0, Decimal::default())]);
+        counter.put_float(tag.replica, cell);
     }
     counter
 }
 
-/// Adds a packed field to a [`Reading`] over several incarnations.
-pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut Reading<'a>) {
+/// Adds a packed field to a [`StringParts`] over several incarnations.
+pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut StringParts<'a>) {
     let mut reader = from.reader();
     match from.kind() {
-        TEXT => reading.include_base(from.latest(), reader.rest()),
-        TAGGED_TEXT => {
+        WRITTEN => reading.include_base(from.latest(), reader.rest()),
+        TAGGED => {
             let tag = from.tag(&mut reader);
             reading.include_base(tag, reader.rest());
         }
         SUM => _ = add_sum_to(reader, reading, |reader| from.tag(reader)),
         _ => {
             from.tag(&mut reader);
-            reading.include_sum(sum(slot(&mut reader, Stamp::NEVER)));
+            reading.include_sum(sum(cell(&mut reader, Stamp::NEVER)));
         }
     }
 }
@@ -117,18 +120,18 @@ pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut Reading<'a>) {
 /// Adds a [`SUM`] to a reading. `read_tag` reads the tag of each part.
 fn add_sum_to<'a>(
     mut reader: Reader<'a>,
-    reading: &mut Reading<'a>,
+    reading: &mut StringParts<'a>,
     read_tag: impl Fn(&mut Reader<'a>) -> Tag,
 ) -> Option<()> {
-    let parts = Parts::of(reader.byte().ok()?);
+    let parts = SumLayout::of(reader.byte().ok()?);
     PackedValue::skip_stamp(&mut reader);
     if parts.has_base {
         let tag = read_tag(&mut reader);
         reading.include_base(tag, reader.bytes().ok()?);
     }
-    for _ in 0..parts.slots {
+    for _ in 0..parts.cells {
         read_tag(&mut reader);
-        reading.include_sum(sum(slot(&mut reader, Stamp::NEVER)));
+        reading.include_sum(sum(cell(&mut reader, Stamp::NEVER)));
     }
     for _ in 0..parts.floats {
         read_tag(&mut reader);
@@ -139,7 +142,7 @@ fn add_sum_to<'a>(
 }
 
 fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
-    let mut reading = Reading::default();
+    let mut reading = StringParts::default();
     // There is only one base, so its tag does not matter.
     add_sum_to(Reader::new(bytes), &mut reading, |reader| {
         PackedValue::skip_tag(reader);
@@ -149,14 +152,14 @@ fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
 }
 
 /// Reads the two sums of a slot.
-pub(super) fn slot(reader: &mut Reader<'_>, opened: Stamp) -> PlainSlot {
+pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainSlot {
     let mut sum = || reader.varint().unwrap_or_default();
     PlainSlot { opened, added: sum(), subtracted: sum() }
 }
 
 /// The sum of a slot, which may be beyond what users see.
-fn sum(slot: PlainSlot) -> i128 {
-    i128::from(slot.added) - i128::from(slot.subtracted)
+fn sum(cell: PlainSlot) -> i128 {
+    i128::from(cell.added) - i128::from(cell.subtracted)
 }
 
 impl<'a> Visible<'a> {
@@ -167,10 +170,10 @@ impl<'a> Visible<'a> {
 
     pub fn of_packed(field: PackedValue<'a>) -> Visible<'a> {
         match field.kind {
-            TEXT => Visible::Text(field.bytes),
-            TAGGED_TEXT => Visible::Text(field.after_tag().rest()),
+            WRITTEN => Visible::Bytes(field.bytes),
+            TAGGED => Visible::Bytes(field.after_tag().rest()),
             SUM => visible_sum(field.bytes).unwrap_or(Visible::Integer(0)),
-            _ => Visible::Integer(clamp(sum(slot(&mut field.after_tag(), Stamp::NEVER)))),
+            _ => Visible::Integer(clamp(sum(cell(&mut field.after_tag(), Stamp::NEVER)))),
         }
     }
 }
@@ -189,7 +192,7 @@ impl Compact<Field> {
             }
             let mut sums = field.after_tag();
             let tag_bytes = field.bytes.len() - sums.rest().len();
-            let before = slot(&mut sums, Stamp::NEVER);
+            let before = cell(&mut sums, Stamp::NEVER);
             let after = before.plus(by.into())?;
             let value = i64::try_from(sum(before)).ok()?.checked_add(by)?;
             out.extend_from_slice(&field.bytes[..tag_bytes]);

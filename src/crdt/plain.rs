@@ -1,6 +1,6 @@
 //! The most common shapes of a key, which can be read without building a [`Key`].
 
-use super::{Collections, Counter, DeadlineRegister, Key, Slot};
+use super::{Collections, Counter, CounterCell, DeadlineRegister, Key};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// A key with only its first incarnation and no collections, in which one replica has written a
@@ -18,7 +18,7 @@ pub struct Plain<'a> {
     pub counted: Option<PlainSlot>,
 }
 
-/// The compact form of a [`Slot`] of which nothing is forgotten.
+/// The compact form of a [`CounterCell`] of which nothing is forgotten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlainSlot {
     pub opened: Stamp,
@@ -33,14 +33,14 @@ impl Plain<'_> {
 
     /// The string in the key, without the deadline.
     pub fn to_counter(&self) -> Counter {
-        let slot = self.counted.map(|counted| counted.to_slot());
-        match (self.base, slot) {
-            (None, Some(slot)) => Counter::counted(self.replica, slot),
-            (base, slot) => {
+        let cell = self.counted.map(|counted| counted.to_slot());
+        match (self.base, cell) {
+            (None, Some(cell)) => Counter::counted(self.replica, cell),
+            (base, cell) => {
                 let mut counter = Counter::default();
                 base.into_iter()
-                    .for_each(|text| counter.write(Tag::new(self.created, self.replica), text));
-                slot.into_iter().for_each(|slot| counter.put_slot(self.replica, slot));
+                    .for_each(|string| counter.write(Tag::new(self.created, self.replica), string));
+                cell.into_iter().for_each(|cell| counter.put_slot(self.replica, cell));
                 counter
             }
         }
@@ -53,8 +53,8 @@ impl Plain<'_> {
 }
 
 impl PlainSlot {
-    pub fn to_slot(self) -> Slot {
-        Slot::of(self.opened, [u128::from(self.added), u128::from(self.subtracted), 0, 0])
+    pub fn to_slot(self) -> CounterCell {
+        CounterCell::of(self.opened, [u128::from(self.added), u128::from(self.subtracted), 0, 0])
     }
 
     /// The slot after adding `by`; `None` if a sum takes more than 64 bits.

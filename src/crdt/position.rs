@@ -30,12 +30,12 @@ const STEP: u128 = 1 << 32;
 
 /// The unique mark of the `nth` element of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Mark {
+pub(super) struct ElementId {
     pub tag: Tag,
     pub nth: u32,
 }
 
-impl Mark {
+impl ElementId {
     fn bytes(self) -> [u8; MARK_BYTES] {
         let mut bytes = [0; MARK_BYTES];
         bytes[..8].copy_from_slice(&self.tag.stamp.0.to_be_bytes());
@@ -48,7 +48,7 @@ impl Mark {
 
 /// The position of an element that is pushed at an end, where `last` is the outermost position so
 /// far.
-pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: Mark) -> Name {
+pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: ElementId) -> Name {
     let mut name = Bytes::new();
     match end {
         End::Right => {
@@ -73,7 +73,7 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: Mark) -> Name {
 }
 
 /// The position of an element between two neighbours, where `None` is the end of the list.
-pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, mark: Mark) -> Name {
+pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, mark: ElementId) -> Name {
     match (left, right) {
         (_, None) => pushed(End::Right, left, mark),
         (None, _) => pushed(End::Left, right, mark),
@@ -83,7 +83,12 @@ pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, mark: Mark) ->
 
 /// The position of an element that replaces `old` between its neighbours. Its length does not grow
 /// when an element is replaced again and again.
-pub(super) fn replaced(old: &[u8], left: Option<&[u8]>, right: Option<&[u8]>, mark: Mark) -> Name {
+pub(super) fn replaced(
+    old: &[u8],
+    left: Option<&[u8]>,
+    right: Option<&[u8]>,
+    mark: ElementId,
+) -> Name {
     // An inserted element passes its prefix on; a pushed one has none, so its whole position
     // becomes the prefix.
     let prefix = match old.len().checked_sub(MARK_BYTES) {
@@ -117,7 +122,7 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
         None => (WHOLE, [0; MARK_BYTES]),
     };
     let nth = end.last_chunk().map_or(0, |nth| u32::from_be_bytes(*nth));
-    if kind == WHOLE || (Mark { tag: latest, nth }).bytes() != end {
+    if kind == WHOLE || (ElementId { tag: latest, nth }).bytes() != end {
         // No byte follows an empty position, but one byte alone means something else.
         out.extend([WHOLE, WHOLE]);
         return out.extend_from_slice(name);
@@ -148,7 +153,7 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
             (*kind, u32::from_le_bytes(*nth), prefix)
         }
     };
-    let mark = Mark { tag: latest, nth };
+    let mark = ElementId { tag: latest, nth };
     match kind {
         PUSHED_RIGHT => pushed(End::Right, None, mark),
         PUSHED_LEFT => pushed(End::Left, None, mark),
@@ -156,7 +161,7 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
     }
 }
 
-fn marked(mut prefix: Bytes, mark: Mark) -> Name {
+fn marked(mut prefix: Bytes, mark: ElementId) -> Name {
     prefix.extend_from_slice(&mark.bytes());
     Name::from_slice(&prefix)
 }
@@ -220,12 +225,12 @@ mod tests {
     use headcount_base::{Replica, Stamp};
     use proptest::prelude::*;
 
-    fn mark(stamp: u64, node: u32, nth: u32) -> Mark {
-        Mark { tag: Tag::new(Stamp(stamp), Replica { node, epoch: 7 }), nth }
+    fn mark(stamp: u64, node: u32, nth: u32) -> ElementId {
+        ElementId { tag: Tag::new(Stamp(stamp), Replica { node, epoch: 7 }), nth }
     }
 
     #[test]
-    fn pushes_stand_in_the_order_of_their_stamps() {
+    fn pushes_sort_by_their_stamps() {
         let right = |stamp, node, nth| pushed(End::Right, None, mark(stamp, node, nth));
         let left = |stamp, node, nth| pushed(End::Left, None, mark(stamp, node, nth));
         assert!(right(1, 9, 0) < right(1, 9, 1) && right(1, 9, 1) < right(2, 1, 0));
@@ -287,7 +292,7 @@ mod tests {
             short.len()
         };
         for (nth, bytes) in [(0, 0), (1, 1), (127, 1), (128, 5), (u32::MAX, 5)] {
-            let mark = Mark { tag, nth };
+            let mark = ElementId { tag, nth };
             let (right, left) = (pushed(End::Right, None, mark), pushed(End::Left, None, mark));
             assert_eq!((short(&right), short(&left)), (bytes, bytes.max(1)));
             let between = inserted(Some(&left), Some(&right), mark);
@@ -303,7 +308,7 @@ mod tests {
     proptest! {
         /// Inserts at random places, by writers that may not know of each other.
         #[test]
-        fn a_name_stands_where_it_was_put(steps in prop::collection::vec((0..64usize, 0..3u32), 1..200)) {
+        fn a_position_sorts_where_it_was_inserted(steps in prop::collection::vec((0..64usize, 0..3u32), 1..200)) {
             let mut names: Vec<Name> = Vec::new();
             for (at, (place, node)) in steps.into_iter().enumerate() {
                 // Stamps repeat, as those of concurrent writes may.

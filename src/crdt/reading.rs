@@ -1,6 +1,6 @@
 //! Combines the replicated state of a string or counter into the value that users see.
 
-use super::{Bits, Counter, Registers};
+use super::{BitOverlay, Counter, RegisterOverlay};
 use crate::hll;
 use headcount_base::Tag;
 use headcount_base::decimal::Decimal;
@@ -17,7 +17,7 @@ const SPARSE_MAX_BYTES: usize = 3_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Visible<'a> {
     Integer(i64),
-    Text(&'a [u8]),
+    Bytes(&'a [u8]),
     /// A sum that is not a 64-bit integer, as text.
     Number(String),
     /// A text built from a base and the bits or registers written over it.
@@ -28,9 +28,9 @@ impl Visible<'_> {
     pub fn into_bytes(self) -> Vec<u8> {
         match self {
             Visible::Integer(value) => value.to_string().into_bytes(),
-            Visible::Text(text) => text.to_vec(),
-            Visible::Number(text) => text.into_bytes(),
-            Visible::Composed(text) => text,
+            Visible::Bytes(string) => string.to_vec(),
+            Visible::Number(string) => string.into_bytes(),
+            Visible::Composed(string) => string,
         }
     }
 }
@@ -38,7 +38,7 @@ impl Visible<'_> {
 /// The parts of a string, collected from all its incarnations that have not expired.
 /// [`Self::value`] combines them.
 #[derive(Default)]
-pub struct Reading<'a> {
+pub struct StringParts<'a> {
     /// The text that was set last. Counts are added to it.
     base: Option<(Tag, &'a [u8])>,
     /// Sum of what was counted in integers (INCRBY).
@@ -49,44 +49,44 @@ pub struct Reading<'a> {
     counted: bool,
     /// The bits of each incarnation, oldest first. Those of a later incarnation hide those of an
     /// earlier one.
-    bits: SmallVec<[&'a Bits; 1]>,
-    registers: SmallVec<[&'a Registers; 1]>,
+    bits: SmallVec<[&'a BitOverlay; 1]>,
+    registers: SmallVec<[&'a RegisterOverlay; 1]>,
 }
 
 /// A text with bits written over it. Sections of it can be read without building the whole text.
 #[derive(Clone, Debug)]
 pub struct LayeredBase<'a> {
     base: &'a [u8],
-    bits: SmallVec<[&'a Bits; 1]>,
+    bits: SmallVec<[&'a BitOverlay; 1]>,
 }
 
 impl LayeredBase<'_> {
     pub fn len_bytes(&self) -> usize {
-        let bits = self.bits.iter().map(|bits| bits.shown().len_bytes()).max().unwrap_or(0);
+        let bits = self.bits.iter().map(|bits| bits.visible().len_bytes()).max().unwrap_or(0);
         bits.max(self.base.len())
     }
 
     /// Reads the text from `offset` on. Bytes past its end are zero.
     pub fn read_at(&self, offset: usize, bytes: &mut [u8]) {
         let base = self.base.get(offset..).unwrap_or_default();
-        let (below, behind) = bytes.split_at_mut(base.len().min(bytes.len()));
+        let (below, after) = bytes.split_at_mut(base.len().min(bytes.len()));
         below.copy_from_slice(&base[..below.len()]);
-        behind.fill(0);
-        self.bits.iter().for_each(|bits| bits.shown().write_over(offset, bytes));
+        after.fill(0);
+        self.bits.iter().for_each(|bits| bits.visible().write_over(offset, bytes));
     }
 }
 
-impl<'a> Reading<'a> {
+impl<'a> StringParts<'a> {
     /// Adds everything in `counter`.
     pub fn include(&mut self, counter: &'a Counter) {
         if let Some((tag, value)) = counter.base().get() {
             self.include_base(tag, value);
         }
-        for (_, slot) in counter.slots().filter(|(_, slot)| !slot.is_forgotten()) {
-            self.include_sum(slot.value());
+        for (_, cell) in counter.cells().filter(|(_, cell)| !cell.is_reset()) {
+            self.include_sum(cell.value());
         }
-        for (_, slot) in counter.floats().filter(|(_, slot)| !slot.is_forgotten()) {
-            self.include_decimal(&slot.value());
+        for (_, cell) in counter.floats().filter(|(_, cell)| !cell.is_reset()) {
+            self.include_decimal(&cell.value());
         }
         self.bits.extend(counter.bits());
         self.registers.extend(counter.registers());
@@ -126,14 +126,14 @@ impl<'a> Reading<'a> {
             return self.value_without_bits();
         }
         self.registers.clear();
-        let mut text = match self.value_without_bits() {
+        let mut string = match self.value_without_bits() {
             None => Vec::new(),
             Some(below) => below.into_bytes(),
         };
-        let len = bits.iter().map(|bits| bits.shown().len_bytes()).max().unwrap_or(0);
-        text.resize(len.max(text.len()), 0);
-        bits.iter().for_each(|bits| bits.shown().write_over(0, &mut text));
-        Some(Visible::Composed(text))
+        let len = bits.iter().map(|bits| bits.visible().len_bytes()).max().unwrap_or(0);
+        string.resize(len.max(string.len()), 0);
+        bits.iter().for_each(|bits| bits.visible().write_over(0, &mut string));
+        Some(Visible::Composed(string))
     }
 
     /// Returns the base and the bits over it, from which sections can be read without building the
@@ -142,7 +142,7 @@ impl<'a> Reading<'a> {
         if self.counted || self.bits.is_empty() {
             return None;
         }
-        Some(LayeredBase { base: self.base.map_or(&[][..], |(_, text)| text), bits: self.bits })
+        Some(LayeredBase { base: self.base.map_or(&[][..], |(_, string)| string), bits: self.bits })
     }
 
     /// The rank of a register, if registers are visible, alone or over a dense HyperLogLog.
@@ -150,12 +150,12 @@ impl<'a> Reading<'a> {
     pub fn rank(&self, register: u16) -> Option<u8> {
         let below = match self.base {
             None => 0,
-            Some((_, text)) if hll::form(text) == Ok(hll::Form::Dense) => {
-                hll::rank(text, register).ok()?
+            Some((_, string)) if hll::form(string) == Ok(hll::Form::Dense) => {
+                hll::rank(string, register).ok()?
             }
             Some(_) => return None,
         };
-        let ranks = self.registers.iter().map(|registers| registers.shown().get(register));
+        let ranks = self.registers.iter().map(|registers| registers.visible().get(register));
         ranks.max().map(|rank| rank.max(below)).filter(|_| !self.hides_registers())
     }
 
@@ -170,30 +170,30 @@ impl<'a> Reading<'a> {
             return None;
         }
         let mut ranks = match self.base {
-            Some((_, text)) => hll::ranks(text).ok()?,
+            Some((_, string)) => hll::ranks(string).ok()?,
             None => Box::new([0; hll::REGISTERS]),
         };
-        self.registers.iter().for_each(|registers| registers.shown().raise(&mut ranks));
+        self.registers.iter().for_each(|registers| registers.visible().raise(&mut ranks));
         Some(ranks)
     }
 
     /// The value without the bits that lie over it.
     fn value_without_bits(self) -> Option<Visible<'a>> {
-        let Some((_, text)) = self.base else {
+        let Some((_, string)) = self.base else {
             if self.counted {
-                return Some(self.sum(Base::Integer(0)));
+                return Some(self.sum(ParsedBase::Integer(0)));
             }
             return self.hll(None);
         };
         if !self.counted {
-            let seen = match parse_i64(text) {
+            let seen = match parse_i64(string) {
                 Some(value) => Visible::Integer(value),
-                None => Visible::Text(text),
+                None => Visible::Bytes(string),
             };
-            return self.hll(Some(text)).or(Some(seen));
+            return self.hll(Some(string)).or(Some(seen));
         }
-        match Base::parse(text) {
-            Base::NotANumber => Some(Visible::Text(text)),
+        match ParsedBase::parse(string) {
+            ParsedBase::NotANumber => Some(Visible::Bytes(string)),
             base => Some(self.sum(base)),
         }
     }
@@ -202,7 +202,7 @@ impl<'a> Reading<'a> {
     /// there are no registers, or if the base is another text.
     fn hll(&self, base: Option<&[u8]>) -> Option<Visible<'a>> {
         let ranks = self.ranks()?;
-        let is_dense = base.is_some_and(|text| hll::form(text) == Ok(hll::Form::Dense));
+        let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::Form::Dense));
         let sparse_max_bytes = if is_dense { 0 } else { SPARSE_MAX_BYTES };
         let mut made = hll::of_ranks(&ranks, sparse_max_bytes);
         hll::keep_unused(&mut made, base.unwrap_or_default());
@@ -210,11 +210,11 @@ impl<'a> Reading<'a> {
     }
 
     /// Parses the text of a base as a number, to which counts can be added.
-    pub fn number_of(text: &[u8]) -> Option<Decimal> {
-        match Base::parse(text) {
-            Base::Integer(value) => Some(Decimal::from(i128::from(value))),
-            Base::Decimal(value) => Some(value),
-            Base::NotANumber => None,
+    pub fn number_of(string: &[u8]) -> Option<Decimal> {
+        match ParsedBase::parse(string) {
+            ParsedBase::Integer(value) => Some(Decimal::from(i128::from(value))),
+            ParsedBase::Decimal(value) => Some(value),
+            ParsedBase::NotANumber => None,
         }
     }
 
@@ -223,63 +223,65 @@ impl<'a> Reading<'a> {
     ///
     /// The flag matters if that number is 0: it is true if the value can stay as it is. It is false
     /// if a missing value must still be created, or if a text such as `3.0` must still become `3`
-    /// (`to_text`).
+    /// (`to_formatted`).
     pub fn difference_to(
         visible: Option<&Visible<'_>>,
         to: &Decimal,
-        to_text: &[u8],
+        to_formatted: &[u8],
     ) -> Option<(Decimal, bool)> {
         let (from, is_shown) = match visible {
             None => (Decimal::default(), false),
             Some(Visible::Integer(value)) => (Decimal::from(i128::from(*value)), true),
-            Some(Visible::Number(text)) => (Decimal::parse(text.as_bytes())?, true),
-            Some(Visible::Text(text)) => (Reading::number_of(text)?, *text == to_text),
-            Some(Visible::Composed(text)) => (Reading::number_of(text)?, true),
+            Some(Visible::Number(string)) => (Decimal::parse(string.as_bytes())?, true),
+            Some(Visible::Bytes(string)) => {
+                (StringParts::number_of(string)?, *string == to_formatted)
+            }
+            Some(Visible::Composed(string)) => (StringParts::number_of(string)?, true),
         };
         Some((to - &from, is_shown))
     }
 
-    fn sum(self, base: Base) -> Visible<'a> {
+    fn sum(self, base: ParsedBase) -> Visible<'a> {
         let mut sum = match (base, self.decimal_sum) {
-            (Base::Integer(base), None) => {
+            (ParsedBase::Integer(base), None) => {
                 return Visible::Integer(clamp(self.integer_sum.saturating_add(i128::from(base))));
             }
-            (Base::Integer(base), Some(fraction)) => {
+            (ParsedBase::Integer(base), Some(fraction)) => {
                 let mut sum = Decimal::from(i128::from(base));
                 sum += &fraction;
                 sum
             }
-            (Base::Decimal(mut base), fraction) => {
+            (ParsedBase::Decimal(mut base), fraction) => {
                 base += &fraction.unwrap_or_default();
                 base
             }
-            (Base::NotANumber, fraction) => fraction.unwrap_or_default(),
+            (ParsedBase::NotANumber, fraction) => fraction.unwrap_or_default(),
         };
         sum += &Decimal::from(self.integer_sum);
-        let text = sum.to_string();
-        match parse_i64(text.as_bytes()) {
+        let string = sum.to_string();
+        match parse_i64(string.as_bytes()) {
             Some(value) => Visible::Integer(value),
-            None => Visible::Number(text),
+            None => Visible::Number(string),
         }
     }
 }
 
 /// The text of a base after an attempt to parse it as a number.
-enum Base {
+enum ParsedBase {
     Integer(i64),
     Decimal(Decimal),
     NotANumber,
 }
 
-impl Base {
-    fn parse(text: &[u8]) -> Base {
-        if let Some(value) = parse_i64(text) {
-            return Base::Integer(value);
+impl ParsedBase {
+    fn parse(string: &[u8]) -> ParsedBase {
+        if let Some(value) = parse_i64(string) {
+            return ParsedBase::Integer(value);
         }
-        let number = LongDouble::parse(text).filter(|number| number.is_finite());
+        let number = LongDouble::parse(string).filter(|number| number.is_finite());
         match number.and_then(|number| Decimal::parse(number.to_redis_string().as_bytes())) {
-            Some(decimal) => Base::Decimal(decimal),
-            None => Base::NotANumber,
+            Some(decimal) => ParsedBase::Decimal(decimal),
+            None => ParsedBase::NotANumber,
         }
     }
 }

@@ -46,7 +46,7 @@ impl Register {
     }
 
     /// Forgets the value that this node has seen.
-    pub fn forget(&mut self) {
+    pub fn reset(&mut self) {
         self.value = None;
     }
 

@@ -5,15 +5,15 @@
 //! the first slot, and has forgotten those that are forgotten there. Both sums only grow, and slots
 //! merge by maximum. So any node may compute that slot, at any time and any number of times.
 
-use super::{Counter, Field, Score, Slot, Value};
+use super::{Counter, CounterCell, Field, Score, Value};
 use headcount_base::{Replica, Stamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The repeated counts of one slot. Each is an amount and its position: how far the slot had
 /// counted after it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Repeats<A> {
-    pub slot: RepeatedSlot,
+pub struct RepeatedCounts<A> {
+    pub cell: RepeatedSlot,
     /// Ordered by position, so that all nodes round a sum of scores alike.
     pub counts: Vec<(u128, A)>,
 }
@@ -42,47 +42,47 @@ pub trait Cancel: Value {
     type Amount;
 
     /// The value with these counts cancelled; `None` if they are already.
-    fn cancelled(&self, repeats: &Repeats<Self::Amount>) -> Option<Self>;
+    fn cancelled(&self, repeats: &RepeatedCounts<Self::Amount>) -> Option<Self>;
 }
 
 impl Counter {
     /// The state that cancels these counts when it is merged; `None` if they are cancelled already.
-    pub fn cancellation(&self, repeats: &Repeats<i64>) -> Option<Counter> {
-        let RepeatedSlot { writer, opened, .. } = repeats.slot;
-        let slot_of = |replica| self.slot(replica).filter(|slot| slot.opened() == opened);
-        let canceller = repeats.slot.canceller();
-        let known = slot_of(canceller);
-        let mut slot = known.cloned().unwrap_or_else(|| Slot::new(opened));
-        match slot_of(writer) {
-            Some(counted) => slot.merge(&opposite_of(counted, &repeats.counts)),
+    pub fn cancellation(&self, repeats: &RepeatedCounts<i64>) -> Option<Counter> {
+        let RepeatedSlot { writer, opened, .. } = repeats.cell;
+        let cell_of = |replica| self.cell(replica).filter(|cell| cell.opened() == opened);
+        let canceller = repeats.cell.canceller();
+        let known = cell_of(canceller);
+        let mut cell = known.cloned().unwrap_or_else(|| CounterCell::new(opened));
+        match cell_of(writer) {
+            Some(counted) => cell.merge(&opposite_of(counted, &repeats.counts)),
             // The writer's slot was forgotten as a whole, and then collected or replaced.
-            None => slot.forget(),
+            None => cell.reset(),
         }
-        let is_news = known.map_or(!slot.is_forgotten(), |known| *known != slot);
-        is_news.then(|| Counter::merged(Stamp::NEVER, [(canceller, slot)].into_iter()))
+        let is_update = known.map_or(!cell.is_reset(), |known| *known != cell);
+        is_update.then(|| Counter::merged(Stamp::NEVER, [(canceller, cell)].into_iter()))
     }
 }
 
 /// The slot with the opposite of those `counts` that are in the slot `counted`.
-fn opposite_of(counted: &Slot, counts: &[(u128, i64)]) -> Slot {
+fn opposite_of(counted: &CounterCell, counts: &[(u128, i64)]) -> CounterCell {
     let sum_upto = |upto: u128, are_positive: bool| -> u128 {
         let counts = counts.iter().filter(|(at, by)| *at <= upto && (*by > 0) == are_positive);
         counts.map(|(_, by)| u128::from(by.unsigned_abs())).sum()
     };
-    let [added, subtracted, added_forgotten, subtracted_forgotten] = counted.sums();
+    let [added, subtracted, added_reset, subtracted_reset] = counted.sums();
     let sums = [
         sum_upto(subtracted, false),
         sum_upto(added, true),
-        sum_upto(subtracted_forgotten, false),
-        sum_upto(added_forgotten, true),
+        sum_upto(subtracted_reset, false),
+        sum_upto(added_reset, true),
     ];
-    Slot::of(counted.opened(), sums)
+    CounterCell::of(counted.opened(), sums)
 }
 
 impl Cancel for Field {
     type Amount = i64;
 
-    fn cancelled(&self, repeats: &Repeats<i64>) -> Option<Field> {
+    fn cancelled(&self, repeats: &RepeatedCounts<i64>) -> Option<Field> {
         let mut counter = self.to_counter();
         counter.merge(&counter.cancellation(repeats)?);
         Some(Field::of_counter(counter))
@@ -92,7 +92,7 @@ impl Cancel for Field {
 impl Cancel for Score {
     type Amount = f64;
 
-    fn cancelled(&self, repeats: &Repeats<f64>) -> Option<Score> {
+    fn cancelled(&self, repeats: &RepeatedCounts<f64>) -> Option<Score> {
         let mut score = self.cancellation(repeats)?;
         score.merge(self);
         Some(score)

@@ -32,11 +32,11 @@ impl TextPatch<'_> {
     /// Writes the bytes into the text. Returns false, and changes nothing, if the text is too
     /// short.
     #[must_use]
-    pub fn write_into(&self, text: &mut Vec<u8>) -> bool {
-        let Some(tail) = text.get_mut(self.offset..) else { return false };
+    pub fn write_into(&self, string: &mut Vec<u8>) -> bool {
+        let Some(tail) = string.get_mut(self.offset..) else { return false };
         let (over, appended) = self.bytes.split_at(self.bytes.len().min(tail.len()));
         tail[..over.len()].copy_from_slice(over);
-        text.extend_from_slice(appended);
+        string.extend_from_slice(appended);
         true
     }
 
@@ -44,21 +44,21 @@ impl TextPatch<'_> {
     /// if the patch does not apply.
     pub fn patched(&self, key: &Key) -> Option<Key> {
         let first = key.incarnations().iter().find(|incarnation| incarnation.id() == Tag::NEVER)?;
-        let (_, text) = first.counter().base().get().filter(|(tag, _)| self.applies_to(*tag))?;
-        let mut text = text.to_vec();
-        let plain = |text| Plain {
+        let (_, string) = first.counter().base().get().filter(|(tag, _)| self.applies_to(*tag))?;
+        let mut string = string.to_vec();
+        let plain = |string| Plain {
             deadline: *first.deadline(),
             replica: self.replica,
             created: self.stamp,
-            base: Some(text),
+            base: Some(string),
             counted: None,
         };
-        self.write_into(&mut text).then(|| plain(&text).to_key())
+        self.write_into(&mut string).then(|| plain(&string).to_key())
     }
 }
 
 impl Encoder {
-    pub(super) fn text_patch(&mut self, patch: &TextPatch<'_>) {
+    pub(super) fn string_patch(&mut self, patch: &TextPatch<'_>) {
         self.replica(patch.replica);
         self.stamp(patch.from);
         self.stamp(patch.stamp);
@@ -68,7 +68,7 @@ impl Encoder {
 }
 
 impl<'a> Decoder<'a> {
-    pub(super) fn text_patch(&mut self) -> Result<TextPatch<'a>, Malformed> {
+    pub(super) fn string_patch(&mut self) -> Result<TextPatch<'a>, Malformed> {
         let (replica, from, stamp) = (self.replica()?, self.stamp()?, self.stamp()?);
         let offset =
             usize::try_from(self.varint()?).map_err(|_| Malformed("an offset out of range"))?;

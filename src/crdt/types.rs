@@ -16,9 +16,9 @@ macro_rules! for_collection_types {
             set: () = Set, "set";
             hash: $crate::Field = Hash, "hash";
             sorted: $crate::Score = SortedSet, "zset";
-            list: $crate::Item = List, "list";
+            list: $crate::ListElement = List, "list";
             stream: $crate::StreamPart = Stream, "stream";
-            limit: $crate::Taken = Limit, "limit";
+            limit: $crate::HeldAmounts = Limit, "limit";
             #[cfg(feature = "trial")]
             highest: $crate::Highest = Highest, "highest";
         }

@@ -2,7 +2,9 @@
 
 use super::lock::DirectoryLock;
 use headcount_config::Config;
-use headcount_log::{Directory, Found, HEADER_BYTES, Identity, ReadError, find, remove_unfinished};
+use headcount_log::{
+    Directory, HEADER_BYTES, LogFiles, LogIdentity, ReadError, find, remove_unfinished,
+};
 use std::io;
 
 /// Why a node that keeps its data on disk cannot start.
@@ -31,7 +33,7 @@ pub enum DiskStartError {
 #[derive(Debug)]
 pub struct DataFiles {
     pub(super) directory: Directory,
-    pub(super) found: Found,
+    pub(super) found: LogFiles,
     /// Keeps other processes out of the directory.
     _lock: DirectoryLock,
 }
@@ -64,13 +66,13 @@ impl DataFiles {
 
     /// Whether the files contain any records or a snapshot.
     pub fn has_data(&self) -> bool {
-        let Found { snapshot, segments, .. } = &self.found;
+        let LogFiles { snapshot, segments, .. } = &self.found;
         snapshot.is_some() || segments.iter().any(|segment| segment.bytes > HEADER_BYTES as u64)
     }
 
     /// The identity of the node that wrote the files, if there are any.
-    pub(super) fn identity(&self) -> Option<Identity> {
-        let Found { snapshot, segments, .. } = &self.found;
+    pub(super) fn identity(&self) -> Option<LogIdentity> {
+        let LogFiles { snapshot, segments, .. } = &self.found;
         let snapshot = snapshot.iter().map(|snapshot| snapshot.header.identity);
         snapshot.chain(segments.iter().map(|segment| segment.header.identity)).next()
     }

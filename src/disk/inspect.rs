@@ -1,7 +1,7 @@
 //! Reports for `headcount check` and `headcount repair`.
 
 use headcount_log::{
-    Contents, Directory, Dropped, FileReport, ReadError, RepairError, RepairedFile, TornTail,
+    Directory, Dropped, FileContents, FileReport, ReadError, RepairError, RepairedFile, TornTail,
     check, is_zero_fill, repair,
 };
 use std::fmt::Write;
@@ -72,17 +72,17 @@ pub fn repair_directory(from: &Path, into: &Path) -> Result<String, RepairError>
 fn file_line(text: &mut String, file: &FileReport) {
     let FileReport { file, bytes, contents, bad } = file;
     let what = match contents {
-        Contents::Segment { records, last, left_out: 0, .. } => {
+        FileContents::Segment { records, last, left_out: 0, .. } => {
             format!("{records} records, up to {last}")
         }
-        Contents::Segment { records, last, left_out, .. } => {
+        FileContents::Segment { records, last, left_out, .. } => {
             format!("{records} records, up to {last}; {left_out} are missing since a repair")
         }
-        Contents::Snapshot { totals, .. } => {
+        FileContents::Snapshot { totals, .. } => {
             format!("a snapshot of {} entries in {} blocks", totals.entries, totals.blocks)
         }
-        Contents::Unfinished => "unfinished, and ignored".to_owned(),
-        Contents::Unreadable(problem) => format!("cannot be read: {problem}"),
+        FileContents::Unfinished => "unfinished, and ignored".to_owned(),
+        FileContents::Unreadable(problem) => format!("cannot be read: {problem}"),
     };
     let _ = writeln!(text, "{file}: {bytes} bytes: {what}");
     bad.iter().for_each(|dropped| dropped_line(text, dropped));

@@ -1,7 +1,8 @@
 //! Writes a snapshot on a thread of its own, part by part, while the node serves clients.
 
 use headcount_log::{
-    Block, Compression, Directory, Fault, Header, SnapshotError, SnapshotWriter, remove_covered,
+    Block, Compression, Directory, FileHeader, SnapshotError, SnapshotWriter, WriteFault,
+    remove_covered,
 };
 use headcount_node::{Disk, Node};
 use headcount_replication::{JournalRecord, Saving, StateBlock, saving};
@@ -17,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is determined when a snapshot begins.
 pub struct SnapshotPlan {
-    pub header: Header,
+    pub header: FileHeader,
     /// The replica state at the moment when the snapshot begins.
     pub replica_state: JournalRecord,
     /// Bytes of log that the snapshot makes obsolete.
@@ -30,7 +31,7 @@ enum Failed {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error(transparent)]
-    Fault(#[from] Fault),
+    Fault(#[from] WriteFault),
     #[error("a key is too large for a snapshot")]
     TooLarge,
     #[error("the log cannot be written")]
@@ -158,7 +159,7 @@ fn add(
     entries: u32,
     bytes: Vec<u8>,
 ) -> Result<(), Failed> {
-    let block = Block::seal(kind, entries, bytes, Compression::Lz4).ok_or(Failed::TooLarge)?;
+    let block = Block::encode(kind, entries, bytes, Compression::Lz4).ok_or(Failed::TooLarge)?;
     Ok(writer.add(&block)?)
 }
 

@@ -9,7 +9,7 @@ use super::files::DataFiles;
 use super::load::{LoadProgress, threads};
 use crossbeam::channel::{Receiver, Sender, bounded};
 use crossbeam::sync::WaitGroup;
-use headcount_log::{Record, Recovered, replay};
+use headcount_log::{LogRecord, Recovered, replay};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
 use headcount_replication::InputFault;
@@ -173,8 +173,8 @@ impl<'t> Tail<'t> {
         self.replay
     }
 
-    fn record(&mut self, record: Record<'_>) -> Result<(), String> {
-        let Record { number, kind, payload } = record;
+    fn record(&mut self, record: LogRecord<'_>) -> Result<(), String> {
+        let LogRecord { number, kind, payload } = record;
         let at = |fault: InputFault| at_record(number, &fault.to_string());
         match self.replay.take(self.keyspace, kind, payload).map_err(at)? {
             ReplayStep::Done => Ok(()),

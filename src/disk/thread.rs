@@ -3,7 +3,7 @@
 use super::files::{DataFiles, DiskStartError};
 use super::load::load;
 use super::work::LogWriterLoop;
-use headcount_log::{Identity, Settings, Writer};
+use headcount_log::{LogIdentity, LogSettings, LogWriter};
 use headcount_node::clock::unix_ms;
 use headcount_node::{Cluster, Disk, Node, ShutdownRequest};
 use std::io;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 /// Sizes of log segments and of the write buffer.
-const SETTINGS: Settings = Settings { segment_bytes: 256 << 20, buffer_bytes_max: 128 << 20 };
+const SETTINGS: LogSettings = LogSettings { segment_bytes: 256 << 20, buffer_bytes_max: 128 << 20 };
 
 /// The thread that loads the files at startup and writes them from then on.
 pub struct DiskThread {
@@ -148,11 +148,11 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
         // This has an effect only if the data was loaded under another replica id.
         keyspace.rewrite_as(engine.writes_as(), unix_ms());
         let settings = engine.settings();
-        Identity { node: settings.node, incarnation: settings.incarnation }
+        LogIdentity { node: settings.node, incarnation: settings.incarnation }
     };
     let (storage, seed) = (files.directory.clone(), rand::random());
     let identity = files.identity().unwrap_or(written_by);
-    let mut writer = Writer::open(storage, SETTINGS, identity, seed, &loaded.recovered)
+    let mut writer = LogWriter::open(storage, SETTINGS, identity, seed, &loaded.recovered)
         .map_err(|error| error.to_string())?;
     writer.commit().map_err(|fault| fault.to_string())?;
     let mut work = LogWriterLoop::new(node.clone(), disk.clone(), files.directory.clone(), writer);

@@ -3,7 +3,7 @@
 mod snapshots;
 
 use headcount_config::AppendFsync;
-use headcount_log::{Directory, Fault, RecordKind, Refused, Writer};
+use headcount_log::{AppendError, Directory, LogWriter, RecordKind, WriteFault};
 use headcount_node::{CachedConfig, Disk, Node};
 use headcount_replication::{JournalRecord, RecordGroup};
 use std::collections::VecDeque;
@@ -35,7 +35,7 @@ pub struct LogWriterLoop {
     node: Arc<Node>,
     disk: Arc<Disk>,
     directory: Directory,
-    writer: Writer<Directory>,
+    writer: LogWriter<Directory>,
     /// The thread that writes a snapshot, or has written the last one.
     snapshot: Option<JoinHandle<()>>,
     /// Earliest time at which the length of the log may trigger another snapshot.
@@ -65,7 +65,7 @@ impl LogWriterLoop {
         node: Arc<Node>,
         disk: Arc<Disk>,
         directory: Directory,
-        writer: Writer<Directory>,
+        writer: LogWriter<Directory>,
     ) -> LogWriterLoop {
         let now = Instant::now();
         LogWriterLoop {
@@ -96,7 +96,7 @@ impl LogWriterLoop {
     pub fn commit_identity(&mut self) -> Result<(), String> {
         self.take();
         let written = self.writer.commit().map(drop);
-        let error = written.as_ref().err().map(Fault::to_string);
+        let error = written.as_ref().err().map(WriteFault::to_string);
         self.report_write(written, Instant::now());
         error.map_or(Ok(()), Err)
     }
@@ -116,7 +116,7 @@ impl LogWriterLoop {
     ///
     /// # Errors
     /// Some changes could not be written.
-    pub fn finish(mut self) -> Result<(), Fault> {
+    pub fn finish(mut self) -> Result<(), WriteFault> {
         // The snapshot thread is stopping, but may still wait for keys that an abandoned script
         // holds.
         if let Some(snapshot) = self.snapshot.take()
@@ -141,7 +141,7 @@ impl LogWriterLoop {
     }
 
     /// Appends all records that were taken, syncing whenever the writer is full.
-    fn commit_unappended(&mut self) -> Result<(), Fault> {
+    fn commit_unappended(&mut self) -> Result<(), WriteFault> {
         while !self.append() {
             self.writer.commit()?;
         }
@@ -246,7 +246,7 @@ impl LogWriterLoop {
                     self.disk.stats.log_bytes.fetch_add(bytes, Relaxed);
                     self.unappended.pop_front();
                 }
-                Err(Refused::Full { .. }) => return false,
+                Err(AppendError::Full { .. }) => return false,
                 Err(error) => {
                     tracing::error!(
                         "A write is missing in the log, and a restart would lose it: {error}"
@@ -269,7 +269,7 @@ impl LogWriterLoop {
     }
 
     /// Writes the appended records, and syncs them as `appendfsync` specifies.
-    fn write(&mut self, now: Instant) -> Result<(), Fault> {
+    fn write(&mut self, now: Instant) -> Result<(), WriteFault> {
         let unsynced = now.duration_since(self.synced);
         let is_due = self.disk.take_sync_request()
             || match self.config.get(&self.node.config).appendfsync {
@@ -294,7 +294,7 @@ impl LogWriterLoop {
 
     /// Handles the result of a write or sync: reports durable record groups to the engine, and
     /// makes clients see errors.
-    fn report_write(&mut self, written: Result<(), Fault>, now: Instant) {
+    fn report_write(&mut self, written: Result<(), WriteFault>, now: Instant) {
         match written {
             Ok(()) if self.retry.take().is_some() => {
                 tracing::info!("The disk can be written again");
@@ -336,7 +336,7 @@ impl LogWriterLoop {
 }
 
 /// The operating system's error message without its number, as in Redis.
-fn reason(fault: &Fault) -> String {
+fn reason(fault: &WriteFault) -> String {
     let text = fault.error.to_string();
     text.split(" (os error").next().unwrap_or_default().to_owned()
 }

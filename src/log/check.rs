@@ -1,13 +1,13 @@
 //! Verifies log files and reports what they contain and which parts are damaged, without changing
 //! anything.
 
-use super::error::{Damage, Problem, ReadError};
-use super::header::{FileKind, Header};
+use super::error::{Damage, DamageKind, ReadError};
+use super::header::{FileHeader, FileKind};
 use super::names::{is_unfinished, parse_name};
 use super::recovery::{Recovered, find, replay};
 use super::salvage::{Dropped, salvage_segment, salvage_snapshot};
 use super::segment_reader::SegmentReader;
-use super::snapshot::{SnapshotReader, Totals};
+use super::snapshot::{SnapshotReader, SnapshotTotals};
 use super::storage::{ReadAt, Storage};
 
 /// Result of checking one file.
@@ -15,16 +15,16 @@ use super::storage::{ReadAt, Storage};
 pub struct FileReport {
     pub file: String,
     pub bytes: u64,
-    pub contents: Contents,
+    pub contents: FileContents,
     /// Byte ranges that do not verify, in file order.
     pub bad: Vec<Dropped>,
 }
 
 /// Kind of a checked file, and how much of it verifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Contents {
+pub enum FileContents {
     Segment {
-        header: Header,
+        header: FileHeader,
         records: u64,
         /// Number of the last record, or the number before the header's if the segment has no
         /// record.
@@ -33,14 +33,14 @@ pub enum Contents {
         left_out: u64,
     },
     Snapshot {
-        header: Header,
-        totals: Totals,
+        header: FileHeader,
+        totals: SnapshotTotals,
     },
     /// A file that was still being written when the process ended. It is never read.
     Unfinished,
     /// A file whose header is damaged. The header holds the salt of all checksums, so nothing else
     /// can be verified.
-    Unreadable(Problem),
+    Unreadable(DamageKind),
 }
 
 /// Result of checking a directory.
@@ -70,14 +70,14 @@ pub fn check<S: Storage>(storage: &S) -> Result<DirectoryReport, ReadError> {
 /// Returns I/O errors only; damage is part of the report.
 pub fn check_file<S: Storage>(storage: &S, name: &str) -> Result<FileReport, ReadError> {
     let checked = match parse_name(name) {
-        _ if is_unfinished(name) => Ok((Contents::Unfinished, Vec::new())),
+        _ if is_unfinished(name) => Ok((FileContents::Unfinished, Vec::new())),
         Some((FileKind::Snapshot, _)) => check_snapshot(storage, name),
         Some((FileKind::Segment, _)) => check_segment(storage, name),
-        None => Ok((Contents::Unreadable(Problem::WrongMagic), Vec::new())),
+        None => Ok((FileContents::Unreadable(DamageKind::WrongMagic), Vec::new())),
     };
     let (contents, bad) = match checked {
         Err(ReadError::Damaged(Damage { problem, .. })) => {
-            (Contents::Unreadable(problem), Vec::new())
+            (FileContents::Unreadable(problem), Vec::new())
         }
         checked => checked?,
     };
@@ -96,24 +96,24 @@ pub fn try_start<S: Storage>(storage: &S) -> Result<Recovered, ReadError> {
     replay(storage, &found, |_| {})
 }
 
-type Checked = Result<(Contents, Vec<Dropped>), ReadError>;
+type Checked = Result<(FileContents, Vec<Dropped>), ReadError>;
 
 fn check_segment<S: Storage>(storage: &S, name: &str) -> Checked {
     let mut reader = SegmentReader::open(storage, name)?;
     let mut records = 0;
     let bad = salvage_segment(&mut reader, next_segment(storage, name)?, |_| records += 1)?;
     let (header, last) = (reader.header(), reader.next_number() - 1);
-    Ok((Contents::Segment { header, records, last, left_out: reader.left_out() }, bad))
+    Ok((FileContents::Segment { header, records, last, left_out: reader.left_out() }, bad))
 }
 
 fn check_snapshot<S: Storage>(storage: &S, name: &str) -> Checked {
     let mut reader = SnapshotReader::open(storage, name)?;
-    let mut totals = Totals::default();
+    let mut totals = SnapshotTotals::default();
     let bad = salvage_snapshot(&mut reader, |block| {
         totals.blocks += 1;
         totals.entries += u64::from(block.entries);
     })?;
-    Ok((Contents::Snapshot { header: reader.header(), totals }, bad))
+    Ok((FileContents::Snapshot { header: reader.header(), totals }, bad))
 }
 
 /// Returns the number of the first record of the segment that follows `name` in the directory.

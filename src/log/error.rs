@@ -6,7 +6,7 @@ use thiserror::Error;
 
 /// What is wrong at a position in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Problem {
+pub enum DamageKind {
     #[error("this is not a Headcount file")]
     WrongMagic,
     #[error("format version {version}; this version of Headcount reads up to {VERSION}")]
@@ -42,7 +42,7 @@ pub struct Damage {
     pub file: String,
     /// Position of the damage, from the beginning of the file.
     pub offset: u64,
-    pub problem: Problem,
+    pub problem: DamageKind,
 }
 
 /// Reason why a log file cannot be read.
@@ -55,13 +55,13 @@ pub enum ReadError {
 }
 
 impl Damage {
-    pub(super) fn new(file: &str, offset: u64, problem: Problem) -> Damage {
+    pub(super) fn new(file: &str, offset: u64, problem: DamageKind) -> Damage {
         Damage { file: file.to_owned(), offset, problem }
     }
 
     fn advice(&self) -> &'static str {
         match self.problem {
-            Problem::NewerVersion { .. } => "start the version of Headcount that wrote it",
+            DamageKind::NewerVersion { .. } => "start the version of Headcount that wrote it",
             _ => "`headcount check` lists all damage, `headcount repair` recovers what is intact",
         }
     }
@@ -73,7 +73,7 @@ impl ReadError {
         move |error| ReadError::Io { file: file.to_owned(), error }
     }
 
-    pub(super) fn damaged(file: &str, offset: u64, problem: Problem) -> ReadError {
+    pub(super) fn damaged(file: &str, offset: u64, problem: DamageKind) -> ReadError {
         ReadError::Damaged(Damage::new(file, offset, problem))
     }
 }

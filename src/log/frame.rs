@@ -63,14 +63,14 @@ impl Salted {
     pub(super) fn position_of(self, frame: &[u8]) -> Option<u64> {
         let (checksum, checked) = frame.split_first_chunk()?;
         // `crc32c` returns the complement of its state.
-        let behind_position = state_before(!u32::from_le_bytes(*checksum), checked);
+        let after_position = state_before(!u32::from_le_bytes(*checksum), checked);
         // The position's first half is combined with the state before it as a whole.
-        let combined = state_before(behind_position, &[0; 8]);
+        let combined = state_before(after_position, &[0; 8]);
         Some(u64::from(combined ^ !self.0))
     }
 
     /// Writes the checksum into a frame that will be stored at this position.
-    pub(super) fn seal(self, position: u64, frame: &mut [u8]) {
+    pub(super) fn put_checksum(self, position: u64, frame: &mut [u8]) {
         if let Some((checksum, checked)) = frame.split_first_chunk_mut() {
             *checksum = self.checksum(position, checked).to_le_bytes();
         }
@@ -92,17 +92,17 @@ fn state_before(state: u32, bytes: &[u8]) -> u32 {
 
 /// Payload length and kind of a frame.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Head {
+pub(super) struct FrameHead {
     pub(super) payload_bytes: usize,
     pub(super) kind: u8,
 }
 
-impl Head {
-    pub(super) fn read(bytes: &[u8]) -> Option<Head> {
+impl FrameHead {
+    pub(super) fn read(bytes: &[u8]) -> Option<FrameHead> {
         let mut reader = Reader::new(bytes);
         reader.array::<4>().ok()?;
         let payload_bytes = u32::from_le_bytes(reader.array().ok()?) as usize;
-        Some(Head { payload_bytes, kind: reader.byte().ok()? })
+        Some(FrameHead { payload_bytes, kind: reader.byte().ok()? })
     }
 
     pub(super) fn frame_bytes(self) -> usize {
@@ -140,8 +140,8 @@ pub(super) fn read_pair(frame: &[u8]) -> Option<(u64, u64)> {
 }
 
 /// Splits the first frame off a sequence of frames.
-pub(super) fn split_first(frames: &mut [u8]) -> Option<(Head, &mut [u8], &mut [u8])> {
-    let head = Head::read(frames)?;
+pub(super) fn split_first(frames: &mut [u8]) -> Option<(FrameHead, &mut [u8], &mut [u8])> {
+    let head = FrameHead::read(frames)?;
     let (frame, rest) = frames.split_at_mut_checked(head.frame_bytes())?;
     Some((head, frame, rest))
 }
@@ -156,7 +156,7 @@ mod tests {
         for position in [0, 1, 64, 1_000_003, u64::from(u32::MAX)] {
             let mut frame = Vec::new();
             put(&mut frame, MARK, &pair(7, 9));
-            salted.seal(position, &mut frame);
+            salted.put_checksum(position, &mut frame);
             assert_eq!(salted.position_of(&frame), Some(position));
         }
     }

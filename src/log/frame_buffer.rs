@@ -115,7 +115,7 @@ impl FrameBuffer {
 
     /// Fills in the marks and checksums of the unwritten frames and returns these frames.
     /// `position` is where they will be stored in the segment.
-    pub(super) fn seal_unwritten(&mut self, salted: Salted, position: u64) -> &[u8] {
+    pub(super) fn encode_unwritten(&mut self, salted: Salted, position: u64) -> &[u8] {
         let (mut next, mut at) = (self.written + 1, position);
         let (_, mut rest) = self.frames.split_at_mut(self.written_bytes);
         while let Some((head, frame, after)) = frame::split_first(rest) {
@@ -124,7 +124,7 @@ impl FrameBuffer {
                 GAP => next = frame::read_pair(frame).map_or(next, |(_, last)| last + 1),
                 _ => next += 1,
             }
-            salted.seal(at, frame);
+            salted.put_checksum(at, frame);
             at += frame.len() as u64;
             rest = after;
         }

@@ -1,6 +1,6 @@
 //! The header at the beginning of every log segment and snapshot.
 
-use super::error::Problem;
+use super::error::DamageKind;
 use headcount_base::codec::Reader;
 
 /// Length of a header in bytes.
@@ -23,15 +23,15 @@ pub enum FileKind {
 
 /// Identity of the node that wrote a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct LogIdentity {
     pub node: u32,
     pub incarnation: u64,
 }
 
 /// Decoded header of a segment or snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
-    pub identity: Identity,
+pub struct FileHeader {
+    pub identity: LogIdentity,
     /// For a segment, the number of its first record; all earlier records were durable when the
     /// segment was created. For a snapshot, the number of the first record that it does not cover.
     pub number: u64,
@@ -49,7 +49,7 @@ impl FileKind {
     }
 }
 
-impl Header {
+impl FileHeader {
     pub fn encode(&self, kind: FileKind) -> Vec<u8> {
         self.encode_as(kind.magic())
     }
@@ -72,40 +72,40 @@ impl Header {
     ///
     /// # Errors
     /// Returns the reason why the header is not valid.
-    pub fn read(kind: FileKind, bytes: &[u8]) -> Result<Header, Problem> {
-        Header::read_as(kind.magic(), bytes)
+    pub fn read(kind: FileKind, bytes: &[u8]) -> Result<FileHeader, DamageKind> {
+        FileHeader::read_as(kind.magic(), bytes)
     }
 
-    pub(super) fn read_as(magic: &Magic, bytes: &[u8]) -> Result<Header, Problem> {
+    pub(super) fn read_as(magic: &Magic, bytes: &[u8]) -> Result<FileHeader, DamageKind> {
         let mut reader = Reader::new(bytes);
-        if reader.array().map_err(|_| Problem::CutShort)? != *magic {
-            return Err(Problem::WrongMagic);
+        if reader.array().map_err(|_| DamageKind::CutShort)? != *magic {
+            return Err(DamageKind::WrongMagic);
         }
         // The version is checked before the checksum, because a newer version may place all later
         // fields elsewhere.
-        let version = u16::from_le_bytes(reader.array().map_err(|_| Problem::CutShort)?);
+        let version = u16::from_le_bytes(reader.array().map_err(|_| DamageKind::CutShort)?);
         if version > VERSION {
-            return Err(Problem::NewerVersion { version });
+            return Err(DamageKind::NewerVersion { version });
         }
         let (checked, checksum) = bytes
             .get(..HEADER_BYTES)
             .and_then(|header| header.split_last_chunk())
-            .ok_or(Problem::CutShort)?;
+            .ok_or(DamageKind::CutShort)?;
         if version != VERSION || crc32c::crc32c(checked) != u32::from_le_bytes(*checksum) {
-            return Err(Problem::Header);
+            return Err(DamageKind::Header);
         }
-        let header = Header::fields(reader).map_err(|_| Problem::CutShort)?;
+        let header = FileHeader::fields(reader).map_err(|_| DamageKind::CutShort)?;
         let is_valid = (1..=NUMBER_MAX).contains(&header.number);
-        if is_valid { Ok(header) } else { Err(Problem::Invalid) }
+        if is_valid { Ok(header) } else { Err(DamageKind::Invalid) }
     }
 
-    fn fields(mut reader: Reader<'_>) -> Result<Header, headcount_base::codec::Malformed> {
+    fn fields(mut reader: Reader<'_>) -> Result<FileHeader, headcount_base::codec::Malformed> {
         reader.array::<2>()?;
         let node = u32::from_le_bytes(reader.array()?);
         let incarnation = u64::from_le_bytes(reader.array()?);
         let number = u64::from_le_bytes(reader.array()?);
         let salt = u64::from_le_bytes(reader.array()?);
-        Ok(Header { identity: Identity { node, incarnation }, number, salt })
+        Ok(FileHeader { identity: LogIdentity { node, incarnation }, number, salt })
     }
 }
 
@@ -113,22 +113,28 @@ impl Header {
 mod tests {
     use super::*;
 
-    const HEADER: Header =
-        Header { identity: Identity { node: 7, incarnation: 1 << 40 }, number: 42, salt: 0xABCD };
+    const HEADER: FileHeader = FileHeader {
+        identity: LogIdentity { node: 7, incarnation: 1 << 40 },
+        number: 42,
+        salt: 0xABCD,
+    };
 
     #[test]
     fn a_header_round_trips_and_every_flipped_bit_is_detected() {
         let bytes = HEADER.encode(FileKind::Segment);
         assert_eq!(bytes.len(), HEADER_BYTES);
-        assert_eq!(Header::read(FileKind::Segment, &bytes), Ok(HEADER));
-        assert_eq!(Header::read(FileKind::Snapshot, &bytes), Err(Problem::WrongMagic));
+        assert_eq!(FileHeader::read(FileKind::Segment, &bytes), Ok(HEADER));
+        assert_eq!(FileHeader::read(FileKind::Snapshot, &bytes), Err(DamageKind::WrongMagic));
         for bit in 0..HEADER_BYTES * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(Header::read(FileKind::Segment, &flipped).is_err(), "bit {bit}");
+            assert!(FileHeader::read(FileKind::Segment, &flipped).is_err(), "bit {bit}");
         }
         for len in 0..HEADER_BYTES {
-            assert_eq!(Header::read(FileKind::Segment, &bytes[..len]), Err(Problem::CutShort));
+            assert_eq!(
+                FileHeader::read(FileKind::Segment, &bytes[..len]),
+                Err(DamageKind::CutShort)
+            );
         }
     }
 
@@ -136,8 +142,8 @@ mod tests {
     fn a_newer_version_is_refused_whatever_follows() {
         let mut bytes = HEADER.encode(FileKind::Snapshot);
         bytes[8..10].copy_from_slice(&2u16.to_le_bytes());
-        let newer = Err(Problem::NewerVersion { version: 2 });
-        assert_eq!(Header::read(FileKind::Snapshot, &bytes), newer);
-        assert_eq!(Header::read(FileKind::Snapshot, &bytes[..10]), newer);
+        let newer = Err(DamageKind::NewerVersion { version: 2 });
+        assert_eq!(FileHeader::read(FileKind::Snapshot, &bytes), newer);
+        assert_eq!(FileHeader::read(FileKind::Snapshot, &bytes[..10]), newer);
     }
 }

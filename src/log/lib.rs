@@ -5,7 +5,7 @@
 //! docs/design/file-format.md for the format and for the proof that no acknowledged record is lost.
 //!
 //! A start calls [`find`], loads the snapshot with a [`SnapshotReader`], reads the segments with
-//! [`replay`] and continues the log with [`Writer::open`]. [`Writer::commit`] has to succeed before
+//! [`replay`] and continues the log with [`LogWriter::open`]. [`LogWriter::commit`] has to succeed before
 //! any recovered data is shown to clients or peers.
 
 mod check;
@@ -27,24 +27,24 @@ mod window;
 mod writer;
 mod zero_filled;
 
-pub use check::{Contents, DirectoryReport, FileReport, check, check_file, try_start};
+pub use check::{DirectoryReport, FileContents, FileReport, check, check_file, try_start};
 pub use directory::Directory;
-pub use error::{Damage, Problem, ReadError};
+pub use error::{Damage, DamageKind, ReadError};
 pub use frame::{PAYLOAD_BYTES_MAX, RecordKind};
-pub use header::{FileKind, HEADER_BYTES, Header, Identity, NUMBER_MAX, VERSION};
+pub use header::{FileHeader, FileKind, HEADER_BYTES, LogIdentity, NUMBER_MAX, VERSION};
 pub use names::{file_name, parse_name};
 pub use recovery::{
-    Found, Recovered, Segment, SegmentEnd, Snapshot, TornTail, combine_ends, find, read_segment,
-    replay,
+    LogFiles, Recovered, SegmentEnd, SegmentFile, SnapshotFile, TornTail, combine_ends, find,
+    read_segment, replay,
 };
 pub use repair::{RepairError, RepairedDirectory, RepairedFile, repair, repair_file};
 pub use retention::{remove_covered, remove_unfinished};
 pub use salvage::Dropped;
-pub use segment_reader::Record;
+pub use segment_reader::LogRecord;
 pub use snapshot::{
     ArchiveError, ArchiveReader, ArchiveWriter, BLOCK_BYTES_MAX, Block, Compression, SnapshotError,
-    SnapshotReader, SnapshotWriter, StoredBlock, Totals,
+    SnapshotReader, SnapshotTotals, SnapshotWriter, StoredBlock,
 };
 pub use storage::{Append, ReadAt, Storage, WriteAt};
-pub use writer::{Fault, Refused, Settings, Writer};
+pub use writer::{AppendError, LogSettings, LogWriter, WriteFault};
 pub use zero_filled::{ZeroFilled, is_zero_fill};

@@ -16,15 +16,15 @@ fn affixes(kind: FileKind) -> (&'static str, &'static str) {
 /// Returns the name of a file. `number` is the first record of a segment, or the first record that
 /// a snapshot does not cover.
 pub fn file_name(kind: FileKind, number: u64) -> String {
-    let (before, behind) = affixes(kind);
-    format!("{before}{number:020}{behind}")
+    let (before, after) = affixes(kind);
+    format!("{before}{number:020}{after}")
 }
 
 /// Parses the name of a segment or snapshot. Returns `None` for any other file.
 pub fn parse_name(name: &str) -> Option<(FileKind, u64)> {
     [FileKind::Segment, FileKind::Snapshot].into_iter().find_map(|kind| {
-        let (before, behind) = affixes(kind);
-        let digits = name.strip_prefix(before)?.strip_suffix(behind)?;
+        let (before, after) = affixes(kind);
+        let digits = name.strip_prefix(before)?.strip_suffix(after)?;
         let number = digits.parse().ok()?;
         (file_name(kind, number) == name).then_some((kind, number))
     })

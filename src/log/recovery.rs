@@ -6,20 +6,20 @@
 //! of it is known to be durable, and damage otherwise. A log that was closed also has a file whose
 //! name is its last record, so that an incomplete copy is noticed. See docs/design/file-format.md.
 
-use super::error::{Problem, ReadError};
-use super::header::{FileKind, Header};
+use super::error::{DamageKind, ReadError};
+use super::header::{FileHeader, FileKind};
 use super::names::{file_name, parse_end, parse_name};
-use super::segment_reader::{self, Record, SegmentReader};
+use super::segment_reader::{self, LogRecord, SegmentReader};
 use super::storage::Storage;
 use std::fmt;
 
 /// The files that a start needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
-    pub snapshot: Option<Snapshot>,
+pub struct LogFiles {
+    pub snapshot: Option<SnapshotFile>,
     /// Segments in log order. [`read_segment`] reads one of them, also in parallel; [`replay`]
     /// reads all.
-    pub segments: Vec<Segment>,
+    pub segments: Vec<SegmentFile>,
     /// Number of the first record that is needed. Earlier ones are covered by the snapshot.
     pub from: u64,
     /// The last record, if the log was closed.
@@ -28,20 +28,20 @@ pub struct Found {
 
 /// A snapshot file of which only the header has been read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Snapshot {
+pub struct SnapshotFile {
     pub file: String,
     /// Length of the file in bytes.
     pub bytes: u64,
-    pub header: Header,
+    pub header: FileHeader,
 }
 
 /// A segment that contains needed records.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Segment {
+pub struct SegmentFile {
     pub file: String,
     /// Length of the file in bytes.
     pub bytes: u64,
-    pub header: Header,
+    pub header: FileHeader,
     /// First record to read from this segment.
     from: u64,
     /// First record of the next segment, which supersedes this segment from that record on.
@@ -59,7 +59,7 @@ pub struct SegmentEnd {
     /// Number of bytes in the file from `offset` on.
     rest: u64,
     /// Reason why the bytes from `offset` on cannot be read.
-    problem: Option<Problem>,
+    problem: Option<DamageKind>,
     left_out: u64,
 }
 
@@ -80,7 +80,7 @@ pub struct Recovered {
     /// First record that may not be durable yet. The writer writes all records from here on again.
     pub(super) uncertain_from: u64,
     /// Segment that contains the records from `uncertain_from` on.
-    pub(super) last_segment: Option<Segment>,
+    pub(super) last_segment: Option<SegmentFile>,
     pub torn_tail: Option<TornTail>,
     /// Number of records that a repair had to leave out.
     pub left_out: u64,
@@ -102,7 +102,7 @@ impl fmt::Display for TornTail {
 /// # Errors
 /// Fails if a header cannot be read, if files belong to different nodes, or if a segment is
 /// missing.
-pub fn find<S: Storage>(storage: &S) -> Result<Found, ReadError> {
+pub fn find<S: Storage>(storage: &S) -> Result<LogFiles, ReadError> {
     let names = storage.list().map_err(ReadError::io("The directory"))?;
     let mut files: Vec<_> = names.iter().filter_map(|name| parse_name(name)).collect();
     files.sort_unstable();
@@ -112,22 +112,22 @@ pub fn find<S: Storage>(storage: &S) -> Result<Found, ReadError> {
     let snapshot = snapshot.map(|number| find_snapshot(storage, number)).transpose()?;
     let from = snapshot.as_ref().map_or(1, |snapshot| snapshot.header.number);
     let ends = firsts.iter().skip(1).copied().map(Some).chain([None]);
-    let segments: Vec<Segment> = firsts
+    let segments: Vec<SegmentFile> = firsts
         .iter()
         .zip(ends)
         .filter(|(_, end)| end.is_none_or(|end| end > from))
         .map(|(first, end)| find_segment(storage, *first, end, from))
         .collect::<Result<_, _>>()?;
     let closed_at = names.iter().filter_map(|name| parse_end(name)).max();
-    let found = Found { snapshot, segments, from, closed_at };
+    let found = LogFiles { snapshot, segments, from, closed_at };
     found.check()?;
     Ok(found)
 }
 
-fn find_snapshot<S: Storage>(storage: &S, number: u64) -> Result<Snapshot, ReadError> {
+fn find_snapshot<S: Storage>(storage: &S, number: u64) -> Result<SnapshotFile, ReadError> {
     let file = file_name(FileKind::Snapshot, number);
     let (bytes, header) = named_header(storage, &file, FileKind::Snapshot, number)?;
-    Ok(Snapshot { file, bytes, header })
+    Ok(SnapshotFile { file, bytes, header })
 }
 
 fn find_segment<S: Storage>(
@@ -135,10 +135,10 @@ fn find_segment<S: Storage>(
     first: u64,
     end: Option<u64>,
     from: u64,
-) -> Result<Segment, ReadError> {
+) -> Result<SegmentFile, ReadError> {
     let file = file_name(FileKind::Segment, first);
     let (bytes, header) = named_header(storage, &file, FileKind::Segment, first)?;
-    Ok(Segment { file, bytes, header, from: from.max(first), end })
+    Ok(SegmentFile { file, bytes, header, from: from.max(first), end })
 }
 
 /// Returns the length and the header of a file, and verifies that the header matches the file's
@@ -148,15 +148,15 @@ fn named_header<S: Storage>(
     file: &str,
     kind: FileKind,
     number: u64,
-) -> Result<(u64, Header), ReadError> {
+) -> Result<(u64, FileHeader), ReadError> {
     let (window, header) = segment_reader::open(storage, file, kind)?;
     if header.number == number {
         return Ok((window.position() + window.rest(), header));
     }
-    Err(ReadError::damaged(file, 0, Problem::Misnamed { number: header.number }))
+    Err(ReadError::damaged(file, 0, DamageKind::Misnamed { number: header.number }))
 }
 
-impl Found {
+impl LogFiles {
     fn check(&self) -> Result<(), ReadError> {
         let headers = self.snapshot.iter().map(|snapshot| (&snapshot.file, snapshot.header));
         let mut headers =
@@ -165,14 +165,14 @@ impl Found {
         let node = first.identity.node;
         if let Some((file, other)) = headers.find(|(_, header)| header.identity.node != node) {
             let node = other.identity.node;
-            return Err(ReadError::damaged(file, 0, Problem::OtherNode { node }));
+            return Err(ReadError::damaged(file, 0, DamageKind::OtherNode { node }));
         }
         match self.segments.first() {
-            None => Err(ReadError::damaged(file, 0, Problem::NoLog)),
+            None => Err(ReadError::damaged(file, 0, DamageKind::NoLog)),
             Some(segment) if segment.header.number > self.from => {
                 let (from, to) = (self.from, segment.header.number - 1);
                 let file = file_name(FileKind::Segment, from);
-                Err(ReadError::damaged(&file, 0, Problem::Missing { from, to }))
+                Err(ReadError::damaged(&file, 0, DamageKind::Missing { from, to }))
             }
             Some(_) => Ok(()),
         }
@@ -185,8 +185,8 @@ impl Found {
 /// Fails if a file cannot be read or if a durable record is missing.
 pub fn replay<S: Storage>(
     storage: &S,
-    found: &Found,
-    mut visit: impl FnMut(Record<'_>),
+    found: &LogFiles,
+    mut visit: impl FnMut(LogRecord<'_>),
 ) -> Result<Recovered, ReadError> {
     let mut ends = Vec::new();
     for segment in &found.segments {
@@ -202,8 +202,8 @@ pub fn replay<S: Storage>(
 /// in the last segment, [`combine_ends`] decides whether it is a torn tail.
 pub fn read_segment<S: Storage>(
     storage: &S,
-    segment: &Segment,
-    mut visit: impl FnMut(Record<'_>),
+    segment: &SegmentFile,
+    mut visit: impl FnMut(LogRecord<'_>),
 ) -> Result<SegmentEnd, ReadError> {
     let mut reader = SegmentReader::open(storage, &segment.file)?;
     let problem = reader.read(segment.end, |record| {
@@ -213,7 +213,7 @@ pub fn read_segment<S: Storage>(
     })?;
     let (offset, rest, next) = (reader.offset(), reader.rest(), reader.next_number());
     if segment.end.is_some_and(|end| next < end) {
-        let problem = problem.unwrap_or(Problem::EndsBefore { number: next });
+        let problem = problem.unwrap_or(DamageKind::EndsBefore { number: next });
         return Err(ReadError::damaged(&segment.file, offset, problem));
     }
     if problem.is_some() {
@@ -228,13 +228,13 @@ pub fn read_segment<S: Storage>(
 ///
 /// # Errors
 /// Fails if a durable record is missing.
-pub fn combine_ends(found: &Found, ends: &[SegmentEnd]) -> Result<Recovered, ReadError> {
+pub fn combine_ends(found: &LogFiles, ends: &[SegmentEnd]) -> Result<Recovered, ReadError> {
     let (Some(segment), Some(end)) = (found.segments.last(), ends.last()) else {
         return Ok(Recovered { uncertain_from: found.from, ..Recovered::default() });
     };
     let next = end.next.max(found.from);
     if end.durable.max(found.closed_at.unwrap_or(0)) >= next {
-        let problem = end.problem.unwrap_or(Problem::EndsBefore { number: next });
+        let problem = end.problem.unwrap_or(DamageKind::EndsBefore { number: next });
         return Err(ReadError::damaged(&segment.file, end.offset, problem));
     }
     let torn_tail = end.problem.map(|_| TornTail {

@@ -4,14 +4,14 @@
 //! replace the damaged one.
 
 use super::check::{next_segment, try_start};
-use super::error::{Damage, Problem, ReadError};
-use super::header::{FileKind, Header, Identity};
+use super::error::{Damage, DamageKind, ReadError};
+use super::header::{FileHeader, FileKind, LogIdentity};
 use super::names::{file_name, parse_end, parse_name};
 use super::recovery::Recovered;
 use super::salvage::{Dropped, salvage_snapshot};
 use super::snapshot::{SnapshotError, SnapshotReader, SnapshotWriter};
 use super::storage::Storage;
-use super::writer::{Fault, Salts};
+use super::writer::{Salts, WriteFault};
 use super::{segment_copy, segment_reader};
 use thiserror::Error;
 
@@ -23,7 +23,7 @@ pub struct RepairedFile {
     pub kept: u64,
     pub dropped: Vec<Dropped>,
     /// Reason why nothing could be copied, if the whole file is unreadable.
-    pub unreadable: Option<Problem>,
+    pub unreadable: Option<DamageKind>,
     /// Number of records that belong to this file and are missing in the copy.
     pub left_out: u64,
 }
@@ -43,7 +43,7 @@ pub enum RepairError {
     #[error(transparent)]
     Read(#[from] ReadError),
     #[error(transparent)]
-    Fault(#[from] Fault),
+    Fault(#[from] WriteFault),
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error("the directory for the repaired files already has a {file}: choose an empty one")]
@@ -101,13 +101,13 @@ pub fn repair_file<S: Storage, T: Storage + Clone>(
             let end = next_segment(from, name)?.or(end_of_closed(from, number)?);
             segment_copy::copy(from, name, end, into, salts.take())
         }
-        None => Err(ReadError::damaged(name, 0, Problem::WrongMagic).into()),
+        None => Err(ReadError::damaged(name, 0, DamageKind::WrongMagic).into()),
     }
 }
 
 impl<S: Storage, T: Storage + Clone> Repair<'_, S, T> {
     /// Returns the identity of the node that wrote the log, from the first header that can be read.
-    fn identity(&self, files: &[(FileKind, u64)]) -> Result<Identity, RepairError> {
+    fn identity(&self, files: &[(FileKind, u64)]) -> Result<LogIdentity, RepairError> {
         for (kind, number) in files.iter().rev() {
             match segment_reader::open(self.from, &file_name(*kind, *number), *kind) {
                 Ok((_, header)) => return Ok(header.identity),
@@ -145,7 +145,7 @@ impl<S: Storage, T: Storage + Clone> Repair<'_, S, T> {
         &mut self,
         numbers: &[u64],
         first: u64,
-        identity: Identity,
+        identity: LogIdentity,
     ) -> Result<(), RepairError> {
         let ends = numbers.iter().skip(1).copied().map(Some).chain([None]);
         let needed = || numbers.iter().copied().zip(ends.clone());
@@ -154,7 +154,7 @@ impl<S: Storage, T: Storage + Clone> Repair<'_, S, T> {
             Some((number, _)) if *number <= first => {}
             other => {
                 let end = other.map(|(number, _)| *number);
-                self.gap(first, end, identity, Problem::NoLog)?;
+                self.gap(first, end, identity, DamageKind::NoLog)?;
             }
         }
         for (number, end) in needed {
@@ -172,10 +172,10 @@ impl<S: Storage, T: Storage + Clone> Repair<'_, S, T> {
         &mut self,
         number: u64,
         end: Option<u64>,
-        identity: Identity,
-        problem: Problem,
+        identity: LogIdentity,
+        problem: DamageKind,
     ) -> Result<(), RepairError> {
-        let header = Header { identity, number, salt: self.salts.take() };
+        let header = FileHeader { identity, number, salt: self.salts.take() };
         let repaired = segment_copy::gap(header, end, self.into)?;
         self.files.push(RepairedFile { unreadable: Some(problem), ..repaired });
         Ok(())
@@ -197,13 +197,13 @@ fn repair_snapshot<S: Storage, T: Storage + Clone>(
     salt: u64,
 ) -> Result<RepairedFile, RepairError> {
     let mut reader = SnapshotReader::open(from, name)?;
-    let mut writer = SnapshotWriter::create(into.clone(), Header { salt, ..reader.header() })?;
+    let mut writer = SnapshotWriter::create(into.clone(), FileHeader { salt, ..reader.header() })?;
     let mut kept = 0;
     let mut fault = None;
     let dropped = salvage_snapshot(&mut reader, |block| {
         if fault.is_none() {
             kept += 1;
-            fault = writer.add(block.sealed()).err();
+            fault = writer.add(block.encoded()).err();
         }
     })?;
     fault.map_or(Ok(()), Err)?;
@@ -222,10 +222,10 @@ fn refuse_if_taken<T: Storage>(
 
 /// Returns the problem that makes a whole file unreadable. I/O errors and files of a newer version
 /// remain errors: those files may be intact, so the repair must not drop them.
-fn unreadable(error: RepairError) -> Result<Problem, RepairError> {
+fn unreadable(error: RepairError) -> Result<DamageKind, RepairError> {
     match error {
         RepairError::Read(ReadError::Damaged(Damage {
-            problem: problem @ Problem::NewerVersion { .. },
+            problem: problem @ DamageKind::NewerVersion { .. },
             file,
             offset,
         })) => Err(ReadError::damaged(&file, offset, problem).into()),

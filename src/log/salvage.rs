@@ -1,8 +1,8 @@
 //! Reads the intact parts of a damaged file and reports the rest, for `headcount check` and
 //! `headcount repair`.
 
-use super::error::{Damage, Problem, ReadError};
-use super::segment_reader::{Record, SegmentReader};
+use super::error::{Damage, DamageKind, ReadError};
+use super::segment_reader::{LogRecord, SegmentReader};
 use super::snapshot::{SnapshotReader, StoredBlock};
 use super::storage::ReadAt;
 
@@ -12,7 +12,7 @@ pub struct Dropped {
     /// Position of the range, from the beginning of the file.
     pub offset: u64,
     pub bytes: u64,
-    pub problem: Problem,
+    pub problem: DamageKind,
     /// First and last record in the range, if known. The range contains no record if the last is
     /// less than the first.
     pub records: Option<(u64, u64)>,
@@ -26,7 +26,7 @@ pub struct Dropped {
 pub(super) fn salvage_segment<R: ReadAt>(
     reader: &mut SegmentReader<R>,
     end: Option<u64>,
-    mut visit: impl FnMut(Record<'_>),
+    mut visit: impl FnMut(LogRecord<'_>),
 ) -> Result<Vec<Dropped>, ReadError> {
     let mut dropped = Vec::new();
     while let Some(problem) = reader.read(end, &mut visit)? {

@@ -2,13 +2,13 @@
 
 use super::frame::Salted;
 use super::frame_buffer::FrameBuffer;
-use super::header::{FileKind, HEADER_BYTES, Header};
+use super::header::{FileHeader, FileKind, HEADER_BYTES};
 use super::names::file_name;
 use super::repair::{RepairError, RepairedFile};
 use super::salvage::salvage_segment;
 use super::segment_reader::SegmentReader;
 use super::storage::{Append, Storage};
-use super::writer::Fault;
+use super::writer::WriteFault;
 
 /// Approximate number of bytes per write.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -23,7 +23,7 @@ pub(super) fn copy<S: Storage, T: Storage>(
     salt: u64,
 ) -> Result<RepairedFile, RepairError> {
     let mut reader = SegmentReader::open(from, name)?;
-    let mut copy = Copy::create(Header { salt, ..reader.header() }, into)?;
+    let mut copy = Copy::create(FileHeader { salt, ..reader.header() }, into)?;
     let (mut kept, mut fault) = (0, None);
     let dropped = salvage_segment(&mut reader, end, |record| {
         if fault.is_none() {
@@ -42,7 +42,7 @@ pub(super) fn copy<S: Storage, T: Storage>(
 /// Writes a segment that contains no records, only a gap for all numbers below `end`. Without
 /// `end` there is no gap either.
 pub(super) fn gap<T: Storage>(
-    header: Header,
+    header: FileHeader,
     end: Option<u64>,
     into: &T,
 ) -> Result<RepairedFile, RepairError> {
@@ -61,21 +61,24 @@ struct Copy<F> {
 }
 
 impl<F: Append> Copy<F> {
-    fn create<T: Storage<Appender = F>>(header: Header, into: &T) -> Result<Copy<F>, Fault> {
+    fn create<T: Storage<Appender = F>>(
+        header: FileHeader,
+        into: &T,
+    ) -> Result<Copy<F>, WriteFault> {
         let name = file_name(FileKind::Segment, header.number);
-        let mut file = into.create(&name).map_err(Fault::at(&name, "created"))?;
-        file.append(&header.encode(FileKind::Segment)).map_err(Fault::at(&name, "written"))?;
+        let mut file = into.create(&name).map_err(WriteFault::at(&name, "created"))?;
+        file.append(&header.encode(FileKind::Segment)).map_err(WriteFault::at(&name, "written"))?;
         let (salted, bytes) = (Salted::new(header.salt), HEADER_BYTES as u64);
         Ok(Copy { name, file, salted, bytes, frames: FrameBuffer::new(header.number - 1) })
     }
 
     /// Writes the buffered frames if they have at least `min_bytes`.
-    fn write_if(&mut self, min_bytes: usize) -> Result<(), Fault> {
+    fn write_if(&mut self, min_bytes: usize) -> Result<(), WriteFault> {
         if self.frames.bytes() < min_bytes {
             return Ok(());
         }
-        let frames = self.frames.seal_unwritten(self.salted, self.bytes);
-        self.file.append(frames).map_err(Fault::at(&self.name, "written"))?;
+        let frames = self.frames.encode_unwritten(self.salted, self.bytes);
+        self.file.append(frames).map_err(WriteFault::at(&self.name, "written"))?;
         self.bytes += frames.len() as u64;
         self.frames.note_written();
         // Releases the frames before they are synced: if that fails, the whole copy is given up.
@@ -85,15 +88,15 @@ impl<F: Append> Copy<F> {
 
     /// Completes the segment and returns its name. A gap fills the numbers up to `last`, and a
     /// final mark states that all of them are durable.
-    fn finish<T: Storage>(mut self, last: u64, into: &T) -> Result<String, Fault> {
+    fn finish<T: Storage>(mut self, last: u64, into: &T) -> Result<String, WriteFault> {
         if last > self.frames.appended() {
             self.frames.push_gap(last);
         }
         self.write_if(1)?;
         self.frames.push_mark();
         self.write_if(1)?;
-        self.file.sync().map_err(Fault::at(&self.name, "synced"))?;
-        into.sync_directory().map_err(Fault::at("The directory", "synced"))?;
+        self.file.sync().map_err(WriteFault::at(&self.name, "synced"))?;
+        into.sync_directory().map_err(WriteFault::at("The directory", "synced"))?;
         Ok(self.name)
     }
 }

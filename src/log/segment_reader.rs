@@ -1,10 +1,10 @@
 //! Reads the frames of a log segment.
 
-use super::error::{Problem, ReadError};
-use super::frame::{self, GAP, HEAD_BYTES, Head, MARK, PAIR_BYTES, PAIR_FRAME_BYTES, Salted};
-use super::header::{FileKind, HEADER_BYTES, Header, NUMBER_MAX};
+use super::error::{DamageKind, ReadError};
+use super::frame::{self, FrameHead, GAP, HEAD_BYTES, MARK, PAIR_BYTES, PAIR_FRAME_BYTES, Salted};
+use super::header::{FileHeader, FileKind, HEADER_BYTES, NUMBER_MAX};
 use super::storage::{ReadAt, Storage};
-use super::window::Window;
+use super::window::ReadWindow;
 use memchr::memmem;
 
 /// By how many bytes frames may have moved in the file because bytes before them are missing or too
@@ -13,7 +13,7 @@ const MOVED_MAX_BYTES: u64 = 16 << 20;
 
 /// A record of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Record<'a> {
+pub struct LogRecord<'a> {
     pub number: u64,
     /// Number of the record's [`RecordKind`](super::RecordKind).
     pub kind: u8,
@@ -22,7 +22,7 @@ pub struct Record<'a> {
 
 /// Bytes that were skipped to continue reading after damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Skipped {
+pub struct SkippedBytes {
     pub bytes: u64,
     /// Number of the record at which reading continues, or `None` if no intact mark follows.
     pub next: Option<u64>,
@@ -31,8 +31,8 @@ pub struct Skipped {
 #[derive(Debug)]
 pub struct SegmentReader<R> {
     name: String,
-    window: Window<R>,
-    header: Header,
+    window: ReadWindow<R>,
+    header: FileHeader,
     salted: Salted,
     next: u64,
     durable: u64,
@@ -44,9 +44,9 @@ pub struct SegmentReader<R> {
 
 /// What was found at the reader's position.
 enum Peeked {
-    Frame(Head),
+    Frame(FrameHead),
     End,
-    Bad(Problem),
+    Bad(DamageKind),
 }
 
 impl<R: ReadAt> SegmentReader<R> {
@@ -71,7 +71,7 @@ impl<R: ReadAt> SegmentReader<R> {
         })
     }
 
-    pub fn header(&self) -> Header {
+    pub fn header(&self) -> FileHeader {
         self.header
     }
 
@@ -114,8 +114,8 @@ impl<R: ReadAt> SegmentReader<R> {
     pub fn read(
         &mut self,
         end: Option<u64>,
-        mut visit: impl FnMut(Record<'_>),
-    ) -> Result<Option<Problem>, ReadError> {
+        mut visit: impl FnMut(LogRecord<'_>),
+    ) -> Result<Option<DamageKind>, ReadError> {
         while end.is_none_or(|end| self.next < end) {
             let head = match self.peek_frame()? {
                 Peeked::End => break,
@@ -132,7 +132,7 @@ impl<R: ReadAt> SegmentReader<R> {
             self.next += 1;
             let frame = self.window.take(head.frame_bytes()).map_err(ReadError::io(&self.name))?;
             let payload = frame.and_then(|frame| frame.get(HEAD_BYTES..)).unwrap_or_default();
-            visit(Record { number, kind: head.kind, payload });
+            visit(LogRecord { number, kind: head.kind, payload });
         }
         Ok(None)
     }
@@ -142,17 +142,17 @@ impl<R: ReadAt> SegmentReader<R> {
     ///
     /// # Errors
     /// Returns I/O errors.
-    pub fn resume(&mut self) -> Result<Skipped, ReadError> {
+    pub fn resume(&mut self) -> Result<SkippedBytes, ReadError> {
         let from = self.offset();
         self.skip(1);
         while self.find_mark()? {
             let next = self.read_mark()?.filter(|next| *next >= self.next);
             if next.is_some() {
-                return Ok(Skipped { bytes: self.offset() - from, next });
+                return Ok(SkippedBytes { bytes: self.offset() - from, next });
             }
             self.skip(1);
         }
-        Ok(Skipped { bytes: self.offset() - from, next: None })
+        Ok(SkippedBytes { bytes: self.offset() - from, next: None })
     }
 
     /// Sets the number of the next record, which is necessary after damaged records were skipped.
@@ -167,20 +167,23 @@ impl<R: ReadAt> SegmentReader<R> {
         }
         let (position, salted) = (self.written_at(), self.salted);
         let error = ReadError::io(&self.name);
-        let Some(head) = self.window.peek(HEAD_BYTES).map_err(&error)?.and_then(Head::read) else {
-            return Ok(Peeked::Bad(Problem::CutShort));
+        let Some(head) = self.window.peek(HEAD_BYTES).map_err(&error)?.and_then(FrameHead::read)
+        else {
+            return Ok(Peeked::Bad(DamageKind::CutShort));
         };
         match self.window.peek(head.frame_bytes()).map_err(error)? {
-            None => Ok(Peeked::Bad(Problem::CutShort)),
-            Some(frame) if !salted.verifies(position, frame) => Ok(Peeked::Bad(Problem::Checksum)),
+            None => Ok(Peeked::Bad(DamageKind::CutShort)),
+            Some(frame) if !salted.verifies(position, frame) => {
+                Ok(Peeked::Bad(DamageKind::Checksum))
+            }
             Some(_) => Ok(Peeked::Frame(head)),
         }
     }
 
     /// Processes an intact mark or gap. Returns a problem if it contradicts the frames before it.
-    fn take_pair(&mut self) -> Result<Option<Problem>, ReadError> {
+    fn take_pair(&mut self) -> Result<Option<DamageKind>, ReadError> {
         let frame = self.window.peek(PAIR_FRAME_BYTES).map_err(ReadError::io(&self.name))?;
-        let kind = frame.and_then(Head::read).map(|head| head.kind);
+        let kind = frame.and_then(FrameHead::read).map(|head| head.kind);
         match (kind, frame.and_then(frame::read_pair)) {
             (Some(MARK), Some((durable, next))) if next == self.next && durable < next => {
                 self.durable = self.durable.max(durable);
@@ -191,7 +194,7 @@ impl<R: ReadAt> SegmentReader<R> {
                 self.left_out = self.left_out.saturating_add(last - from + 1);
                 self.next = last + 1;
             }
-            _ => return Ok(Some(Problem::Invalid)),
+            _ => return Ok(Some(DamageKind::Invalid)),
         }
         self.skip(PAIR_FRAME_BYTES);
         Ok(None)
@@ -210,8 +213,8 @@ impl<R: ReadAt> SegmentReader<R> {
                 self.skip(seen);
                 return Ok(false);
             }
-            let behind = seen.get(4..).unwrap_or_default();
-            match finder.find(behind) {
+            let after = seen.get(4..).unwrap_or_default();
+            match finder.find(after) {
                 Some(at) => {
                     self.skip(at);
                     if self.rest() >= PAIR_FRAME_BYTES as u64 {
@@ -258,13 +261,13 @@ pub(super) fn open<S: Storage>(
     storage: &S,
     name: &str,
     kind: FileKind,
-) -> Result<(Window<S::Source>, Header), ReadError> {
+) -> Result<(ReadWindow<S::Source>, FileHeader), ReadError> {
     let error = ReadError::io(name);
     let source = storage.open(name).map_err(&error)?;
-    let mut window = Window::new(source).map_err(&error)?;
+    let mut window = ReadWindow::new(source).map_err(&error)?;
     let len = window.rest().min(HEADER_BYTES as u64) as usize;
     let bytes = window.take(len).map_err(&error)?.unwrap_or_default();
     let header =
-        Header::read(kind, bytes).map_err(|problem| ReadError::damaged(name, 0, problem))?;
+        FileHeader::read(kind, bytes).map_err(|problem| ReadError::damaged(name, 0, problem))?;
     Ok((window, header))
 }

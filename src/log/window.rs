@@ -9,7 +9,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// Position in a file, with a buffer of the bytes that follow. The buffer never grows beyond the
 /// length of the file, even if a damaged length asks for more.
 #[derive(Debug)]
-pub(super) struct Window<R> {
+pub(super) struct ReadWindow<R> {
     source: R,
     /// Length of the file.
     end: u64,
@@ -20,10 +20,10 @@ pub(super) struct Window<R> {
     passed: usize,
 }
 
-impl<R: ReadAt> Window<R> {
-    pub(super) fn new(source: R) -> io::Result<Window<R>> {
+impl<R: ReadAt> ReadWindow<R> {
+    pub(super) fn new(source: R) -> io::Result<ReadWindow<R>> {
         let end = source.bytes()?;
-        Ok(Window { source, end, start: 0, buffer: Vec::new(), passed: 0 })
+        Ok(ReadWindow { source, end, start: 0, buffer: Vec::new(), passed: 0 })
     }
 
     /// Returns the current position in the file.
@@ -65,7 +65,7 @@ impl<R: ReadAt> Window<R> {
         Ok(self.peek(len)?.unwrap_or_default())
     }
 
-    /// Advances by `len` bytes, which [`Window::peek`] must have returned before.
+    /// Advances by `len` bytes, which [`ReadWindow::peek`] must have returned before.
     pub(super) fn skip(&mut self, len: usize) {
         self.passed = (self.passed + len).min(self.buffer.len());
     }

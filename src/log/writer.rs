@@ -1,7 +1,7 @@
 //! Appends records to the log in groups.
 //!
 //! The writer does I/O only when it is called, and has neither a thread nor a clock.
-//! [`Writer::append`] buffers records in memory until [`Writer::commit`] has made them durable.
+//! [`LogWriter::append`] buffers records in memory until [`LogWriter::commit`] has made them durable.
 //!
 //! After a failed write or sync the writer abandons the segment, because the kernel may have
 //! dropped the unwritten pages and report success for a later sync. The next attempt creates
@@ -10,7 +10,7 @@
 use super::error::ReadError;
 use super::frame::{PAYLOAD_BYTES_MAX, RecordKind, Salted};
 use super::frame_buffer::FrameBuffer;
-use super::header::{FileKind, HEADER_BYTES, Header, Identity};
+use super::header::{FileHeader, FileKind, HEADER_BYTES, LogIdentity};
 use super::names::{end_name, file_name, parse_end, unfinished};
 use super::recovery::{Recovered, read_segment};
 use super::storage::{Append, Storage};
@@ -19,18 +19,18 @@ use thiserror::Error;
 
 /// Settings of a log writer.
 #[derive(Clone, Copy, Debug)]
-pub struct Settings {
+pub struct LogSettings {
     /// Size at which a new segment begins. A single group may exceed it, because groups are never
     /// split.
     pub segment_bytes: u64,
-    /// Maximum size of the buffered records. Beyond it, [`Writer::append`] returns
-    /// [`Refused::Full`].
+    /// Maximum size of the buffered records. Beyond it, [`LogWriter::append`] returns
+    /// [`AppendError::Full`].
     pub buffer_bytes_max: usize,
 }
 
 /// Reason why a record was not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Refused {
+pub enum AppendError {
     /// The buffer is full. The caller can try again after a successful commit.
     #[error("the buffer is full: {buffered_bytes} bytes wait for the disk")]
     Full { buffered_bytes: usize },
@@ -42,7 +42,7 @@ pub enum Refused {
 /// later attempt succeeds.
 #[derive(Debug, Error)]
 #[error("{file} cannot be {doing}: {error}")]
-pub struct Fault {
+pub struct WriteFault {
     pub file: String,
     /// Past participle of the operation that failed, such as `written`.
     pub doing: &'static str,
@@ -51,13 +51,13 @@ pub struct Fault {
 
 /// A log that is being written.
 #[derive(Debug)]
-pub struct Writer<S: Storage> {
+pub struct LogWriter<S: Storage> {
     storage: S,
-    settings: Settings,
-    identity: Identity,
+    settings: LogSettings,
+    identity: LogIdentity,
     salts: Salts,
     /// The current segment, or `None` if a new one has to be created.
-    segment: Option<Open<S::Appender>>,
+    segment: Option<OpenSegment<S::Appender>>,
     frames: FrameBuffer,
     /// Whether the first segment has been created, which makes all recovered records durable.
     has_begun: bool,
@@ -66,7 +66,7 @@ pub struct Writer<S: Storage> {
 
 /// The segment to which records are appended.
 #[derive(Debug)]
-struct Open<F> {
+struct OpenSegment<F> {
     file: F,
     name: String,
     salted: Salted,
@@ -80,7 +80,7 @@ pub(super) struct Salts {
     taken: u64,
 }
 
-impl<S: Storage> Writer<S> {
+impl<S: Storage> LogWriter<S> {
     /// Continues a log that was recovered, which may be empty.
     ///
     /// This writes nothing yet. Some recovered records may not be durable, so the caller must not
@@ -93,11 +93,11 @@ impl<S: Storage> Writer<S> {
     /// Fails if records that have to be written again cannot be read.
     pub fn open(
         storage: S,
-        settings: Settings,
-        identity: Identity,
+        settings: LogSettings,
+        identity: LogIdentity,
         seed: u64,
         recovered: &Recovered,
-    ) -> Result<Writer<S>, ReadError> {
+    ) -> Result<LogWriter<S>, ReadError> {
         let first = recovered.uncertain_from.max(1);
         let mut frames = FrameBuffer::new(first - 1);
         if let Some(segment) = &recovered.last_segment {
@@ -108,7 +108,7 @@ impl<S: Storage> Writer<S> {
             })?;
         }
         let salts = Salts::new(seed);
-        Ok(Writer {
+        Ok(LogWriter {
             storage,
             settings,
             identity,
@@ -124,14 +124,14 @@ impl<S: Storage> Writer<S> {
     ///
     /// # Errors
     /// Fails if the record is too long or the buffer is full.
-    pub fn append(&mut self, kind: RecordKind, payload: &[u8]) -> Result<u64, Refused> {
+    pub fn append(&mut self, kind: RecordKind, payload: &[u8]) -> Result<u64, AppendError> {
         let (bytes, buffered_bytes) = (payload.len(), self.frames.bytes());
         if bytes > PAYLOAD_BYTES_MAX {
-            return Err(Refused::TooLong { bytes });
+            return Err(AppendError::TooLong { bytes });
         }
         // An empty buffer accepts a record above the limit, which could otherwise never be written.
         if buffered_bytes > 0 && self.frames.bytes_with(bytes) > self.settings.buffer_bytes_max {
-            return Err(Refused::Full { buffered_bytes });
+            return Err(AppendError::Full { buffered_bytes });
         }
         Ok(self.frames.push(kind.number(), payload))
     }
@@ -142,7 +142,7 @@ impl<S: Storage> Writer<S> {
     }
 
     /// Returns the last record that was written to the file. It survives a crash of the process,
-    /// but not of the machine. Falls back to [`Writer::durable`] when a segment is abandoned.
+    /// but not of the machine. Falls back to [`LogWriter::durable`] when a segment is abandoned.
     pub fn written(&self) -> u64 {
         self.frames.written()
     }
@@ -167,30 +167,30 @@ impl<S: Storage> Writer<S> {
         self.is_failing
     }
 
-    /// Writes and syncs all appended records, and returns [`Writer::durable`].
+    /// Writes and syncs all appended records, and returns [`LogWriter::durable`].
     ///
     /// # Errors
     /// Fails if not all records are durable. The caller should wait before it tries again.
-    pub fn commit(&mut self) -> Result<u64, Fault> {
+    pub fn commit(&mut self) -> Result<u64, WriteFault> {
         self.write()?;
         self.sync()
     }
 
-    /// Writes all appended records without syncing them, and returns [`Writer::written`].
+    /// Writes all appended records without syncing them, and returns [`LogWriter::written`].
     ///
     /// # Errors
-    /// See [`Writer::commit`].
-    pub fn write(&mut self) -> Result<u64, Fault> {
+    /// See [`LogWriter::commit`].
+    pub fn write(&mut self) -> Result<u64, WriteFault> {
         let result = self.try_write();
         self.note_result(result)?;
         Ok(self.frames.written())
     }
 
-    /// Syncs all written records, and returns [`Writer::durable`].
+    /// Syncs all written records, and returns [`LogWriter::durable`].
     ///
     /// # Errors
-    /// See [`Writer::commit`].
-    pub fn sync(&mut self) -> Result<u64, Fault> {
+    /// See [`LogWriter::commit`].
+    pub fn sync(&mut self) -> Result<u64, WriteFault> {
         let result = self.try_sync();
         self.note_result(result)?;
         Ok(self.durable())
@@ -200,8 +200,8 @@ impl<S: Storage> Writer<S> {
     /// records up to now can replace the older segments.
     ///
     /// # Errors
-    /// See [`Writer::commit`].
-    pub fn rotate(&mut self) -> Result<(), Fault> {
+    /// See [`LogWriter::commit`].
+    pub fn rotate(&mut self) -> Result<(), WriteFault> {
         self.commit()?;
         let result = self.begin_segment();
         self.note_result(result)
@@ -210,9 +210,13 @@ impl<S: Storage> Writer<S> {
     /// Returns the header for a snapshot that covers all records appended so far, to be written
     /// with a [`SnapshotWriter`](super::SnapshotWriter). Returns `None` until the first commit has
     /// succeeded.
-    pub fn snapshot_header(&mut self) -> Option<Header> {
+    pub fn snapshot_header(&mut self) -> Option<FileHeader> {
         let number = self.frames.appended() + 1;
-        self.has_begun.then(|| Header { identity: self.identity, number, salt: self.salts.take() })
+        self.has_begun.then(|| FileHeader {
+            identity: self.identity,
+            number,
+            salt: self.salts.take(),
+        })
     }
 
     /// Commits all records and ends the log with a mark. The mark states that every record is
@@ -220,8 +224,8 @@ impl<S: Storage> Writer<S> {
     /// whose name is the number of the last record, reveals if the end of the log is missing later.
     ///
     /// # Errors
-    /// See [`Writer::commit`].
-    pub fn close(mut self) -> Result<(), Fault> {
+    /// See [`LogWriter::commit`].
+    pub fn close(mut self) -> Result<(), WriteFault> {
         self.commit()?;
         self.frames.push_mark();
         self.commit()?;
@@ -231,7 +235,7 @@ impl<S: Storage> Writer<S> {
         Ok(())
     }
 
-    fn note_result(&mut self, result: Result<(), Fault>) -> Result<(), Fault> {
+    fn note_result(&mut self, result: Result<(), WriteFault>) -> Result<(), WriteFault> {
         self.is_failing = result.is_err();
         if self.is_failing {
             self.segment = None;
@@ -240,7 +244,7 @@ impl<S: Storage> Writer<S> {
         result
     }
 
-    fn try_write(&mut self) -> Result<(), Fault> {
+    fn try_write(&mut self) -> Result<(), WriteFault> {
         let unwritten_bytes = self.frames.unwritten_bytes() as u64;
         let Some(segment) = &mut self.segment else { return self.begin_segment() };
         if unwritten_bytes == 0 {
@@ -253,17 +257,17 @@ impl<S: Storage> Writer<S> {
             self.try_sync()?;
             return self.begin_segment();
         }
-        let frames = self.frames.seal_unwritten(segment.salted, segment.bytes);
-        segment.file.append(frames).map_err(Fault::at(&segment.name, "written"))?;
+        let frames = self.frames.encode_unwritten(segment.salted, segment.bytes);
+        segment.file.append(frames).map_err(WriteFault::at(&segment.name, "written"))?;
         segment.bytes += unwritten_bytes;
         self.frames.note_written();
         Ok(())
     }
 
-    fn try_sync(&mut self) -> Result<(), Fault> {
+    fn try_sync(&mut self) -> Result<(), WriteFault> {
         let Some(segment) = &mut self.segment else { return self.begin_segment() };
         if !self.frames.is_durable() {
-            segment.file.sync().map_err(Fault::at(&segment.name, "synced"))?;
+            segment.file.sync().map_err(WriteFault::at(&segment.name, "synced"))?;
             self.frames.note_durable();
         }
         Ok(())
@@ -280,42 +284,42 @@ impl<S: Storage> Writer<S> {
 
     /// Creates a segment that contains all buffered records. It is synced before it gets its name,
     /// so that after a crash it is either complete or absent.
-    fn begin_segment(&mut self) -> Result<(), Fault> {
+    fn begin_segment(&mut self) -> Result<(), WriteFault> {
         self.segment = None;
         self.frames.mark_unwritten();
         if !self.has_begun {
             // The new header states that all earlier records are durable. If a snapshot covers
             // them, the previous process may have renamed it without syncing the directory.
-            self.storage.sync_directory().map_err(Fault::at("The directory", "synced"))?;
+            self.storage.sync_directory().map_err(WriteFault::at("The directory", "synced"))?;
         }
         let number = self.frames.durable() + 1;
         let name = file_name(FileKind::Segment, number);
-        let header = Header { identity: self.identity, number, salt: self.salts.take() };
+        let header = FileHeader { identity: self.identity, number, salt: self.salts.take() };
         let open = self.create(&unfinished(&name), &header);
         if open.is_err() {
             // The file is removed because it may be what fills the disk.
             let _ = self.storage.remove(&unfinished(&name));
         }
         let file = open?;
-        self.storage.rename(&unfinished(&name), &name).map_err(Fault::at(&name, "renamed"))?;
-        self.storage.sync_directory().map_err(Fault::at("The directory", "synced"))?;
+        self.storage.rename(&unfinished(&name), &name).map_err(WriteFault::at(&name, "renamed"))?;
+        self.storage.sync_directory().map_err(WriteFault::at("The directory", "synced"))?;
         let bytes = (HEADER_BYTES + self.frames.bytes()) as u64;
         if !self.has_begun {
             self.remove_end_file();
         }
-        self.segment = Some(Open { file, name, salted: Salted::new(header.salt), bytes });
+        self.segment = Some(OpenSegment { file, name, salted: Salted::new(header.salt), bytes });
         self.has_begun = true;
         self.frames.note_written();
         self.frames.note_durable();
         Ok(())
     }
 
-    fn create(&mut self, name: &str, header: &Header) -> Result<S::Appender, Fault> {
-        let mut file = self.storage.create(name).map_err(Fault::at(name, "created"))?;
-        file.append(&header.encode(FileKind::Segment)).map_err(Fault::at(name, "written"))?;
-        let frames = self.frames.seal_unwritten(Salted::new(header.salt), HEADER_BYTES as u64);
-        file.append(frames).map_err(Fault::at(name, "written"))?;
-        file.sync().map_err(Fault::at(name, "synced"))?;
+    fn create(&mut self, name: &str, header: &FileHeader) -> Result<S::Appender, WriteFault> {
+        let mut file = self.storage.create(name).map_err(WriteFault::at(name, "created"))?;
+        file.append(&header.encode(FileKind::Segment)).map_err(WriteFault::at(name, "written"))?;
+        let frames = self.frames.encode_unwritten(Salted::new(header.salt), HEADER_BYTES as u64);
+        file.append(frames).map_err(WriteFault::at(name, "written"))?;
+        file.sync().map_err(WriteFault::at(name, "synced"))?;
         Ok(file)
     }
 }
@@ -331,9 +335,9 @@ impl Salts {
     }
 }
 
-impl Fault {
-    pub(super) fn at(file: &str, doing: &'static str) -> impl Fn(io::Error) -> Fault {
-        move |error| Fault { file: file.to_owned(), doing, error }
+impl WriteFault {
+    pub(super) fn at(file: &str, doing: &'static str) -> impl Fn(io::Error) -> WriteFault {
+        move |error| WriteFault { file: file.to_owned(), doing, error }
     }
 
     /// Returns whether the operation failed because the disk or quota is full.

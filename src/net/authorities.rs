@@ -34,16 +34,16 @@ pub struct Authorities {
 
 /// What a certificate is presented for.
 #[derive(Clone, Copy, Debug)]
-pub enum Usage {
+pub enum CertificateUsage {
     Server,
     Client,
 }
 
-impl Usage {
+impl CertificateUsage {
     fn oid(self) -> ObjectIdentifier {
         match self {
-            Usage::Server => ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1"),
-            Usage::Client => ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2"),
+            CertificateUsage::Server => ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1"),
+            CertificateUsage::Client => ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2"),
         }
     }
 }
@@ -97,7 +97,7 @@ impl Authorities {
     pub fn vouch_for(
         &self,
         certificate: &CertificateDer<'_>,
-        usage: Usage,
+        usage: CertificateUsage,
         now: UnixTime,
         algorithms: &WebPkiSupportedAlgorithms,
     ) -> bool {
@@ -116,7 +116,7 @@ impl Authorities {
 }
 
 /// Whether the extensions of a certificate allow the usage, and are all understood.
-fn allows(certificate: &Certificate, usage: Usage) -> bool {
+fn allows(certificate: &Certificate, usage: CertificateUsage) -> bool {
     const KNOWN: [ObjectIdentifier; 4] =
         [BasicConstraints::OID, KeyUsage::OID, ExtendedKeyUsage::OID, SubjectAltName::OID];
     let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();

@@ -1,6 +1,6 @@
 //! Reads certificates from files, in PEM or DER.
 
-use super::pem::Section;
+use super::pem::PemSection;
 use rustls::pki_types::CertificateDer;
 use std::fs;
 use std::io;
@@ -43,7 +43,7 @@ const LABELS: [&str; 3] = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICA
 pub fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let bytes = read(path)?;
     let text = String::from_utf8_lossy(&bytes);
-    let sections = Section::all(&text).filter(|section| LABELS.contains(&section.label));
+    let sections = PemSection::all(&text).filter(|section| LABELS.contains(&section.label));
     let chain: Option<Vec<_>> = sections.map(|section| first_value(&section.decode()?)).collect();
     match chain {
         Some(chain) if !chain.is_empty() => Ok(chain),

@@ -1,7 +1,7 @@
 //! TLS for clients of a server: the subcommands of this program.
 
 use super::authorities::Authorities;
-use super::identity::Identity;
+use super::identity::TlsIdentity;
 use super::tls::TlsError;
 use super::verifier::ServerVerifier;
 use rustls::ClientConfig;
@@ -43,7 +43,7 @@ impl ClientTls {
             (None, Some(_)) => return Err(TlsError::NoCertificate),
             (Some(_), None) => return Err(TlsError::NoKey),
             (Some(chain), Some(key)) => {
-                let own = Identity::read(chain, key, b"", &provider)?;
+                let own = TlsIdentity::read(chain, key, b"", &provider)?;
                 builder.with_client_cert_resolver(own.presented)
             }
         }))

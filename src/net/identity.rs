@@ -10,13 +10,13 @@ use std::sync::Arc;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
-pub struct Identity {
+pub struct TlsIdentity {
     pub chain: Vec<CertificateDer<'static>>,
     /// What rustls presents in handshakes.
     pub presented: Arc<SingleCertAndKey>,
 }
 
-impl Identity {
+impl TlsIdentity {
     /// Reads the files, and checks that they belong together. rustls would check that too, but it
     /// refuses certificates of version 1, which `openssl x509 -req` writes by default.
     pub fn read(
@@ -24,7 +24,7 @@ impl Identity {
         key: &Path,
         password: &[u8],
         provider: &CryptoProvider,
-    ) -> Result<Identity, CertificateError> {
+    ) -> Result<TlsIdentity, CertificateError> {
         let chain = read_chain(certificate)?;
         let signing = provider.key_provider.load_private_key(read_key(key, password)?);
         let signing = signing.map_err(|_| CertificateError::UnreadableKey(key.to_owned()))?;
@@ -38,6 +38,6 @@ impl Identity {
             return Err(CertificateError::OtherKey { key, certificate });
         }
         let presented = Arc::new(CertifiedKey::new(chain.clone(), signing).into());
-        Ok(Identity { chain, presented })
+        Ok(TlsIdentity { chain, presented })
     }
 }

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
 /// One section of a PEM file.
-pub struct Section<'t> {
+pub struct PemSection<'t> {
     /// The kind of contents, such as `RSA PRIVATE KEY`.
     pub label: &'t str,
     /// The cipher and its initial vector, if the section is encrypted in OpenSSL's traditional way.
@@ -12,15 +12,15 @@ pub struct Section<'t> {
     base64: String,
 }
 
-impl<'t> Section<'t> {
+impl<'t> PemSection<'t> {
     /// Returns all sections. Text between them is skipped, as are a byte order mark and the line
     /// ends of Windows.
-    pub fn all(text: &'t str) -> impl Iterator<Item = Section<'t>> {
+    pub fn all(text: &'t str) -> impl Iterator<Item = PemSection<'t>> {
         let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
         std::iter::from_fn(move || {
             let label = |line: &'t str| line.strip_prefix("-----BEGIN ")?.strip_suffix("-----");
             let label = lines.find_map(label)?;
-            let mut section = Section { label, encryption: None, base64: String::new() };
+            let mut section = PemSection { label, encryption: None, base64: String::new() };
             for line in lines.by_ref().take_while(|line| !line.starts_with("-----END ")) {
                 match line.split_once(':') {
                     Some(("DEK-Info", encryption)) => section.encryption = Some(encryption.trim()),

@@ -3,7 +3,7 @@
 
 use super::certificates::{CertificateError, read};
 use super::old_encryption::{decrypt_pkcs12, decrypt_traditional};
-use super::pem::Section;
+use super::pem::PemSection;
 use pkcs8::EncryptedPrivateKeyInfo;
 use pkcs8::der::{AnyRef, Decode};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer};
@@ -17,7 +17,7 @@ const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 pub fn read_key(path: &Path, password: &[u8]) -> Result<PrivateKeyDer<'static>, CertificateError> {
     let bytes = read(path)?;
     let text = String::from_utf8_lossy(&bytes);
-    let Some(section) = Section::all(&text).find(|section| section.label.ends_with(KEY)) else {
+    let Some(section) = PemSection::all(&text).find(|section| section.label.ends_with(KEY)) else {
         // A file without any PEM may be DER, which is binary.
         return PrivateKeyDer::try_from(bytes)
             .map_err(|_| CertificateError::NoKey(path.to_owned()));

@@ -4,7 +4,7 @@
 use super::authorities::Authorities;
 use super::certificates::{CertificateError, expires_s};
 use super::client_tls::provider;
-use super::identity::Identity;
+use super::identity::TlsIdentity;
 use super::verifier::{ClientVerifier, ServerVerifier};
 use headcount_config::{Config, TlsAuthClients, TlsCluster, TlsFiles};
 use parking_lot::RwLock;
@@ -169,15 +169,15 @@ impl Terms {
         Ok(Terms { provider: Arc::new(provider), versions: versions.collect() })
     }
 
-    fn identity(&self, files: &TlsFiles) -> Result<Identity, TlsError> {
+    fn identity(&self, files: &TlsFiles) -> Result<TlsIdentity, TlsError> {
         let certificate = files.cert_file.as_deref().ok_or(TlsError::NoCertificate)?;
         let key = files.key_file.as_deref().ok_or(TlsError::NoKey)?;
-        Ok(Identity::read(certificate, key, &files.key_file_pass, &self.provider)?)
+        Ok(TlsIdentity::read(certificate, key, &files.key_file_pass, &self.provider)?)
     }
 
     fn server(
         &self,
-        own: &Identity,
+        own: &TlsIdentity,
         authorities: &Arc<Authorities>,
         auth_clients: TlsAuthClients,
     ) -> Result<Arc<ServerConfig>, TlsError> {
@@ -199,7 +199,7 @@ impl Terms {
 
     fn dial(
         &self,
-        own: &Identity,
+        own: &TlsIdentity,
         authorities: &Arc<Authorities>,
     ) -> Result<Arc<ClientConfig>, TlsError> {
         if authorities.roots.is_empty() {

@@ -5,7 +5,7 @@
 //! the authority has to sign certificates for nodes of the cluster only. `--insecure` accepts any
 //! certificate.
 
-use super::authorities::{Authorities, Usage};
+use super::authorities::{Authorities, CertificateUsage};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{
@@ -82,7 +82,8 @@ impl ServerCertVerifier for ServerVerifier {
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
             )
         );
-        let vouched = || authorities.vouch_for(certificate, Usage::Server, now, &self.algorithms);
+        let vouched =
+            || authorities.vouch_for(certificate, CertificateUsage::Server, now, &self.algorithms);
         if !is_wrong_name && !vouched() {
             return Err(refused);
         }
@@ -158,7 +159,7 @@ impl ClientCertVerifier for ClientVerifier {
         self.chains.verify_client_cert(certificate, intermediates, now).or_else(
             |refused| match self.authorities.vouch_for(
                 certificate,
-                Usage::Client,
+                CertificateUsage::Client,
                 now,
                 &self.algorithms,
             ) {

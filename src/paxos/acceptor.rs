@@ -1,9 +1,9 @@
 //! The acceptor: what one voter has promised and stored, by rules 2 to 5 of docs/design/paxos.md.
 //! Every reply is held back until the records that it reflects are durable.
 
-use super::collection::{Step, is_collectable};
+use super::collection::{CollectionStep, is_collectable};
 use super::lease::Granted;
-use super::message::{Entry, Held, Part, Record, RequestId, Verdict};
+use super::message::{AcceptEntry, Part, Record, RequestId, StoredState, Verdict};
 use super::outbox::Outbox;
 use super::register::{Change, STAMP_AHEAD_MAX_MS, State};
 use super::settings::TokenLimits;
@@ -173,7 +173,7 @@ impl Acceptor {
         from: NodeId,
         range: Range,
         ballot: Ballot,
-        entries: Vec<Entry>,
+        entries: Vec<AcceptEntry>,
         elapsed_ms: u64,
         outbox: &mut Outbox,
     ) {
@@ -249,17 +249,17 @@ impl Acceptor {
         &mut self,
         from: NodeId,
         range: Range,
-        step: Step,
+        step: CollectionStep,
         mut keys: Vec<(Name, Version)>,
         outbox: &mut Outbox,
     ) {
         let Some(memory) = self.ranges.get_mut(&range) else { return };
         keys.retain(|(key, version)| {
             let is_held = memory.holds_tombstone(key, *version);
-            if is_held && step == Step::Mark {
+            if is_held && step == CollectionStep::Mark {
                 memory.marked.insert(key.clone());
             }
-            if is_held && step == Step::Drop {
+            if is_held && step == CollectionStep::Drop {
                 memory.drop_held(key, *version);
                 outbox.record(Record::Dropped { range, key: key.clone(), version: *version });
             }
@@ -283,10 +283,10 @@ impl Acceptor {
         let held = memory.tombstones.iter().filter_map(|key| Some((key, memory.keys.get(key)?)));
         // A stamp far in the future comes from a wrong clock, so it does not protect a tombstone.
         let recent_ms = before_ms..=unix_ms.saturating_add(STAMP_AHEAD_MAX_MS);
-        let forgotten = held.filter(|(_, (_, state))| {
+        let abandoned = held.filter(|(_, (_, state))| {
             !recent_ms.contains(&state.stamp_ms) && is_collectable(state, limits, unix_ms)
         });
-        forgotten.map(|(key, _)| key.clone()).take(SWEPT_MAX).collect()
+        abandoned.map(|(key, _)| key.clone()).take(SWEPT_MAX).collect()
     }
 
     pub(super) fn tombstones(&self) -> usize {
@@ -347,7 +347,7 @@ impl Acceptor {
         let keys = memory.into_iter().flat_map(|memory| &memory.keys);
         let accepted = keys.map(move |(key, (version, state))| {
             let change = Change::Whole(state.clone());
-            let entry = Entry { key: key.clone(), seq: version.seq, change };
+            let entry = AcceptEntry { key: key.clone(), seq: version.seq, change };
             Record::Accepted { range, ballot: version.ballot, entry }
         });
         // The floor gates accepts, and states are restored as accepts, so its record comes last.
@@ -404,7 +404,7 @@ impl RangeMemory {
 
     /// Reads like [`read`](RangeMemory::read), but reports marked tombstones as absent: another
     /// voter may have dropped them already, and both have to answer alike.
-    fn read_unmarked(&self, keys: Vec<Name>) -> Vec<(Name, Held)> {
+    fn read_unmarked(&self, keys: Vec<Name>) -> Vec<(Name, StoredState)> {
         let mut held = self.read(keys);
         held.iter_mut()
             .filter(|(key, _)| self.marked.contains(key))
@@ -412,7 +412,7 @@ impl RangeMemory {
         held
     }
 
-    fn read(&self, keys: Vec<Name>) -> Vec<(Name, Held)> {
+    fn read(&self, keys: Vec<Name>) -> Vec<(Name, StoredState)> {
         let held = |key: Name| {
             let held = self.keys.get(&key).cloned();
             (key, held)
@@ -422,7 +422,7 @@ impl RangeMemory {
 
     /// Applies one entry of an accept. Returns the entry if it changed the state and must be
     /// recorded.
-    fn accept(&mut self, ballot: Ballot, entry: Entry) -> (Verdict, Option<Entry>) {
+    fn accept(&mut self, ballot: Ballot, entry: AcceptEntry) -> (Verdict, Option<AcceptEntry>) {
         let version = Version { ballot, seq: entry.seq };
         let held = self.keys.get_mut(&entry.key);
         let held_version = held.as_ref().map(|(version, _)| *version);

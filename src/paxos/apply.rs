@@ -1,7 +1,9 @@
 //! Operations as pure functions: each takes the state of a register to the next state and a reply.
 
 use super::limit;
-use super::operation::{Deadline, Error, ExpireIf, Operation, Reply, Request, SetIf};
+use super::operation::{
+    DeadlineChange, ExpireIf, Operation, OperationError, Reply, Request, SetIf,
+};
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use super::settings::TokenLimits;
 use super::within;
@@ -14,13 +16,13 @@ impl Request {
     /// tombstone first. If the request's token was used before, the reply of that time is returned
     /// and the operation is not run again (rule 11).
     pub fn apply(&self, state: &mut State, now_ms: u64, limits: &TokenLimits) -> Reply {
-        expire_if_due(state, now_ms);
+        expire_if_overdue(state, now_ms);
         let Some(token) = &self.token else { return self.operation.run(state, now_ms) };
         state.tokens.age(limits, now_ms);
         match state.tokens.find(token) {
             Ok(Some(reply)) => return reply.clone(),
             Ok(None) if state.tokens.has_room(limits) => {}
-            Ok(None) => return Reply::Error(Error::TokensFull),
+            Ok(None) => return Reply::Error(OperationError::TokensFull),
             Err(error) => return Reply::Error(error),
         }
         let reply = self.operation.run(state, now_ms);
@@ -31,7 +33,7 @@ impl Request {
 }
 
 /// Turns an expired value into a tombstone.
-fn expire_if_due(state: &mut State, now_ms: u64) {
+fn expire_if_overdue(state: &mut State, now_ms: u64) {
     if state.is_overdue(now_ms) {
         make_tombstone(state, now_ms);
     }
@@ -81,7 +83,7 @@ impl Operation {
             Operation::Expire { at_ms, condition } => expire(state, *at_ms, *condition, now_ms),
             Operation::Persist => persist(state, now_ms),
             Operation::Replace { old, new } if state.value == *old => {
-                write(state, new.clone(), Deadline::Clear, now_ms);
+                write(state, new.clone(), DeadlineChange::Clear, now_ms);
                 Reply::Ok
             }
             Operation::Replace { .. } => old_value(state),
@@ -106,7 +108,7 @@ fn ttl(state: &State, now_ms: u64) -> Reply {
 }
 
 /// Writes a value and its deadline. A deadline in the past leaves a tombstone.
-pub(super) fn write(state: &mut State, value: Value, deadline: Deadline, now_ms: u64) {
+pub(super) fn write(state: &mut State, value: Value, deadline: DeadlineChange, now_ms: u64) {
     if state.value.is_none() {
         state.deadline_ms = None;
     }
@@ -115,13 +117,13 @@ pub(super) fn write(state: &mut State, value: Value, deadline: Deadline, now_ms:
     move_deadline(state, deadline, now_ms);
 }
 
-pub(super) fn move_deadline(state: &mut State, deadline: Deadline, now_ms: u64) {
+pub(super) fn move_deadline(state: &mut State, deadline: DeadlineChange, now_ms: u64) {
     match deadline {
-        Deadline::Keep => {}
-        Deadline::Clear => state.deadline_ms = None,
-        Deadline::At(at_ms) => state.deadline_ms = Some(at_ms),
+        DeadlineChange::Keep => {}
+        DeadlineChange::Clear => state.deadline_ms = None,
+        DeadlineChange::At(at_ms) => state.deadline_ms = Some(at_ms),
     }
-    expire_if_due(state, now_ms);
+    expire_if_overdue(state, now_ms);
 }
 
 fn set(
@@ -129,11 +131,11 @@ fn set(
     value: &Value,
     condition: &SetIf,
     returns_old: bool,
-    deadline: Deadline,
+    deadline: DeadlineChange,
     now_ms: u64,
 ) -> Reply {
     if value.len() > VALUE_BYTES_MAX {
-        return Reply::Error(Error::TooLong);
+        return Reply::Error(OperationError::TooLong);
     }
     let old = old_value(state);
     let holds = match condition {
@@ -153,8 +155,8 @@ fn set(
 }
 
 /// The integer stored in a register; 0 if the key is absent.
-fn number(state: &State) -> Result<i64, Error> {
-    state.value.as_deref().map_or(Ok(0), |text| parse_i64(text).ok_or(Error::NotInteger))
+fn number(state: &State) -> Result<i64, OperationError> {
+    state.value.as_deref().map_or(Ok(0), |text| parse_i64(text).ok_or(OperationError::NotInteger))
 }
 
 pub(super) fn text(number: i64) -> Value {
@@ -162,10 +164,10 @@ pub(super) fn text(number: i64) -> Value {
 }
 
 fn add(state: &mut State, by: i64, now_ms: u64) -> Reply {
-    let sum = number(state).and_then(|old| old.checked_add(by).ok_or(Error::Overflow));
+    let sum = number(state).and_then(|old| old.checked_add(by).ok_or(OperationError::Overflow));
     match sum {
         Ok(sum) => {
-            write(state, text(sum), Deadline::Keep, now_ms);
+            write(state, text(sum), DeadlineChange::Keep, now_ms);
             Reply::Integer(sum)
         }
         Err(error) => Reply::Error(error),
@@ -175,11 +177,11 @@ fn add(state: &mut State, by: i64, now_ms: u64) -> Reply {
 fn append(state: &mut State, tail: &Value, now_ms: u64) -> Reply {
     let old = state.value.as_deref().unwrap_or_default();
     if old.len() + tail.len() > VALUE_BYTES_MAX {
-        return Reply::Error(Error::TooLong);
+        return Reply::Error(OperationError::TooLong);
     }
     let value: Value = [old, tail].concat().into();
     let reply = length(&value);
-    write(state, value, Deadline::Keep, now_ms);
+    write(state, value, DeadlineChange::Keep, now_ms);
     reply
 }
 
@@ -203,7 +205,7 @@ fn expire(state: &mut State, at_ms: u64, condition: ExpireIf, now_ms: u64) -> Re
         };
     if holds {
         state.stamp(now_ms);
-        move_deadline(state, Deadline::At(at_ms), now_ms);
+        move_deadline(state, DeadlineChange::At(at_ms), now_ms);
     }
     Reply::Integer(holds.into())
 }
@@ -233,7 +235,7 @@ mod tests {
         State { value: Some(text.as_bytes().into()), ..State::default() }
     }
 
-    fn set(text: &str, condition: SetIf, returns_old: bool, deadline: Deadline) -> Operation {
+    fn set(text: &str, condition: SetIf, returns_old: bool, deadline: DeadlineChange) -> Operation {
         Operation::Set { value: text.as_bytes().into(), condition, returns_old, deadline }
     }
 
@@ -270,7 +272,7 @@ mod tests {
     #[test]
     fn a_clock_that_was_ahead_ends_no_later_value() {
         let mut state = State { stamp_ms: 60_000, ..holding("7") };
-        let at = Deadline::At(NOW_MS + 10);
+        let at = DeadlineChange::At(NOW_MS + 10);
         assert_eq!(run(&mut state, set("8", SetIf::Always, false, at)), Reply::Ok);
         assert_eq!(run(&mut state, Operation::Ttl), Reply::Integer(10));
         assert_eq!(state.stamp_ms, 60_000);
@@ -281,19 +283,22 @@ mod tests {
 
     #[test]
     fn set_under_conditions() {
-        let (keep, clear) = (Deadline::Keep, Deadline::Clear);
+        let (keep, clear) = (DeadlineChange::Keep, DeadlineChange::Clear);
         let mut state = State::default();
         assert_eq!(run(&mut state, set("a", SetIf::Present, false, clear)), Reply::Nil);
         assert_eq!(run(&mut state, set("a", SetIf::Missing, true, clear)), Reply::Nil);
         assert_eq!(run(&mut state, set("b", SetIf::Missing, false, clear)), Reply::Nil);
         assert_eq!(run(&mut state, set("b", SetIf::Missing, true, clear)), text_reply("a"));
-        let at = Deadline::At(NOW_MS + 9);
+        let at = DeadlineChange::At(NOW_MS + 9);
         assert_eq!(run(&mut state, set("c", SetIf::Present, true, at)), text_reply("a"));
         assert_eq!(run(&mut state, set("d", SetIf::Always, false, keep)), Reply::Ok);
         assert_eq!(state.deadline_ms, Some(NOW_MS + 9));
         assert_eq!(run(&mut state, set("e", SetIf::Always, false, clear)), Reply::Ok);
         assert_eq!(state.deadline_ms, None);
-        assert_eq!(run(&mut state, set("f", SetIf::Always, false, Deadline::At(1))), Reply::Ok);
+        assert_eq!(
+            run(&mut state, set("f", SetIf::Always, false, DeadlineChange::At(1))),
+            Reply::Ok
+        );
         assert_eq!(state.value, None);
     }
 
@@ -302,7 +307,7 @@ mod tests {
         let comparison =
             |relation, text: &str| Comparison { relation, expected: text.as_bytes().into() };
         let swap = |relation, from, to| {
-            set(to, SetIf::Value(comparison(relation, from)), false, Deadline::Clear)
+            set(to, SetIf::Value(comparison(relation, from)), false, DeadlineChange::Clear)
         };
         let mut state = State::default();
         assert_eq!(run(&mut state, swap(Relation::Equal, "", "a")), Reply::Nil);
@@ -320,16 +325,19 @@ mod tests {
     fn counting() {
         let mut state = State::default();
         assert_eq!(run(&mut state, Operation::Add { by: -3 }), Reply::Integer(-3));
-        assert_eq!(run(&mut state, Operation::Add { by: i64::MIN }), Reply::Error(Error::Overflow));
+        assert_eq!(
+            run(&mut state, Operation::Add { by: i64::MIN }),
+            Reply::Error(OperationError::Overflow)
+        );
         assert_eq!(state.value.as_deref(), Some(&b"-3"[..]));
-        let refused = Reply::Error(Error::NotInteger);
+        let refused = Reply::Error(OperationError::NotInteger);
         assert_eq!(run(&mut holding("+1"), Operation::Add { by: 1 }), refused);
     }
 
     #[test]
     fn counting_within_bounds() {
         let increx = |state: &mut State, by, upper, saturates, only_without_deadline| {
-            let deadline = Deadline::At(NOW_MS + 5);
+            let deadline = DeadlineChange::At(NOW_MS + 5);
             let lower = i64::MIN;
             let add = AddWithin { by, lower, upper, saturates, deadline, only_without_deadline };
             run(state, Operation::AddWithin(add))
@@ -343,7 +351,7 @@ mod tests {
         assert_eq!(increx(&mut state, 5, 30, true, false), Reply::Pair(30, -70));
         assert_eq!(state.deadline_ms, Some(NOW_MS + 5));
         let largest = &mut holding("9223372036854775800");
-        let overflow = Reply::Error(Error::AppliedOverflow);
+        let overflow = Reply::Error(OperationError::AppliedOverflow);
         assert_eq!(increx(largest, 1, i64::MIN, true, false), overflow);
     }
 
@@ -354,7 +362,7 @@ mod tests {
         assert_eq!(run(&mut state, append("ab")), Reply::Integer(2));
         assert_eq!(run(&mut state, append("c")), Reply::Integer(3));
         let long = Operation::Append { value: vec![0; VALUE_BYTES_MAX].into() };
-        assert_eq!(run(&mut state, long), Reply::Error(Error::TooLong));
+        assert_eq!(run(&mut state, long), Reply::Error(OperationError::TooLong));
         assert_eq!(run(&mut state, Operation::GetDel), text_reply("abc"));
         assert_eq!(run(&mut state, Operation::GetDel), Reply::Nil);
         assert_eq!(run(&mut holding("x"), Operation::Del), Reply::Integer(1));

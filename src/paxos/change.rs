@@ -4,7 +4,7 @@
 //! decision; `handover.rs` determines when it is safe.
 
 use super::NodeId;
-use super::configuration::{Configuration, Member, QuorumError, VOTERS_MAX};
+use super::configuration::{Configuration, QuorumError, VOTERS_MAX, VoterInfo};
 use super::operation::{Operation, Reply};
 use super::register::Value;
 use super::wire::{decode_configuration, encode_configuration};
@@ -41,7 +41,7 @@ pub enum ChangeError {
     TooMany,
     /// Another change was decided first, or is still in progress.
     #[error("another change of voters is under way")]
-    UnderWay,
+    InProgress,
     /// The change was not decided and never will be.
     #[error("not enough voters could be reached: the voters have not changed")]
     NoQuorum,
@@ -59,7 +59,7 @@ impl Configuration {
     /// The change does not fit these voters, or another change is in progress.
     pub fn changed(&self, change: &Change) -> Result<Configuration, ChangeError> {
         if !self.is_stable() {
-            return Err(ChangeError::UnderWay);
+            return Err(ChangeError::InProgress);
         }
         let number = self.number + 1;
         let mut voters: BTreeSet<NodeId> = self.current.voters().clone();
@@ -74,7 +74,7 @@ impl Configuration {
                 return Err(ChangeError::AlreadyVoter);
             }
             voters.insert(*node);
-            members.insert(*node, Member { address: address.clone(), since: number });
+            members.insert(*node, VoterInfo { address: address.clone(), since: number });
         }
         if voters.is_empty() {
             return Err(ChangeError::LastVoter);
@@ -108,7 +108,7 @@ pub(super) struct Proposing {
 
 /// What to do after a reply of the register of voters.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum ChangeStep {
     Ask(Operation),
     /// This configuration was decided.
     Decided(Configuration),
@@ -122,24 +122,24 @@ impl Proposing {
 
     /// Handles a reply of the register: first to the initial read, then to the compare-and-set.
     /// `number` is that of the configuration in force.
-    pub(super) fn answered(&mut self, reply: Reply, number: u64) -> Progress {
+    pub(super) fn answered(&mut self, reply: Reply, number: u64) -> ChangeStep {
         let old = match reply {
             Reply::Text(value) => Some(value),
             Reply::Ok if self.is_written => {
-                return self.next.clone().map_or(Progress::Ended(Ok(())), Progress::Decided);
+                return self.next.clone().map_or(ChangeStep::Ended(Ok(())), ChangeStep::Decided);
             }
             _ => None,
         };
         let held = old.as_deref().and_then(|value| decode_configuration(value).ok());
         if let Some(decided) = held.filter(|held| held.number > number) {
-            return Progress::Decided(decided);
+            return ChangeStep::Decided(decided);
         }
         match &self.next {
-            None => Progress::Ended(Ok(())),
-            Some(_) if self.is_written => Progress::Ended(Err(ChangeError::UnderWay)),
+            None => ChangeStep::Ended(Ok(())),
+            Some(_) if self.is_written => ChangeStep::Ended(Err(ChangeError::InProgress)),
             Some(next) => {
                 self.is_written = true;
-                Progress::Ask(Operation::Replace { old, new: to_value(next) })
+                ChangeStep::Ask(Operation::Replace { old, new: to_value(next) })
             }
         }
     }

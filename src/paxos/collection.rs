@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// A step of the collection of a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Step {
+pub enum CollectionStep {
     /// Every voter stores the tombstone, so reads may treat the key as absent without writing the
     /// tombstone back.
     Mark,
@@ -22,14 +22,19 @@ pub enum Step {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Collecting {
     pub(super) version: Version,
-    pub(super) step: Step,
+    pub(super) step: CollectionStep,
     done: BTreeSet<NodeId>,
     requested_ms: Option<u64>,
 }
 
 impl Collecting {
     pub(super) fn new(version: Version) -> Collecting {
-        Collecting { version, step: Step::Mark, done: BTreeSet::new(), requested_ms: None }
+        Collecting {
+            version,
+            step: CollectionStep::Mark,
+            done: BTreeSet::new(),
+            requested_ms: None,
+        }
     }
 
     /// Records that a voter has done `step`. Returns true once every voter has dropped the
@@ -37,7 +42,7 @@ impl Collecting {
     pub(super) fn note_done(
         &mut self,
         from: NodeId,
-        step: Step,
+        step: CollectionStep,
         configuration: &Configuration,
     ) -> bool {
         if step == self.step {
@@ -48,8 +53,8 @@ impl Collecting {
         }
         self.done.clear();
         self.requested_ms = None;
-        let is_last = self.step == Step::Drop;
-        self.step = Step::Drop;
+        let is_last = self.step == CollectionStep::Drop;
+        self.step = CollectionStep::Drop;
         is_last
     }
 

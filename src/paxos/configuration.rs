@@ -111,7 +111,7 @@ pub struct MissingQuorum {
 
 /// A voter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Member {
+pub struct VoterInfo {
     /// Address at which the node was reached when it became a voter; empty if unknown.
     pub address: Name,
     /// Number of the configuration since which the node votes. What it stored before does not
@@ -131,14 +131,14 @@ pub struct Configuration {
     /// The next set of voters, while the configuration is joint.
     pub next: Option<VoterSet>,
     /// The voters of both sets.
-    pub members: BTreeMap<NodeId, Member>,
+    pub members: BTreeMap<NodeId, VoterInfo>,
 }
 
 impl Configuration {
     /// Returns the first configuration of a cluster.
     pub fn first(voters: VoterSet) -> Configuration {
         let ids: Vec<u8> = voters.voters.iter().flat_map(|id| id.0.to_le_bytes()).collect();
-        let member = |id: &NodeId| (*id, Member { address: Name::default(), since: 1 });
+        let member = |id: &NodeId| (*id, VoterInfo { address: Name::default(), since: 1 });
         Configuration {
             cluster: xxh3_64(&ids),
             number: 1,

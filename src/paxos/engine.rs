@@ -7,11 +7,11 @@ use super::configuration::Configuration;
 use super::lease::{self, LEASE_MAX_MS};
 use super::message::{Message, Part, Record};
 use super::operation::Request;
-use super::outbox::Position;
-use super::proposer::{Pending, Promise, Proposer};
+use super::outbox::RecordBatch;
+use super::proposer::{PendingOperation, Promise, Proposer};
 use super::register::State;
 use super::settings::{Now, Settings};
-use super::shared::{Counts, OperationId, Outcome, Shared};
+use super::shared::{EngineCounts, OperationId, Outcome, SharedState};
 use super::voters::Voters;
 use super::{Ballot, NodeId, ProcessId, Range, Times, Version};
 use headcount_base::Name;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// The Paxos state machine of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Engine {
-    pub(super) shared: Shared,
+    pub(super) shared: SharedState,
     pub(super) acceptor: Acceptor,
     pub(super) proposers: BTreeMap<Range, Proposer>,
     /// Ranges whose proposers can make progress at the next flush.
@@ -44,7 +44,7 @@ impl Engine {
     ) -> Engine {
         let since = bootstrap.members.get(&process.node).map_or(0, |member| member.since);
         Engine {
-            shared: Shared::new(process, bootstrap, settings, seed),
+            shared: SharedState::new(process, bootstrap, settings, seed),
             acceptor: Acceptor::new(since),
             proposers: BTreeMap::new(),
             ready: BTreeSet::new(),
@@ -96,10 +96,10 @@ impl Engine {
         if self.shared.pending > self.shared.settings.operations_max {
             return self.shared.end(id, Outcome::NoQuorum);
         }
-        self.enqueue(key, Pending::new(id, request, deadline_ms));
+        self.enqueue(key, PendingOperation::new(id, request, deadline_ms));
     }
 
-    pub(super) fn enqueue(&mut self, key: Name, pending: Pending) {
+    pub(super) fn enqueue(&mut self, key: Name, pending: PendingOperation) {
         let range = Range::of(&key);
         self.proposer(range).submit(key, pending);
         self.ready.insert(range);
@@ -151,7 +151,7 @@ impl Engine {
     }
 
     /// Reports that all records up to `position` are durable.
-    pub fn persisted(&mut self, position: Position, now: Now) {
+    pub fn persisted(&mut self, position: RecordBatch, now: Now) {
         self.shared.outbox.persisted(position);
         self.deliver_to_self(now);
     }
@@ -201,7 +201,7 @@ impl Engine {
 
     /// Returns the records produced since the last call. The driver writes them in order, makes
     /// them durable, and then calls [`persisted`](Engine::persisted) with their position.
-    pub fn take_records(&mut self) -> Option<(Position, Vec<Record>)> {
+    pub fn take_records(&mut self) -> Option<(RecordBatch, Vec<Record>)> {
         self.shared.outbox.take_records()
     }
 
@@ -214,7 +214,7 @@ impl Engine {
         &self.shared.configuration
     }
 
-    pub fn counts(&self) -> Counts {
+    pub fn counts(&self) -> EngineCounts {
         self.shared.counts
     }
 

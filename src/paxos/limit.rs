@@ -5,7 +5,7 @@
 //! expires when the last portion ends.
 
 use super::apply::{delete, write};
-use super::operation::{Deadline, Error, Reply};
+use super::operation::{DeadlineChange, OperationError, Reply};
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use crate::throttle::{Bucket, ThrottleRequest};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
@@ -15,14 +15,14 @@ use headcount_base::number::parse_i64;
 /// No text that people write begins with this.
 const MARK: &[u8] = b"\xffLIMIT\x01";
 
-struct Held<'v> {
-    portion: Portion,
+struct HeldReservation<'v> {
+    reservation: Portion,
     name: Option<&'v [u8]>,
 }
 
 /// What is held of a limit at a time.
-struct Limit<'v> {
-    held: Vec<Held<'v>>,
+struct RegisterLimit<'v> {
+    held: Vec<HeldReservation<'v>>,
     now_ms: u64,
 }
 
@@ -72,8 +72,8 @@ pub(super) fn reserve(
 pub(super) fn assign(reserved: Portion, name: &Value, state: &mut State, now_ms: u64) -> Reply {
     let stored = state.value.clone();
     run(stored.as_deref(), now_ms, |mut limit| {
-        let portion = limit.give_back(reserved);
-        limit.hold(portion, Some(name));
+        let reservation = limit.give_back(reserved);
+        limit.hold(reservation, Some(name));
         limit.store(state).map(|()| Reply::Ok)
     })
 }
@@ -96,12 +96,19 @@ pub(super) fn release(
 
 pub(super) fn throttle(request: &ThrottleRequest, state: &mut State, now_ms: u64) -> Reply {
     let known = match state.value.as_deref().map(parse_i64) {
-        Some(None) => return Reply::Error(Error::NotInteger),
+        Some(None) => return Reply::Error(OperationError::NotInteger),
         known => known.flatten(),
     };
-    let Some(verdict) = request.judge(known, now_ms) else { return Reply::Error(Error::Overflow) };
+    let Some(verdict) = request.judge(known, now_ms) else {
+        return Reply::Error(OperationError::Overflow);
+    };
     if let Some(Bucket { full_at_ns, ends_ms, .. }) = verdict.bucket {
-        write(state, full_at_ns.to_string().into_bytes().into(), Deadline::At(ends_ms), now_ms);
+        write(
+            state,
+            full_at_ns.to_string().into_bytes().into(),
+            DeadlineChange::At(ends_ms),
+            now_ms,
+        );
     }
     integers(verdict.numbers)
 }
@@ -110,23 +117,27 @@ pub(super) fn throttle(request: &ThrottleRequest, state: &mut State, now_ms: u64
 fn run<'v>(
     stored: Option<&'v [u8]>,
     now_ms: u64,
-    operation: impl FnOnce(Limit<'v>) -> Result<Reply, Error>,
+    operation: impl FnOnce(RegisterLimit<'v>) -> Result<Reply, OperationError>,
 ) -> Reply {
     let Ok(mut held) = stored.map_or(Ok(Vec::new()), read) else {
-        return Reply::Error(Error::WrongType);
+        return Reply::Error(OperationError::WrongType);
     };
-    held.retain(|held| held.portion.is_live(now_ms));
-    operation(Limit { held, now_ms }).unwrap_or_else(Reply::Error)
+    held.retain(|held| held.reservation.is_live(now_ms));
+    operation(RegisterLimit { held, now_ms }).unwrap_or_else(Reply::Error)
 }
 
-impl<'v> Limit<'v> {
+impl<'v> RegisterLimit<'v> {
     fn portions(&self) -> impl Iterator<Item = Portion> {
-        self.held.iter().map(|held| held.portion)
+        self.held.iter().map(|held| held.reservation)
     }
 
     fn usage(&self, name: Option<&[u8]>) -> Usage {
         let own = self.held.iter().find(|held| name.is_some() && held.name == name);
-        Usage::of(self.portions(), own.map(|held| held.portion).unwrap_or_default(), self.now_ms)
+        Usage::of(
+            self.portions(),
+            own.map(|held| held.reservation).unwrap_or_default(),
+            self.now_ms,
+        )
     }
 
     /// The reply to a request that takes nothing. It says when `amount` can be taken.
@@ -138,39 +149,39 @@ impl<'v> Limit<'v> {
     /// What was taken without a name until this time.
     fn unnamed(&mut self, ends_ms: u64) -> Option<&mut Portion> {
         let unnamed = self.held.iter_mut().filter(|held| held.name.is_none());
-        unnamed.map(|held| &mut held.portion).find(|portion| portion.ends_ms == ends_ms)
+        unnamed.map(|held| &mut held.reservation).find(|reservation| reservation.ends_ms == ends_ms)
     }
 
     /// Adds a portion without a name, or replaces what a name holds.
-    fn hold(&mut self, portion: Portion, name: Option<&'v [u8]>) {
-        match self.unnamed(portion.ends_ms).filter(|_| name.is_none()) {
-            Some(same) => same.amount = same.amount.saturating_add(portion.amount),
+    fn hold(&mut self, reservation: Portion, name: Option<&'v [u8]>) {
+        match self.unnamed(reservation.ends_ms).filter(|_| name.is_none()) {
+            Some(same) => same.amount = same.amount.saturating_add(reservation.amount),
             None => {
                 self.held.retain(|held| name.is_none() || held.name != name);
-                self.held.push(Held { portion, name });
+                self.held.push(HeldReservation { reservation, name });
             }
         }
     }
 
     /// Removes a portion that was taken without a name, and returns as much of it as was left.
-    fn give_back(&mut self, portion: Portion) -> Portion {
-        let Some(same) = self.unnamed(portion.ends_ms) else { return Portion::default() };
-        let amount = same.amount.min(portion.amount);
+    fn give_back(&mut self, reservation: Portion) -> Portion {
+        let Some(same) = self.unnamed(reservation.ends_ms) else { return Portion::default() };
+        let amount = same.amount.min(reservation.amount);
         same.amount -= amount;
-        Portion { amount, ..portion }
+        Portion { amount, ..reservation }
     }
 
-    fn store(mut self, state: &mut State) -> Result<(), Error> {
-        self.held.retain(|held| held.portion.amount > 0);
-        let Some(ends_ms) = self.portions().map(|portion| portion.ends_ms).max() else {
+    fn store(mut self, state: &mut State) -> Result<(), OperationError> {
+        self.held.retain(|held| held.reservation.amount > 0);
+        let Some(ends_ms) = self.portions().map(|reservation| reservation.ends_ms).max() else {
             delete(state, self.now_ms);
             return Ok(());
         };
         let value = encode(&self.held);
         if value.len() > VALUE_BYTES_MAX {
-            return Err(Error::TooLong);
+            return Err(OperationError::TooLong);
         }
-        write(state, value.into(), Deadline::At(ends_ms), self.now_ms);
+        write(state, value.into(), DeadlineChange::At(ends_ms), self.now_ms);
         Ok(())
     }
 }
@@ -180,24 +191,24 @@ fn integers(numbers: impl IntoIterator<Item = i64>) -> Reply {
     Reply::Text(numbers.join(" ").into_bytes().into())
 }
 
-fn encode(held: &[Held<'_>]) -> Vec<u8> {
+fn encode(held: &[HeldReservation<'_>]) -> Vec<u8> {
     let mut out = MARK.to_vec();
-    for Held { portion, name } in held {
-        put_varint(&mut out, portion.ends_ms);
-        put_varint(&mut out, portion.amount);
+    for HeldReservation { reservation, name } in held {
+        put_varint(&mut out, reservation.ends_ms);
+        put_varint(&mut out, reservation.amount);
         out.push(name.is_some().into());
         name.iter().for_each(|name| put_bytes(&mut out, name));
     }
     out
 }
 
-fn read(value: &[u8]) -> Result<Vec<Held<'_>>, Malformed> {
+fn read(value: &[u8]) -> Result<Vec<HeldReservation<'_>>, Malformed> {
     let rest = value.strip_prefix(MARK).ok_or(Malformed("no limit"))?;
     let (mut reader, mut held) = (Reader::new(rest), Vec::new());
     while !reader.is_empty() {
-        let portion = Portion { ends_ms: reader.varint()?, amount: reader.varint()? };
+        let reservation = Portion { ends_ms: reader.varint()?, amount: reader.varint()? };
         let name = if reader.byte()? == 0 { None } else { Some(reader.bytes()?) };
-        held.push(Held { portion, name });
+        held.push(HeldReservation { reservation, name });
     }
     Ok(held)
 }

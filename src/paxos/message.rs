@@ -1,6 +1,6 @@
 //! Messages between Paxos processes, and the records that they write to disk.
 
-use super::collection::Step;
+use super::collection::CollectionStep;
 use super::configuration::Configuration;
 use super::register::{Change, State};
 use super::{Ballot, Range, Version};
@@ -24,7 +24,7 @@ pub struct RequestId {
 }
 
 /// The version and state that an acceptor stores for a key; `None` if it stores none.
-pub type Held = Option<(Version, Arc<State>)>;
+pub type StoredState = Option<(Version, Arc<State>)>;
 
 /// A request or reply, which concerns one range in most cases.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,7 +42,7 @@ pub enum Part {
         ballot: Ballot,
         request: RequestId,
         floor: Version,
-        held: Vec<(Name, Held)>,
+        held: Vec<(Name, StoredState)>,
     },
     /// A read without a ballot (rule 4).
     Read {
@@ -53,13 +53,13 @@ pub enum Part {
     Values {
         range: Range,
         request: RequestId,
-        held: Vec<(Name, Held)>,
+        held: Vec<(Name, StoredState)>,
     },
     /// Asks the voter to store new states (rule 5).
     Accept {
         range: Range,
         ballot: Ballot,
-        entries: Vec<Entry>,
+        entries: Vec<AcceptEntry>,
     },
     Accepted {
         range: Range,
@@ -91,13 +91,13 @@ pub enum Part {
     /// (rule 10).
     Collect {
         range: Range,
-        step: Step,
+        step: CollectionStep,
         keys: Vec<(Name, Version)>,
     },
     /// The step is done for these keys, or their tombstones were dropped earlier.
     Collected {
         range: Range,
-        step: Step,
+        step: CollectionStep,
         keys: Vec<(Name, Version)>,
     },
     /// Sent to a process whose configuration is older.
@@ -118,13 +118,13 @@ pub enum Part {
 
 /// The new state of one key in an `Accept`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Entry {
+pub struct AcceptEntry {
     pub key: Name,
     pub seq: u64,
     pub change: Change,
 }
 
-/// An acceptor's reply to one [`Entry`].
+/// An acceptor's reply to one [`AcceptEntry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict {
     /// The acceptor stores this version, or a later one of the same ballot.
@@ -167,6 +167,6 @@ pub enum Record {
     Accepted {
         range: Range,
         ballot: Ballot,
-        entry: Entry,
+        entry: AcceptEntry,
     },
 }

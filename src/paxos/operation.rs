@@ -37,7 +37,7 @@ pub enum ExpireIf {
 
 /// Effect of a write on the key's deadline.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Deadline {
+pub enum DeadlineChange {
     #[default]
     Keep,
     Clear,
@@ -63,7 +63,7 @@ pub enum Operation {
         value: Value,
         condition: SetIf,
         returns_old: bool,
-        deadline: Deadline,
+        deadline: DeadlineChange,
     },
     /// INCRBY and DECRBY. Replies with the new value.
     Add {
@@ -138,7 +138,7 @@ pub struct AddWithin<A = i64> {
     /// Whether a sum outside the bounds is replaced by the bound. Otherwise the operation has no
     /// effect.
     pub saturates: bool,
-    pub deadline: Deadline,
+    pub deadline: DeadlineChange,
     /// ENX: sets the deadline only if the key has none.
     pub only_without_deadline: bool,
 }
@@ -175,12 +175,12 @@ pub enum Reply {
     Pair(i64, i64),
     /// Two floating-point numbers, formatted as Redis prints them.
     FloatPair(Value, Value),
-    Error(Error),
+    Error(OperationError),
 }
 
 /// Why an operation was refused. A refused operation changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Error {
+pub enum OperationError {
     /// `ERR value is not an integer or out of range`
     NotInteger,
     /// `ERR increment or decrement would overflow`

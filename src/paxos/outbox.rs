@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 /// Number of a batch of records that an engine has handed out to be written. When a batch is
 /// durable, so are all earlier ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Position(pub u64);
+pub struct RecordBatch(pub u64);
 
 /// Maximum number of message parts that wait for the disk. Further ones are dropped, which has the
 /// effect of a loss on the network: the nodes that lack them send their requests again.
@@ -16,9 +16,9 @@ const WAITING_PARTS_MAX: usize = 1 << 16;
 
 /// A message part that waits for the disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Outgoing {
+struct WaitingPart {
     /// The batch of records that must be durable before the part is sent.
-    after: Position,
+    after: RecordBatch,
     to: NodeId,
     part: Part,
 }
@@ -32,13 +32,13 @@ pub(super) struct Outbox {
     /// Parts for other nodes that may be sent now.
     sendable: Vec<(NodeId, Part)>,
     /// Parts that wait until their records are durable.
-    waiting: VecDeque<Outgoing>,
+    waiting: VecDeque<WaitingPart>,
     /// Records that have not been handed out yet.
     records: Vec<Record>,
     /// The last batch handed out to be written.
-    handed_out: Position,
+    handed_out: RecordBatch,
     /// The last batch that is known to be durable.
-    durable: Position,
+    durable: RecordBatch,
 }
 
 impl Outbox {
@@ -49,8 +49,8 @@ impl Outbox {
             sendable: Vec::new(),
             waiting: VecDeque::new(),
             records: Vec::new(),
-            handed_out: Position::default(),
-            durable: Position::default(),
+            handed_out: RecordBatch::default(),
+            durable: RecordBatch::default(),
         }
     }
 
@@ -73,23 +73,23 @@ impl Outbox {
         #[cfg(debug_assertions)]
         let after =
             match headcount_base::planted::is(headcount_base::planted::Bug::RepliedBeforeDurable) {
-                true => Position(0),
+                true => RecordBatch(0),
                 false => after,
             };
         if after <= self.durable {
             self.send(to, part);
         } else if self.waiting.len() < WAITING_PARTS_MAX {
-            self.waiting.push_back(Outgoing { after, to, part });
+            self.waiting.push_back(WaitingPart { after, to, part });
         }
     }
 
     /// The batch that contains the latest record.
-    fn latest_batch(&self) -> Position {
-        Position(self.handed_out.0 + u64::from(!self.records.is_empty()))
+    fn latest_batch(&self) -> RecordBatch {
+        RecordBatch(self.handed_out.0 + u64::from(!self.records.is_empty()))
     }
 
     /// Releases the parts that waited for records up to `position`.
-    pub(super) fn persisted(&mut self, position: Position) {
+    pub(super) fn persisted(&mut self, position: RecordBatch) {
         self.durable = self.durable.max(position);
         while self.waiting.front().is_some_and(|next| next.after <= self.durable) {
             let Some(next) = self.waiting.pop_front() else { break };
@@ -105,7 +105,7 @@ impl Outbox {
     }
 
     /// Returns the records added since the last call as one batch.
-    pub(super) fn take_records(&mut self) -> Option<(Position, Vec<Record>)> {
+    pub(super) fn take_records(&mut self) -> Option<(RecordBatch, Vec<Record>)> {
         if self.records.is_empty() {
             return None;
         }
@@ -155,7 +155,7 @@ mod tests {
         outbox.send(peer, part(3));
         assert_eq!(outbox.take(), [(peer, vec![part(1), part(3)])]);
         let (position, records) = outbox.take_records().expect("a record");
-        assert_eq!((position, records.len()), (Position(1), 1));
+        assert_eq!((position, records.len()), (RecordBatch(1), 1));
 
         // A reply waits only for the records that precede it.
         outbox.record(record());

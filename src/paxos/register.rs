@@ -1,6 +1,6 @@
 //! The replicated state of one key, and the deltas between its states.
 
-use super::tokens::{Remembered, TOKEN_BYTES_MAX, Tokens};
+use super::tokens::{TOKEN_BYTES_MAX, Tokens, UsedToken};
 use super::{Ballot, Version};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ pub enum Fate {
     /// Neither this state nor any later one builds on the attempt.
     Absent,
     /// Unknown, because the lineage no longer reaches back to the attempt.
-    Forgotten,
+    Unknown,
 }
 
 /// The last version of each earlier ballot that a state builds on, in ascending order. One version
@@ -113,26 +113,26 @@ impl Lineage {
         if let Some(last) = last_of(attempt.ballot) {
             return if attempt.seq <= last.seq { Fate::Included } else { Fate::Absent };
         }
-        if attempt > self.cut_at { Fate::Absent } else { Fate::Forgotten }
+        if attempt > self.cut_at { Fate::Absent } else { Fate::Unknown }
     }
 }
 
 /// The difference between two states of one ballot, which have the same lineage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Delta {
+pub struct StateDelta {
     /// The new value, if it has changed.
     pub value: Option<Option<Value>>,
     pub deadline_ms: Option<u64>,
     pub stamp_ms: u64,
     /// Number of oldest tokens that were removed.
     pub tokens_gone: usize,
-    pub tokens_new: Vec<Remembered>,
+    pub tokens_new: Vec<UsedToken>,
 }
 
-impl Delta {
-    pub fn between(base: &State, state: &State) -> Delta {
+impl StateDelta {
+    pub fn between(base: &State, state: &State) -> StateDelta {
         let (tokens_gone, tokens_new) = state.tokens.since(&base.tokens);
-        Delta {
+        StateDelta {
             value: (base.value != state.value).then(|| state.value.clone()),
             deadline_ms: state.deadline_ms,
             stamp_ms: state.stamp_ms,
@@ -158,7 +158,7 @@ pub enum Change {
     /// A delta for voters that store the state of version `base`.
     Since {
         base: Version,
-        delta: Arc<Delta>,
+        delta: Arc<StateDelta>,
     },
 }
 
@@ -187,7 +187,7 @@ mod tests {
         let mut lineage = Lineage::default();
         (1..=LINEAGE_MAX as u64 + 1).for_each(|at| lineage.push(version(at * 2, 1)));
         let fate = |round, seq| lineage.fate(version(100, 1), version(round, seq));
-        assert_eq!([fate(1, 1), fate(2, 1)], [Fate::Forgotten; 2]);
+        assert_eq!([fate(1, 1), fate(2, 1)], [Fate::Unknown; 2]);
         assert_eq!([fate(2, 2), fate(3, 1), fate(4, 2), fate(5, 1)], [Fate::Absent; 4]);
         assert_eq!(fate(4, 1), Fate::Included);
     }
@@ -196,7 +196,7 @@ mod tests {
     fn the_fate_of_attempts_before_a_collection_is_unknown() {
         let lineage = Lineage::after(version(3, 7));
         let fate = |round, seq| lineage.fate(version(5, 1), version(round, seq));
-        assert_eq!([fate(1, 1), fate(3, 7)], [Fate::Forgotten; 2]);
+        assert_eq!([fate(1, 1), fate(3, 7)], [Fate::Unknown; 2]);
         assert_eq!([fate(3, 8), fate(4, 1)], [Fate::Absent; 2]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::configuration::Configuration;
 use super::message::{Part, Record, RequestId};
-use super::operation::{Error, Reply};
+use super::operation::{OperationError, Reply};
 use super::outbox::Outbox;
 use super::settings::Settings;
 use super::times::Times;
@@ -32,7 +32,7 @@ pub enum Outcome {
 const ROUNDS_RESERVED: u64 = 1024;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Shared {
+pub(super) struct SharedState {
     pub(super) process: ProcessId,
     pub(super) configuration: Configuration,
     pub(super) settings: Settings,
@@ -42,7 +42,7 @@ pub(super) struct Shared {
     pub(super) own_outcomes: Vec<(OperationId, Outcome)>,
     /// Number of unfinished operations.
     pub(super) pending: usize,
-    pub(super) counts: Counts,
+    pub(super) counts: EngineCounts,
     pub(super) times: Times,
     /// Highest round of any ballot that this process has taken or heard of.
     round: u64,
@@ -56,7 +56,7 @@ pub(super) struct Shared {
 
 /// Events since the start of the process, counted for INFO.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Counts {
+pub struct EngineCounts {
     /// Ballots that this process has taken.
     pub prepares: u64,
     /// Ballots that this process has lost to a higher one.
@@ -79,14 +79,14 @@ pub struct Counts {
     pub no_quorum: u64,
 }
 
-impl Shared {
+impl SharedState {
     pub(super) fn new(
         process: ProcessId,
         configuration: Configuration,
         settings: Settings,
         seed: u64,
-    ) -> Shared {
-        Shared {
+    ) -> SharedState {
+        SharedState {
             process,
             configuration,
             settings,
@@ -94,7 +94,7 @@ impl Shared {
             outcomes: Vec::new(),
             own_outcomes: Vec::new(),
             pending: 0,
-            counts: Counts::default(),
+            counts: EngineCounts::default(),
             times: Times::default(),
             round: 0,
             rounds_reserved: 0,
@@ -147,7 +147,9 @@ impl Shared {
             return self.own_outcomes.push((id, outcome));
         }
         match outcome {
-            Outcome::Done(Reply::Error(Error::TokensFull)) => self.counts.tokens_refused += 1,
+            Outcome::Done(Reply::Error(OperationError::TokensFull)) => {
+                self.counts.tokens_refused += 1
+            }
             Outcome::Done(_) => {}
             Outcome::NoQuorum => self.counts.no_quorum += 1,
             Outcome::Unknown => self.counts.unknown += 1,

@@ -1,6 +1,6 @@
 //! Idempotency tokens, which a register stores so that retries run only once (rule 11).
 
-use super::operation::{Error, Reply};
+use super::operation::{OperationError, Reply};
 use super::register::STAMP_AHEAD_MAX_MS;
 use super::settings::TokenLimits;
 use std::collections::VecDeque;
@@ -24,7 +24,7 @@ pub struct Token {
 
 /// A used token and the reply of its operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Remembered {
+pub struct UsedToken {
     pub token: Token,
     pub reply: Reply,
     /// Stamp of the register when the token was used.
@@ -33,7 +33,7 @@ pub struct Remembered {
 
 /// The tokens of a register, in order of use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Tokens(pub(super) VecDeque<Remembered>);
+pub struct Tokens(pub(super) VecDeque<UsedToken>);
 
 impl Tokens {
     pub fn len(&self) -> usize {
@@ -48,18 +48,18 @@ impl Tokens {
     ///
     /// # Errors
     /// The token was used for another command.
-    pub(super) fn find(&self, token: &Token) -> Result<Option<&Reply>, Error> {
+    pub(super) fn find(&self, token: &Token) -> Result<Option<&Reply>, OperationError> {
         match self.0.iter().find(|used| used.token.name == token.name) {
             None => Ok(None),
             Some(used) if used.token.command_hash == token.command_hash => Ok(Some(&used.reply)),
-            Some(_) => Err(Error::TokenOfAnotherCommand),
+            Some(_) => Err(OperationError::TokenOfAnotherCommand),
         }
     }
 
     /// Whether another token can be stored. Tokens are only removed by age, never to make room: a
     /// retry would then count twice.
     pub(super) fn has_room(&self, limits: &TokenLimits) -> bool {
-        let bytes = |used: &Remembered| match &used.reply {
+        let bytes = |used: &UsedToken| match &used.reply {
             Reply::Text(value) => value.len(),
             _ => 0,
         };
@@ -76,7 +76,7 @@ impl Tokens {
         if headcount_base::planted::is(headcount_base::planted::Bug::TokensForgotten) {
             return;
         }
-        self.0.push_back(Remembered { token: token.clone(), reply: reply.clone(), stamp_ms });
+        self.0.push_back(UsedToken { token: token.clone(), reply: reply.clone(), stamp_ms });
     }
 
     /// Removes expired tokens.
@@ -94,7 +94,7 @@ impl Tokens {
 
     /// Returns the difference to `base`: the number of its oldest tokens that were removed, and the
     /// tokens that were added.
-    pub(super) fn since(&self, base: &Tokens) -> (usize, Vec<Remembered>) {
+    pub(super) fn since(&self, base: &Tokens) -> (usize, Vec<UsedToken>) {
         let first = self.0.front();
         let gone = base.0.iter().take_while(|old| Some(*old) != first).count();
         let kept = base.0.len() - gone;
@@ -102,13 +102,13 @@ impl Tokens {
     }
 
     /// Applies a difference. `gone` may exceed the number of tokens stored.
-    pub(super) fn change(&mut self, gone: usize, new: &[Remembered]) {
+    pub(super) fn change(&mut self, gone: usize, new: &[UsedToken]) {
         self.0.drain(..gone.min(self.0.len()));
         self.0.extend(new.iter().cloned());
     }
 }
 
-fn is_old(used: &Remembered, limits: &TokenLimits, now_ms: u64) -> bool {
+fn is_old(used: &UsedToken, limits: &TokenLimits, now_ms: u64) -> bool {
     used.stamp_ms.saturating_add(limits.age_ms) < now_ms
 }
 
@@ -133,7 +133,7 @@ mod tests {
         let tokens = tokens(&[("a", 5)]);
         assert_eq!(tokens.find(&token("a", 1)), Ok(Some(&Reply::Ok)));
         assert_eq!(tokens.find(&token("b", 1)), Ok(None));
-        assert_eq!(tokens.find(&token("a", 2)), Err(Error::TokenOfAnotherCommand));
+        assert_eq!(tokens.find(&token("a", 2)), Err(OperationError::TokenOfAnotherCommand));
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The engine's part in changes of voters (rule 12): it proposes a change, hands over to the new
 //! voters, and adopts the next configuration.
 
-use super::change::{self, Change, ChangeError, Progress, Proposing};
+use super::change::{self, Change, ChangeError, ChangeStep, Proposing};
 use super::configuration::Configuration;
 use super::handover::Handover;
 use super::message::{Part, Record};
 use super::operation::{Operation, Request};
-use super::proposer::Pending;
+use super::proposer::PendingOperation;
 use super::settings::Now;
 use super::shared::{OperationId, Outcome};
 use super::{Engine, NodeId, Range};
@@ -39,7 +39,7 @@ impl Engine {
     pub fn change(&mut self, change: &Change, deadline_ms: u64) -> Result<(), ChangeError> {
         let is_proposing = |(_, it): &(_, Proposing)| it.next.is_some();
         if self.voters.proposing.as_ref().is_some_and(is_proposing) {
-            return Err(ChangeError::UnderWay);
+            return Err(ChangeError::InProgress);
         }
         let next = self.shared.configuration.changed(change)?;
         self.voters.ended = None;
@@ -71,7 +71,7 @@ impl Engine {
         let Voters { proposing, mut ended, .. } = std::mem::take(&mut self.voters);
         if let Some(next) = proposing.and_then(|(_, proposing)| proposing.next) {
             let is_it = next == configuration;
-            ended = Some(if is_it { Ok(()) } else { Err(ChangeError::UnderWay) });
+            ended = Some(if is_it { Ok(()) } else { Err(ChangeError::InProgress) });
         }
         self.voters.ended = ended;
         if !configuration.is_stable() {
@@ -157,17 +157,17 @@ impl Engine {
         let Some((_, proposing)) = proposing else { return };
         let progress = match outcome {
             Outcome::Done(reply) => proposing.answered(reply, self.shared.configuration.number),
-            Outcome::NoQuorum => Progress::Ended(Err(ChangeError::NoQuorum)),
-            Outcome::Unknown => Progress::Ended(Err(ChangeError::Unknown)),
+            Outcome::NoQuorum => ChangeStep::Ended(Err(ChangeError::NoQuorum)),
+            Outcome::Unknown => ChangeStep::Ended(Err(ChangeError::Unknown)),
         };
         let deadline_ms = proposing.deadline_ms;
         match progress {
-            Progress::Decided(configuration) => self.announce(configuration, now),
-            Progress::Ask(operation) => {
+            ChangeStep::Decided(configuration) => self.announce(configuration, now),
+            ChangeStep::Ask(operation) => {
                 let next = self.submit_own(change::register(), operation, deadline_ms);
                 self.voters.proposing.iter_mut().for_each(|(current, _)| *current = next);
             }
-            Progress::Ended(ended) => {
+            ChangeStep::Ended(ended) => {
                 let proposed = self.voters.proposing.take().and_then(|(_, it)| it.next);
                 self.voters.ended = proposed.map(|_| ended);
             }
@@ -201,7 +201,7 @@ impl Engine {
         let id = self.shared.next_own_operation();
         self.shared.pending += 1;
         let request = Request { operation, token: None };
-        self.enqueue(key, Pending::new(id, request, deadline_ms));
+        self.enqueue(key, PendingOperation::new(id, request, deadline_ms));
         id
     }
 }

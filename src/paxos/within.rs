@@ -1,15 +1,15 @@
 //! INCREX on a register. The arithmetic is shared with ordinary keys, in `bounded`.
 
 use super::apply::{move_deadline, text, write};
-use super::operation::{AddWithin, Deadline, Error, Reply};
+use super::operation::{AddWithin, DeadlineChange, OperationError, Reply};
 use super::register::{State, Value};
 use crate::bounded::{Amount, Bounds, Step, add_within};
 use headcount_base::long_double::LongDouble;
 
 /// A number type that INCREX supports.
-pub(super) trait Counted: Amount {
-    const NOT_ONE: Error;
-    const APPLIED_OVERFLOW: Error;
+pub(super) trait IncrexNumber: Amount {
+    const NOT_ONE: OperationError;
+    const APPLIED_OVERFLOW: OperationError;
 
     fn text(self) -> Value;
 
@@ -18,7 +18,7 @@ pub(super) trait Counted: Amount {
 
 /// Runs INCREX. If the sum is out of bounds and `saturates` is false, neither the value nor the
 /// deadline changes.
-pub(super) fn run<A: Counted>(add: &AddWithin<A>, state: &mut State, now_ms: u64) -> Reply {
+pub(super) fn run<A: IncrexNumber>(add: &AddWithin<A>, state: &mut State, now_ms: u64) -> Reply {
     let AddWithin { by, lower, upper, saturates, deadline, only_without_deadline } = *add;
     let current = match stored::<A>(state) {
         Ok(current) => current,
@@ -26,7 +26,7 @@ pub(super) fn run<A: Counted>(add: &AddWithin<A>, state: &mut State, now_ms: u64
     };
     match add_within(current, by, Bounds { lower, upper }, saturates) {
         Some(Step::To { value, applied }) => {
-            write(state, value.text(), Deadline::Keep, now_ms);
+            write(state, value.text(), DeadlineChange::Keep, now_ms);
             if !only_without_deadline || state.deadline_ms.is_none() {
                 move_deadline(state, deadline, now_ms);
             }
@@ -38,15 +38,15 @@ pub(super) fn run<A: Counted>(add: &AddWithin<A>, state: &mut State, now_ms: u64
 }
 
 /// The number stored in a register; 0 if the key is absent.
-fn stored<A: Counted>(state: &State) -> Result<A, Error> {
+fn stored<A: IncrexNumber>(state: &State) -> Result<A, OperationError> {
     let Some(text) = &state.value else { return Ok(A::from_integer(0)) };
     let value = A::parse(text).ok_or(A::NOT_ONE)?;
-    if value.is_finite() { Ok(value) } else { Err(Error::InfiniteValue) }
+    if value.is_finite() { Ok(value) } else { Err(OperationError::InfiniteValue) }
 }
 
-impl Counted for i64 {
-    const NOT_ONE: Error = Error::NotInteger;
-    const APPLIED_OVERFLOW: Error = Error::AppliedOverflow;
+impl IncrexNumber for i64 {
+    const NOT_ONE: OperationError = OperationError::NotInteger;
+    const APPLIED_OVERFLOW: OperationError = OperationError::AppliedOverflow;
 
     fn text(self) -> Value {
         text(self)
@@ -57,9 +57,9 @@ impl Counted for i64 {
     }
 }
 
-impl Counted for LongDouble {
-    const NOT_ONE: Error = Error::NotFloat;
-    const APPLIED_OVERFLOW: Error = Error::AppliedInfinite;
+impl IncrexNumber for LongDouble {
+    const NOT_ONE: OperationError = OperationError::NotFloat;
+    const APPLIED_OVERFLOW: OperationError = OperationError::AppliedInfinite;
 
     fn text(self) -> Value {
         self.to_redis_string().into_bytes().into()

@@ -10,10 +10,10 @@
 //! - `parts` tests sets that are sent as deltas; `streams` does so for whole keys, their
 //!   fingerprints and their garbage collection; `planted` tests deliberate defects; `undelivered`
 //!   what a removed node brings back; `wire` the encoding of keys.
-//! - `guests` has the writes of servers outside of the cluster.
+//! - `external_writers` has the writes of servers outside the cluster.
 //! - `hashes` and `sorted_sets` have the operations on these types and rules of their own.
 //! - `limits` has the operations on limits.
-//! - `lists` compares lists with vectors of texts.
+//! - `lists` compares lists with vectors of strings.
 //! - `entries` has the operations on streams, and compares their entries with a plain map.
 //! - `crates` compares counters, registers and sets with the `crdts` crate.
 

@@ -5,7 +5,7 @@ use crate::random::Random;
 use crate::seeds::seeds;
 use headcount_base::limit::{Answer, LimitRequest};
 use headcount_base::{Name, Replica};
-use headcount_crdt::{Key, Taken};
+use headcount_crdt::{HeldAmounts, Key};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
@@ -267,7 +267,7 @@ fn the_end_of_a_large_limit_follows_merges_deletions_and_expiry() {
                 }
             }
             let state = node.state(0, key.name).unwrap_or_default();
-            let deadlines = state.members::<Taken>(now_ms).flat_map(|limit| {
+            let deadlines = state.members::<HeldAmounts>(now_ms).flat_map(|limit| {
                 limit.iter().filter_map(|name| limit.deadline_ms(name).flatten())
             });
             assert_eq!(ends_ms(node, now_ms), deadlines.max(), "HEADCOUNT_SEED={seed}");

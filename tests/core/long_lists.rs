@@ -3,8 +3,8 @@
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Compact, DeadlineRegister, Delta, End, Item, List, LongList, MemberRemoval, Members, Packed,
-    Sequence, Side, Tombstones, Write, Writer,
+    Compact, DeadlineRegister, Delta, End, List, ListElement, ListWriter, LongList, MemberRemoval,
+    Members, Packed, Sequence, Side, Tombstones, Write,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -59,7 +59,7 @@ impl Held for LongList {
     }
 }
 
-impl Held for Packed<Item> {
+impl Held for Packed<ListElement> {
     fn members<R>(&mut self, run: impl FnOnce(&mut dyn Members) -> R) -> R {
         let mut list = Compact::Packed(std::mem::take(self));
         let result = run(&mut list);
@@ -76,7 +76,7 @@ impl<L: Held> Lists<L> {
         Write { now_ms: START_MS, tag: Tag::new(stamp, self.me), tombstones: Tombstones::KEEP }
     }
 
-    fn put(&mut self, writer: &mut Writer, index: usize, side: Option<Side>) {
+    fn put(&mut self, writer: &mut ListWriter, index: usize, side: Option<Side>) {
         let full = &self.full;
         let (name, index) = match side {
             None if index == 0 => (writer.pushed(full, End::Left), 0),
@@ -120,7 +120,7 @@ impl<L: Held> Lists<L> {
         let len = self.list.count();
         match op {
             Op::Push(end, count) => {
-                let mut writer = Writer::new(self.write());
+                let mut writer = ListWriter::new(self.write());
                 for _ in 0..*count {
                     let index = if *end == End::Left { 0 } else { self.list.count() };
                     self.put(&mut writer, index, None);
@@ -129,13 +129,13 @@ impl<L: Held> Lists<L> {
             Op::Insert(at, side, count) if len > 0 => {
                 let (mut at, moves) = (at.index(len), count % 2 == 0);
                 for _ in 0..*count {
-                    let mut writer = Writer::new(self.write());
+                    let mut writer = ListWriter::new(self.write());
                     self.put(&mut writer, at, Some(*side));
                     at += usize::from(moves && self.list.count() > at + 1);
                 }
             }
             Op::Replace(at) if len > 0 => {
-                let (at, mut writer) = (at.index(len), Writer::new(self.write()));
+                let (at, mut writer) = (at.index(len), ListWriter::new(self.write()));
                 let name = writer.replaced(&self.full, at).expect("an element");
                 let is_behind = self.full.place(at).is_some_and(|old| name > *old);
                 self.put_as(writer.write(), at + usize::from(is_behind), &name);
@@ -168,7 +168,7 @@ impl<L: Held> Lists<L> {
         });
         assert_eq!(digest, self.full.digest());
         let key = Decoder::new(&bytes).expect("a batch").key().expect("a delta");
-        let part = key.incarnations()[0].members::<Item>().expect("a list");
+        let part = key.incarnations()[0].members::<ListElement>().expect("a list");
         assert!(self.replayed_in_full.merge(part, Tombstones::KEEP));
         assert_eq!(self.replayed.merge_additions(part, Tombstones::KEEP), Some(true));
     }
@@ -227,7 +227,7 @@ proptest! {
 
     #[test]
     fn a_packed_list_does_what_a_full_one_does(ops in prop::collection::vec(op(), 1..40)) {
-        let mut lists = lists(Packed::<Item>::default());
+        let mut lists = lists(Packed::<ListElement>::default());
         for op in &ops {
             lists.apply(&match op {
                 Op::Push(end, count) => Op::Push(*end, count % 16),

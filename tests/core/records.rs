@@ -10,7 +10,7 @@ use headcount_base::{Replica, Stamp};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_log::{
-    Identity, RecordKind, Recovered, Settings as LogSettings, Storage, Writer, find, replay,
+    LogIdentity, LogSettings, LogWriter, RecordKind, Recovered, Storage, find, replay,
 };
 use headcount_replication::batch::{AnswerKind, Deltas, StatesHead};
 use headcount_replication::{JournalReplay, Now, ReplicationEngine, ReplicationSettings};
@@ -166,8 +166,8 @@ fn record() -> impl Strategy<Value = Record> {
 fn files() -> Vec<(String, Vec<u8>)> {
     let storage = FaultyStorage::new(1);
     let settings = LogSettings { segment_bytes: 1_500, buffer_bytes_max: 1 << 20 };
-    let identity = Identity { node: 1, incarnation: 1 };
-    let log = Writer::open(storage.clone(), settings, identity, 1, &Recovered::default());
+    let identity = LogIdentity { node: 1, incarnation: 1 };
+    let log = LogWriter::open(storage.clone(), settings, identity, 1, &Recovered::default());
     let mut log = log.expect("an empty directory");
     for (kind, payload) in &*WRITTEN {
         log.append(RecordKind::new(*kind).expect("a kind"), payload).expect("there is room");

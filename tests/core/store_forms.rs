@@ -203,7 +203,7 @@ fn show(text: Option<Visible<'_>>) -> String {
     match text {
         None => "(nil)".into(),
         Some(Visible::Integer(value)) => value.to_string(),
-        Some(Visible::Text(text)) => text.iter().map(|byte| char::from(*byte)).collect(),
+        Some(Visible::Bytes(text)) => text.iter().map(|byte| char::from(*byte)).collect(),
         Some(Visible::Number(text)) => text,
         Some(Visible::Composed(text)) => text.iter().map(|byte| char::from(*byte)).collect(),
     }

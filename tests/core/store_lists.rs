@@ -4,7 +4,7 @@
 use crate::drains::Drains;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Item, Key, Tombstones};
+use headcount_crdt::{Key, ListElement, Tombstones};
 use headcount_store::{
     ChangeHistory, End, KeyRef, Keyspace, ListEdit, LoadedState, Missing, Mode, Side,
 };
@@ -152,8 +152,8 @@ fn two_states_of_one_list_come_together_in_either_order() {
     };
     assert_eq!(merged(&first, &second), merged(&second, &first));
     assert_eq!(
-        first.members::<Item>(NOW_MS).next().map(|list| list.created()),
-        second.members::<Item>(NOW_MS).next().map(|list| list.created())
+        first.members::<ListElement>(NOW_MS).next().map(|list| list.created()),
+        second.members::<ListElement>(NOW_MS).next().map(|list| list.created())
     );
 }
 

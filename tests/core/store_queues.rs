@@ -2,7 +2,7 @@
 //! tombstone for each element that has passed through them.
 
 use crate::store_replication::mesh::Mesh;
-use headcount_crdt::{PartName, Progress};
+use headcount_crdt::{GroupProgress, PartName};
 use headcount_store::{End, EntryId, KeyRef, Keys, Missing, Mode};
 
 const LENGTH: u64 = 20;
@@ -91,7 +91,7 @@ fn trimmed_entries_leave_a_bound() {
 #[test]
 fn a_group_neither_holds_the_bound_back_nor_falls_below_it() {
     let mut mesh = Mesh::new();
-    let (group, progress) = (PartName::Group { group: b"g" }, Progress::default().to_body());
+    let (group, progress) = (PartName::Group { group: b"g" }, GroupProgress::default().to_body());
     let created = open(&mesh, 0).edit_stream(key(), Missing::Create, |it| it.put(group, &progress));
     assert_eq!(created, Ok(Some(())));
     pass_through(&mut mesh, 50, add_and_trim);

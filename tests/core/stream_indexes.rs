@@ -3,7 +3,9 @@
 
 use crate::store_replication::mesh::Mesh;
 use headcount_base::Name;
-use headcount_crdt::{GroupView, PartName, Pending, Progress, Stream, StreamPart, put_fields};
+use headcount_crdt::{
+    ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamPart, put_fields,
+};
 use headcount_replication::Payload;
 use headcount_store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
 use proptest::prelude::*;
@@ -110,12 +112,13 @@ fn apply(stream: &mut StreamEdit<'_>, edit: &Edit) {
         }
         Edit::Delete(entry) => _ = stream.delete([id_of(entry)].into_iter(), true),
         Edit::Create { group } => {
-            stream.put(PartName::Group { group }, &Progress::default().to_body());
+            stream.put(PartName::Group { group }, &GroupProgress::default().to_body());
         }
         Edit::Destroy { group } => _ = stream.drop_part(PartName::Group { group }),
         Edit::Consume { group, consumer, count } => consume(stream, group, consumer, count),
         Edit::Claim { group, consumer, entry, delivered_ms } => {
-            let pending = Pending { consumer: Name::from_slice(consumer), delivered_ms, count: 2 };
+            let pending =
+                PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count: 2 };
             stream.put(PartName::Pending { group, id: id_of(entry) }, &pending.to_body());
         }
         Edit::Acknowledge { group, entry } => {
@@ -142,15 +145,15 @@ fn consume(stream: &mut StreamEdit<'_>, group: Word, consumer: Word, count: usiz
     };
     let node = stream.write.replica().node;
     stream.put(PartName::Progress { group, node }, &progress.to_body());
-    let pending = Pending { consumer: Name::from_slice(consumer), delivered_ms: 1, count: 1 };
+    let pending = PendingEntry { consumer: Name::from_slice(consumer), delivered_ms: 1, count: 1 };
     for (id, _) in entries {
         stream.put(PartName::Pending { group, id }, &pending.to_body());
     }
 }
 
-fn check_group(stream: &Stream, group: &GroupView<'_>) {
+fn check_group(stream: &Stream, group: &ConsumerGroup<'_>) {
     for consumer in NAMES {
-        let is_with = |of: &Pending| *of.consumer == *consumer && !of.is_returned();
+        let is_with = |of: &PendingEntry| *of.consumer == *consumer && !of.is_returned();
         let scanned: Vec<_> = group.pending(ALL).filter(|(_, of)| is_with(of)).collect();
         assert_eq!(group.pending_of(consumer, ALL).collect::<Vec<_>>(), scanned);
         assert_eq!(group.pending_count_of(consumer), scanned.len());

@@ -3,7 +3,7 @@
 
 use crate::drains::Drains;
 use crate::store_replication::mesh::Mesh;
-use headcount_crdt::{GcEpoch, Key, PartName, Progress, Stream, put_fields};
+use headcount_crdt::{GcEpoch, GroupProgress, Key, PartName, Stream, put_fields};
 use headcount_store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -61,7 +61,7 @@ impl World {
         let (inboxes, read, consumed) = Default::default();
         let mut world = World { mesh: Mesh::new(), is_in_order, inboxes, added: 0, read, consumed };
         world.edit(0, |stream| {
-            stream.put(PartName::Group { group: GROUP }, &Progress::default().to_body());
+            stream.put(PartName::Group { group: GROUP }, &GroupProgress::default().to_body());
         });
         world.mesh.spread();
         world

@@ -7,7 +7,9 @@ use crate::engines::{Node as Peer, WINDOW_BYTES, dial, run, settings};
 use crate::laws::node::{Node, START_MS, text_at};
 use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Deadline, Delivery, Key, Kind, MemberDeadline, Missing, Tombstones};
+use headcount_crdt::{
+    Deadline, DeliveredWrites, Key, Kind, MemberDeadline, MissingWrites, Tombstones,
+};
 use headcount_replication::message::{KIND_BATCH, KIND_STATES};
 use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Scope};
@@ -304,9 +306,9 @@ fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
     let (heard, since) = (a.key.own(a.replica), a.key.max_stamp());
     incr(&mut a, 2, 4);
     incr(&mut b, 3, 16);
-    let (writer, missing) = (a.replica, Missing::Deleted);
+    let (writer, missing) = (a.replica, MissingWrites::Deleted);
     a.replica.epoch = 2;
-    let delivered = Delivery { writer, upto: since, counts: Some(&heard), missing };
+    let delivered = DeliveredWrites { writer, upto: since, counts: Some(&heard), missing };
     let again = a.key.undelivered(&delivered, &b.key, 0);
     a.key = Key::default();
     a.merge(&b.key);

@@ -3,8 +3,8 @@
 
 use crate::faulty_storage::FaultyStorage;
 use headcount_log::{
-    FileKind, Header, Identity, ReadError, RepairError, Storage, check, file_name, find, repair,
-    replay, try_start,
+    FileHeader, FileKind, LogIdentity, ReadError, RepairError, Storage, check, file_name, find,
+    repair, replay, try_start,
 };
 
 const SALT: u64 = 0x5A17;
@@ -110,8 +110,8 @@ fn checksum(position: usize, checked: &[u8]) -> u32 {
 }
 
 fn header(kind: FileKind) -> Vec<u8> {
-    let identity = Identity { node: 1, incarnation: 2 };
-    Header { identity, number: NUMBER, salt: SALT }.encode(kind)
+    let identity = LogIdentity { node: 1, incarnation: 2 };
+    FileHeader { identity, number: NUMBER, salt: SALT }.encode(kind)
 }
 
 /// Reads all records, as a start does.

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
-use headcount_config::{Background, Config};
+use headcount_config::{BackgroundSettings, Config};
 use headcount_tools::cli::{self, CliError, Invocation, Login, Target};
 use tempfile::TempDir;
 
@@ -180,7 +180,7 @@ fn flags_override_standard_input_and_that_overrides_the_file() {
     let file = path(&folder, "a.conf");
     let arguments = [file.as_str(), "--hz", "3", "--MaxClients", "8", "--maxclients", "7", "-"];
     let config = served(parse_with_stdin(&arguments, "timeout 2\nhz 2\n"));
-    let background = Background { hz: 3, ..Background::default() };
+    let background = BackgroundSettings { hz: 3, ..BackgroundSettings::default() };
     let expected = Config { port: 1, timeout_s: 2, background, maxclients: 7, ..Config::default() };
     assert_eq!(config, expected);
 }
@@ -206,7 +206,7 @@ fn an_included_file_is_read_in_place_of_its_include_line() {
         ("c1.conf", "timeout 1\nmaxclients 1\n"),
     ]);
     let config = served(parse(&[&path(&folder, "a.conf")]));
-    let background = Background { hz: 3, ..Background::default() };
+    let background = BackgroundSettings { hz: 3, ..BackgroundSettings::default() };
     let expected = Config { port: 2, background, timeout_s: 2, maxclients: 1, ..Config::default() };
     assert_eq!(config, expected);
 }
@@ -235,7 +235,7 @@ fn include_expands_wildcards() {
     ] {
         let include = format!("\"{}\"", path(&folder, pattern));
         let config = served(parse_with_stdin(&["-"], &format!("include {include}")));
-        let background = Background { hz, ..Background::default() };
+        let background = BackgroundSettings { hz, ..BackgroundSettings::default() };
         let expected = Config { timeout_s, background, maxclients, ..Config::default() };
         assert_eq!(config, expected, "{pattern}");
     }

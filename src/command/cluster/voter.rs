@@ -6,7 +6,7 @@ use crate::{After, Args, Call, CommandError, subcommand_refused};
 use headcount_base::Name;
 use headcount_config::parse_address;
 use headcount_node::{Consensus, RequestedMembershipChange};
-use headcount_paxos::router::{MembershipChange, Role, Voter};
+use headcount_paxos::router::{MembershipChange, Voter, VoterRole};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -63,9 +63,9 @@ fn list(call: &mut Call<'_, '_>, consensus: &Consensus) {
     call.reply.array(voters.len());
     for Voter { node, address, is_reachable, role } in voters {
         let role = match role {
-            Role::Stays => "voter",
-            Role::Joins => "joining",
-            Role::Leaves => "leaving",
+            VoterRole::Stays => "voter",
+            VoterRole::Joins => "joining",
+            VoterRole::Leaves => "leaving",
         };
         let id = format!("{:016x}", node.0);
         let reached: &[u8] = if is_reachable { b"yes" } else { b"no" };

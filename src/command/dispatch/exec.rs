@@ -3,7 +3,7 @@
 use super::*;
 use crate::dispatch::routing_exec::ExecDestination;
 use crate::request::queue::{Queue, Queued};
-use headcount_acl::Context;
+use headcount_acl::DenialContext;
 use headcount_store::{Keys, Keyspace, Scope, WatchedKey};
 use smallvec::SmallVec;
 
@@ -235,7 +235,7 @@ impl<'b> Batch<'b, '_> {
             Ok(()) => self.run(&request, session, out, held),
             // The user's rules may have changed since the command was queued.
             Err(denied) => {
-                let (caller, context) = (session.caller(), Context::Multi);
+                let (caller, context) = (session.caller(), DenialContext::Multi);
                 permission::note(self.node, caller, denied, context, &request, self.now_ms);
                 let text = permission::text_in_exec(denied);
                 ReplyWriter::new(out, session.protocol).error(&text);

@@ -7,7 +7,7 @@ use crate::shared::lua::{is_brief, log, with_engine};
 use crate::shared::script_refusals as refusals;
 use crate::table::CommandGroup;
 use crate::{ScriptDone, ScriptRequest};
-use headcount_acl::Context;
+use headcount_acl::DenialContext;
 use headcount_base::key_slot;
 use headcount_node::Scripts;
 use headcount_node::scripts::Started;
@@ -183,7 +183,7 @@ impl Calls<'_, '_, '_> {
             return Err(self.refused(Some(entry), refusals::NOT_ALLOWED));
         }
         if let Err(denied) = permission::check(&self.session.account, &request) {
-            let (caller, context) = (self.session.caller(), Context::Script);
+            let (caller, context) = (self.session.caller(), DenialContext::Script);
             let (node, now_ms) = (self.batch.node, self.batch.now_ms);
             permission::note(node, caller, denied, context, &request, now_ms);
             return Err(self.refused(Some(entry), refusals::denied(denied)));

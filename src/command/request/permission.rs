@@ -6,7 +6,7 @@ use crate::shared::client_line;
 use crate::table::{Command, Flags};
 use crate::{Args, ResolvedRequest, Session, table::categories};
 use headcount_acl::{
-    Access, Catalog, ChannelUse, Context, Denial, Denied, KeyUse, Reason, Request,
+    AccessMode, AclRequest, Catalog, ChannelUse, Denial, DenialContext, Denied, KeyUse, Reason,
 };
 use headcount_node::stats::slowlog::shortened_text;
 use headcount_node::{Account, ClientHandle, Node};
@@ -53,7 +53,7 @@ pub fn permit(
     node: &Node,
     caller: Caller<'_>,
     request: &ResolvedRequest<'_>,
-    context: Context,
+    context: DenialContext,
     now_ms: u64,
 ) -> Result<(), String> {
     check(caller.account, request).map_err(|denied| {
@@ -64,24 +64,25 @@ pub fn permit(
 
 /// Whether the user may run the command and also read every key, which SORT needs for its patterns.
 pub fn may_read_any_key(account: &Account, request: &ResolvedRequest<'_>) -> bool {
-    let check = |request: &Request<'_>| account.user().check_with_any_key(request, Access::READ);
+    let check =
+        |request: &AclRequest<'_>| account.user().check_with_any_key(request, AccessMode::READ);
     account.is_unrestricted() || with_uses(request, check)
 }
 
 /// Calls `then` with the command, keys and channels that the user needs permission for.
-fn with_uses<T>(request: &ResolvedRequest<'_>, then: impl FnOnce(&Request<'_>) -> T) -> T {
+fn with_uses<T>(request: &ResolvedRequest<'_>, then: impl FnOnce(&AclRequest<'_>) -> T) -> T {
     let ResolvedRequest { entry, args, key_arguments, .. } = request;
     let row = entry.command;
     let key_use = |argument: &KeyArgument| {
         let access = row.access(argument.spec, *args);
         let has = |name: &str| access.contains(&name);
         let write = has("insert") || has("update") || has("delete");
-        let needed = Access { read: has("access"), write };
+        let needed = AccessMode { read: has("access"), write };
         Some(KeyUse { at: argument.at, key: args.get(argument.at)?, needed })
     };
     let keys: SmallVec<[KeyUse<'_>; 4]> = key_arguments.iter().filter_map(key_use).collect();
     let channels: SmallVec<[ChannelUse<'_>; 4]> = channels_of(row, *args).collect();
-    then(&Request {
+    then(&AclRequest {
         command: entry.index,
         is_for_all: row.flags.has(Flags::NO_AUTH),
         first_arg: args.get(1),
@@ -138,8 +139,8 @@ pub fn text_in_exec(denied: Denied) -> String {
 }
 
 /// Returns the context in which the client's commands run, for ACL LOG.
-pub fn context(session: &Session) -> Context {
-    if session.is_in_transaction() { Context::Multi } else { Context::TopLevel }
+pub fn context(session: &Session) -> DenialContext {
+    if session.is_in_transaction() { DenialContext::Multi } else { DenialContext::TopLevel }
 }
 
 /// Records a refused request in ACL LOG.
@@ -147,7 +148,7 @@ pub fn note(
     node: &Node,
     caller: Caller<'_>,
     denied: Denied,
-    context: Context,
+    context: DenialContext,
     ResolvedRequest { entry, args, .. }: &ResolvedRequest<'_>,
     now_ms: u64,
 ) {
@@ -168,7 +169,7 @@ fn note_denial(
     node: &Node,
     client: &ClientHandle,
     reason: Reason,
-    context: Context,
+    context: DenialContext,
     object: &[u8],
     user: &[u8],
     now_ms: u64,

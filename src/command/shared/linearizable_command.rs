@@ -8,7 +8,7 @@ use headcount_base::number::parse_i64;
 use headcount_node::Account;
 use headcount_paxos::Outcome;
 use headcount_paxos::comparison::digest;
-use headcount_paxos::operation::{Deadline, Error, Operation, Reply};
+use headcount_paxos::operation::{DeadlineChange, Operation, OperationError, Reply};
 use headcount_paxos::tokens::Token;
 use headcount_resp::ReplyWriter;
 use std::sync::Arc;
@@ -177,18 +177,18 @@ fn error_of(outcome: &Outcome) -> Option<String> {
         Outcome::Done(_) => return None,
     };
     let error = match error {
-        Error::NotInteger => CommandError::NOT_INTEGER,
-        Error::Overflow => CommandError::OVERFLOW,
-        Error::AppliedOverflow => CommandError::APPLIED_OVERFLOW,
-        Error::NotFloat => CommandError::NOT_FLOAT,
-        Error::InfiniteValue => CommandError::INFINITE_VALUE,
-        Error::AppliedInfinite => CommandError::APPLIED_INFINITE,
-        Error::WrongType => CommandError::WRONG_TYPE,
-        Error::TooLong => CommandError::fixed("ERR a linearizable value is at most 1 MiB"),
-        Error::TokenOfAnotherCommand => {
+        OperationError::NotInteger => CommandError::NOT_INTEGER,
+        OperationError::Overflow => CommandError::OVERFLOW,
+        OperationError::AppliedOverflow => CommandError::APPLIED_OVERFLOW,
+        OperationError::NotFloat => CommandError::NOT_FLOAT,
+        OperationError::InfiniteValue => CommandError::INFINITE_VALUE,
+        OperationError::AppliedInfinite => CommandError::APPLIED_INFINITE,
+        OperationError::WrongType => CommandError::WRONG_TYPE,
+        OperationError::TooLong => CommandError::fixed("ERR a linearizable value is at most 1 MiB"),
+        OperationError::TokenOfAnotherCommand => {
             CommandError::fixed("ERR another command has run under this token")
         }
-        Error::TokensFull => {
+        OperationError::TokensFull => {
             CommandError::fixed("ERR linearizable-tokens-max is reached: the command was not run")
         }
     };
@@ -199,11 +199,11 @@ fn error_of(outcome: &Outcome) -> Option<String> {
 }
 
 /// Converts the deadline of an ordinary write to that of a register operation.
-pub fn deadline(deadline: headcount_store::Deadline) -> Deadline {
+pub fn deadline(deadline: headcount_store::Deadline) -> DeadlineChange {
     match deadline {
-        headcount_store::Deadline::Keep => Deadline::Keep,
-        headcount_store::Deadline::Clear => Deadline::Clear,
-        headcount_store::Deadline::At(at_ms) => Deadline::At(at_ms),
+        headcount_store::Deadline::Keep => DeadlineChange::Keep,
+        headcount_store::Deadline::Clear => DeadlineChange::Clear,
+        headcount_store::Deadline::At(at_ms) => DeadlineChange::At(at_ms),
     }
 }
 

@@ -7,7 +7,7 @@ use super::reply::{reply_entry, reply_id};
 use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
-use headcount_crdt::{PartName, Pending};
+use headcount_crdt::{PartName, PendingEntry};
 use headcount_resp::ReplyWriter;
 use headcount_store::{EntryId, Missing, StreamEdit};
 
@@ -73,7 +73,7 @@ impl<'a> Claim<'a> {
             if !self.takes_deleted && view.all().series().find(id).is_none() {
                 None
             } else {
-                let is_idle = |of: &Pending| {
+                let is_idle = |of: &PendingEntry| {
                     let idle_ms = self.now_ms.saturating_sub(of.delivered_ms);
                     of.is_returned() || idle_ms >= self.idle_ms
                 };
@@ -91,8 +91,8 @@ impl<'a> Claim<'a> {
         let count = self
             .count
             .unwrap_or(count.saturating_add(u64::from(!self.only_ids)))
-            .min(Pending::COUNT_MAX);
-        let pending = Pending {
+            .min(PendingEntry::COUNT_MAX);
+        let pending = PendingEntry {
             consumer: Name::from_slice(self.consumer),
             delivered_ms: self.delivered_ms,
             count,

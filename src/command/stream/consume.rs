@@ -3,7 +3,9 @@
 use super::reply::{reply_delivered_entry, reply_entry, reply_id};
 use crate::CommandError;
 use headcount_base::Replica;
-use headcount_crdt::{Activity, Entry, GroupView, PartName, Pending, Progress, Stream};
+use headcount_crdt::{
+    ConsumerActivity, ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
+};
 use headcount_resp::ReplyWriter;
 use headcount_store::{EntryId, KeyRef, Keys, Missing, Reader, StreamEdit};
 
@@ -73,7 +75,7 @@ pub(super) fn touch(
         activity.active_ms = Some(now_ms);
     }
     if known != Some(activity) {
-        stream.put(PartName::Consumer { group, consumer }, &Activity::to_body(&activity));
+        stream.put(PartName::Consumer { group, consumer }, &ConsumerActivity::to_body(&activity));
     }
     Some(known.is_none())
 }
@@ -106,7 +108,7 @@ fn deliver(
                 None => reply_entry(reply, entry),
             }
         }
-        let claimed: Vec<(EntryId, Pending)> =
+        let claimed: Vec<(EntryId, PendingEntry)> =
             claimed.into_iter().map(|(entry, of)| (entry.id(), of)).collect();
         let ids: Vec<(EntryId, Replica)> =
             entries.iter().map(|entry| (entry.id(), entry.tag().replica)).collect();
@@ -125,7 +127,8 @@ fn deliver(
         put_progress(stream, &reader.group, &progress);
     }
     if !reader.acknowledges {
-        let pending = Pending { consumer: reader.consumer.clone(), delivered_ms: now_ms, count: 1 };
+        let pending =
+            PendingEntry { consumer: reader.consumer.clone(), delivered_ms: now_ms, count: 1 };
         let body = pending.to_body();
         for (id, _) in &ids {
             stream.put(PartName::Pending { group: &reader.group, id: *id }, &body);
@@ -138,11 +141,11 @@ fn deliver(
 /// them, the oldest first.
 fn find_idle<'s>(
     stream: &'s Stream,
-    group: &GroupView<'_>,
+    group: &ConsumerGroup<'_>,
     reader: &Reader,
     count: usize,
     now_ms: u64,
-) -> Vec<(Entry<'s>, Pending)> {
+) -> Vec<(StreamEntry<'s>, PendingEntry)> {
     let Some(idle_ms) = reader.claims_after_ms else { return Vec::new() };
     let idle = group
         .pending_by_age()
@@ -151,7 +154,7 @@ fn find_idle<'s>(
 }
 
 /// Stores a consumer group's read position in this node's part of the stream.
-pub(super) fn put_progress(stream: &mut StreamEdit<'_>, group: &[u8], progress: &Progress) {
+pub(super) fn put_progress(stream: &mut StreamEdit<'_>, group: &[u8], progress: &GroupProgress) {
     let node = stream.write.replica().node;
     stream.put(PartName::Progress { group, node }, &progress.to_body());
 }
@@ -165,7 +168,7 @@ fn redeliver(
     reply: &mut ReplyWriter<'_>,
 ) -> Option<usize> {
     let found;
-    let again: Vec<(EntryId, Pending)> = {
+    let again: Vec<(EntryId, PendingEntry)> = {
         let view = stream.view();
         let group = view.all().group(&reader.group)?;
         let from = after.next().into_iter();

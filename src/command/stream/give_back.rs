@@ -4,7 +4,7 @@ use super::consume::no_group;
 use super::ids::parse_ids;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{PartName, Pending};
+use headcount_crdt::{PartName, PendingEntry};
 use headcount_store::{EntryId, Missing, StreamEdit};
 
 const UNKNOWN_MODE: CommandError = CommandError::fixed("ERR mode must be SILENT, FAIL, or FATAL");
@@ -105,9 +105,9 @@ impl Options {
         let count = self.count.unwrap_or(match self.mode {
             Mode::Silent => delivered.saturating_sub(1),
             Mode::Fail => delivered,
-            Mode::Fatal => Pending::COUNT_MAX,
+            Mode::Fatal => PendingEntry::COUNT_MAX,
         });
-        let returned = Pending { count, ..Pending::default() };
+        let returned = PendingEntry { count, ..PendingEntry::default() };
         stream.put(PartName::Pending { group, id }, &returned.to_body());
         true
     }

@@ -5,7 +5,7 @@ use super::ids::parse_bound;
 use super::{check_type, notify};
 use crate::{Args, Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Delivered, PartKind, PartName, Progress};
+use headcount_crdt::{Delivered, GroupProgress, PartKind, PartName};
 use headcount_store::{EntryId, Missing, StreamEdit};
 
 const NO_STREAM: CommandError = CommandError::fixed(
@@ -47,7 +47,7 @@ fn begin(stream: &mut StreamEdit<'_>, group: &[u8], after: EntryId, read: Option
     let read = read.map(|read| read.min(stream.view().all().added()));
     let delivered = Delivered { floor: after, ..Delivered::default() };
     let since = stream.write.stamp().0;
-    let progress = Progress { since, delivered, read, is_concurrent: false };
+    let progress = GroupProgress { since, delivered, read, is_concurrent: false };
     stream.put(PartName::Group { group }, &progress.to_body());
 }
 

@@ -4,7 +4,7 @@ use super::group::no_such_group;
 use super::reply::{reply_entries, reply_entry, reply_id};
 use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Entry, GroupView, Stream};
+use headcount_crdt::{ConsumerGroup, Stream, StreamEntry};
 use headcount_resp::ReplyWriter;
 use headcount_store::EntryId;
 
@@ -68,8 +68,8 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         Some(count) => list(reply, stream, count),
         None => {
             field(reply, "groups", stream.group_count() as u64);
-            let [first, last] = stream.ends().map_or([None, None], |ends| ends.map(Some));
-            let mut entry = |name: &str, entry: Option<Entry<'_>>| {
+            let [first, last] = stream.first_and_last().map_or([None, None], |ends| ends.map(Some));
+            let mut entry = |name: &str, entry: Option<StreamEntry<'_>>| {
                 reply.bulk(name.as_bytes());
                 match entry {
                     Some(entry) => reply_entry(reply, &entry),
@@ -86,7 +86,7 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn describe(reply: &mut ReplyWriter<'_>, stream: &Stream) {
     let length = stream.length();
     let nodes = length.div_ceil(NODE_ENTRIES) as u64;
-    let first = stream.ends().map_or(EntryId::MIN, |[first, _]| first.id());
+    let first = stream.first_and_last().map_or(EntryId::MIN, |[first, _]| first.id());
     field(reply, "length", length as u64);
     field(reply, "radix-tree-keys", nodes);
     field(reply, "radix-tree-nodes", nodes + 1);
@@ -102,7 +102,7 @@ fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
     let entries: Vec<_> = stream.entries_in(EntryId::MIN..=EntryId::MAX).take(count).collect();
     reply_entries(reply, &entries);
     reply.bulk(b"groups");
-    let groups: Vec<GroupView<'_>> = stream.groups().collect();
+    let groups: Vec<ConsumerGroup<'_>> = stream.groups().collect();
     reply.array(groups.len());
     for group in groups {
         let pending = group.pending_count();
@@ -129,7 +129,7 @@ fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
     }
 }
 
-fn list_consumers(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>, count: usize) {
+fn list_consumers(reply: &mut ReplyWriter<'_>, group: &ConsumerGroup<'_>, count: usize) {
     reply.bulk(b"consumers");
     let consumers: Vec<_> = group.consumers().collect();
     reply.array(consumers.len());
@@ -155,7 +155,7 @@ fn list_consumers(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>, count: usi
 }
 
 /// Writes four fields that both forms of the reply have.
-fn describe_group(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>) {
+fn describe_group(reply: &mut ReplyWriter<'_>, group: &ConsumerGroup<'_>) {
     reply.bulk(b"name");
     reply.bulk(group.name);
     field_id(reply, "last-delivered-id", group.progress.delivered.last());

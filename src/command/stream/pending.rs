@@ -6,7 +6,7 @@ use super::reply::reply_id;
 use crate::{Args, Call, CommandError};
 use either::{Left, Right};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{GroupView, PartName};
+use headcount_crdt::{ConsumerGroup, PartName};
 use headcount_resp::ReplyWriter;
 use headcount_store::{EntryId, Missing};
 use std::ops::RangeInclusive;
@@ -90,7 +90,7 @@ pub(super) fn xpending(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Replies with the number of pending entries, their first and last id, and the consumers that have
 /// them.
-fn summarize(reply: &mut ReplyWriter<'_>, group: &GroupView<'_>) {
+fn summarize(reply: &mut ReplyWriter<'_>, group: &ConsumerGroup<'_>) {
     let mut all = group.pending(EntryId::MIN..=EntryId::MAX);
     reply.array(4);
     reply.integer(group.pending_count() as i64);

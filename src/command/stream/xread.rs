@@ -238,7 +238,7 @@ impl Start {
             Start::End | Start::Consumer(_) => end(),
             Start::Last => {
                 let stream = keys.stream(key)?;
-                let last = stream.as_ref().and_then(|stream| stream.all().ends());
+                let last = stream.as_ref().and_then(|stream| stream.all().first_and_last());
                 match last.and_then(|[_, last]| last.id().previous()) {
                     Some(before) => Ok(before),
                     None => end(),

@@ -8,7 +8,7 @@ use crate::shared::linearizable_command::{
 use crate::{Args, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
-use headcount_paxos::operation::{Deadline, Operation, SetIf};
+use headcount_paxos::operation::{DeadlineChange, Operation, SetIf};
 
 pub fn get(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Get)
@@ -90,7 +90,7 @@ fn plain(request: &LinearizableRequest<'_>, operation: Operation) -> Translated 
 }
 
 fn write(string: &[u8], condition: SetIf, returns_old: bool) -> Operation {
-    Operation::Set { value: value(string), condition, returns_old, deadline: Deadline::Clear }
+    Operation::Set { value: value(string), condition, returns_old, deadline: DeadlineChange::Clear }
 }
 
 fn amount(args: Args<'_>) -> Result<i64, CommandError> {

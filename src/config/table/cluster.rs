@@ -1,19 +1,19 @@
 //! Directives of the cluster.
 
-use super::Change::{AtRunTime, AtStart};
-use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, number, yes_no};
+use super::Mutability::{AtRunTime, AtStart};
+use super::{Directive, DirectiveSection, INT_MAX, LONG_MAX, ValueKind, number, yes_no};
 use crate::cluster::{
     CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_secret, show_node_id,
 };
 use crate::number::Unit;
 
-pub const CLUSTER: Section = Section {
+pub const CLUSTER: DirectiveSection = DirectiveSection {
     title: "Cluster",
     directives: &[
         Directive::new(
             "cluster-announce",
             AtStart,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.cluster_announce.address.clone().unwrap_or_default().into(),
                 set: set_announce,
             },
@@ -25,7 +25,7 @@ address, such as behind NAT.",
         Directive::new(
             "cluster-announce-ip",
             AtRunTime,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.cluster_announce.host.clone().unwrap_or_default().into(),
                 set: set_announce_host,
             },
@@ -63,7 +63,7 @@ cluster-port.",
         Directive::new(
             "cluster-group",
             AtStart,
-            Kind::Text { get: |config| config.cluster_member.group.clone().into(), set: set_group },
+            ValueKind::Text { get: |config| config.cluster_member.group.clone().into(), set: set_group },
             "Group of this node: the nodes of a group hold the same keys. Up to 32 letters, digits, _ and -.
 The group `main` has all keys until `headcount rebalance` or CLUSTER MIGRATESLOTS moves some to another
 one. A node stays in its group for as long as its `dir` lives.",
@@ -79,7 +79,7 @@ whose clock is far ahead would win every conflict between SETs.",
         Directive::new(
             "cluster-node-id",
             AtStart,
-            Kind::Text { get: show_node_id, set: set_node_id },
+            ValueKind::Text { get: show_node_id, set: set_node_id },
             "ID of this node in its cluster, 1 to 8 hexadecimal digits. It must be unique in the cluster.
 If empty, a random ID is generated and stored in `dir`, in the file node-<cluster-port>.id.",
         ),
@@ -95,7 +95,7 @@ without it.",
         Directive::new(
             "cluster-peer",
             AtStart,
-            Kind::Words(CLUSTER_PEER),
+            ValueKind::Words(CLUSTER_PEER),
             "Address of another node's cluster-port, as host:port. The line may be repeated.
 One peer is enough to join: the node learns the others from it. A name that resolves to several
 addresses stands for several nodes. CLUSTER MEET adds a peer at run time. `\"\"` clears the peers of
@@ -112,7 +112,7 @@ machines unless cluster-secret is set. In Redis, 0 means port + 10000.",
         Directive::new(
             "cluster-secret",
             AtRunTime,
-            Kind::Text { get: |config| config.cluster_secret.clone().into(), set: set_secret },
+            ValueKind::Text { get: |config| config.cluster_secret.clone().into(), set: set_secret },
             "Secret shared by all nodes of a cluster. Nodes that do not know it are refused.
 It is never sent. It authenticates nodes, but does not encrypt. When it changes, connections to
 other nodes are closed, and only nodes with the new secret can reconnect.",

@@ -1,8 +1,8 @@
 //! Directives of persistence and of value encodings.
 
-use super::Change::{AtRunTime, AtStart, Protected};
+use super::Mutability::{AtRunTime, AtStart, Protected};
 use super::text::{path_bytes, path_of};
-use super::{Directive, Kind, LONG_MAX, Section, UINT_MAX, choice, number, yes_no};
+use super::{Directive, DirectiveSection, LONG_MAX, UINT_MAX, ValueKind, choice, number, yes_no};
 use crate::number::Unit;
 use crate::special::SAVE;
 use crate::{AppendFsync, Config};
@@ -10,7 +10,7 @@ use crate::{AppendFsync, Config};
 /// Range of a 32-bit integer.
 const INT_RANGE: std::ops::RangeInclusive<i128> = i32::MIN as i128..=i32::MAX as i128;
 
-pub const PERSISTENCE: Section = Section {
+pub const PERSISTENCE: DirectiveSection = DirectiveSection {
     title: "Persistence",
     directives: &[
         Directive::new(
@@ -34,7 +34,7 @@ The files have Headcount's own format: docs/design/file-format.md.",
         Directive::new(
             "backup-dir",
             AtStart,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| path_bytes(&config.backups.dir),
                 set: |config, value| {
                     config.backups.dir = path_of(value);
@@ -58,14 +58,14 @@ The files have Headcount's own format: docs/design/file-format.md.",
         Directive::new(
             "dbfilename",
             Protected,
-            Kind::Text { get: |config| path_bytes(&config.redis_files.dbfilename), set: set_dbfilename },
+            ValueKind::Text { get: |config| path_bytes(&config.redis_files.dbfilename), set: set_dbfilename },
             "Name of the Redis snapshot file that import-redis-data reads and export-redis-data writes.
 Headcount's own snapshots have other names.",
         ),
         Directive::new(
             "dir",
             Protected,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| path_bytes(&config.dir),
                 set: |config, value| {
                     config.dir = path_of(value);
@@ -98,7 +98,7 @@ import: see docs/migrate.md.",
         Directive::new(
             "save",
             AtRunTime,
-            Kind::Words(SAVE),
+            ValueKind::Words(SAVE),
             "When snapshots are taken automatically: pairs of seconds and changes.
 \"3600 1 60 10000\": an hour after the last snapshot if there was any write, and a minute after it
 if there were at least 10000 write commands. If `save` is not set, Redis's save points (3600 1 300
@@ -124,7 +124,7 @@ fn set_dbfilename(config: &mut Config, value: &[u8]) -> Result<(), &'static str>
     Ok(())
 }
 
-pub const ENCODINGS: Section = Section {
+pub const ENCODINGS: DirectiveSection = DirectiveSection {
     title: "Encodings",
     directives: &[
         Directive::new(

@@ -2,16 +2,19 @@
 
 use std::path::Path;
 
-use super::Change::{AtRunTime, AtStart};
+use super::Mutability::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
-use super::{Directive, INT_MAX, Kind, Section, Visibility, choice, number, optional_path, yes_no};
+use super::{
+    Directive, DirectiveSection, INT_MAX, ValueKind, Visibility, choice, number, optional_path,
+    yes_no,
+};
 use crate::choice::SyslogFacility;
 use crate::modules::LOAD_MODULE;
 use crate::number::Unit;
 use crate::signals::{ON_SIGINT, ON_SIGTERM};
 use crate::{Config, LogFormat, LogLevel, Supervised};
 
-pub const GENERAL: Section = Section {
+pub const GENERAL: DirectiveSection = DirectiveSection {
     title: "General",
     directives: &[
         Directive::new(
@@ -37,7 +40,7 @@ In Redis, I/O threads only read and write; in Headcount, they also execute comma
         Directive::new(
             "loadmodule",
             AtStart,
-            Kind::Words(LOAD_MODULE),
+            ValueKind::Words(LOAD_MODULE),
             "A Redis module and its arguments. Modules are not loaded; the log mentions each one.",
         )
         .visibility(Visibility::FilesOnly),
@@ -68,14 +71,14 @@ In Redis, I/O threads only read and write; in Headcount, they also execute comma
         Directive::new(
             "shutdown-on-sigint",
             AtRunTime,
-            Kind::Words(ON_SIGINT),
+            ValueKind::Words(ON_SIGINT),
             "Options of SHUTDOWN that apply when the server receives SIGINT.
 Valkey's `safe` and `failover` are accepted, but have no effect.",
         ),
         Directive::new(
             "shutdown-on-sigterm",
             AtRunTime,
-            Kind::Words(ON_SIGTERM),
+            ValueKind::Words(ON_SIGTERM),
             "Options of SHUTDOWN that apply when the server receives SIGTERM.
 Valkey's `safe` and `failover` are accepted, but have no effect.",
         ),
@@ -103,7 +106,7 @@ set in the environment.",
         Directive::new(
             "syslog-ident",
             AtStart,
-            Kind::Text { get: |config| config.syslog.ident.clone().into(), set: set_ident },
+            ValueKind::Text { get: |config| config.syslog.ident.clone().into(), set: set_ident },
             "Program name that identifies the log messages in syslog.",
         ),
     ],

@@ -1,20 +1,20 @@
 //! Directives of the HTTP server.
 
-use super::Change::{AtRunTime, AtStart};
+use super::Mutability::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::tls::bytes;
-use super::{Directive, Kind, Section, number, optional_path, yes_no};
+use super::{Directive, DirectiveSection, ValueKind, number, optional_path, yes_no};
 use crate::number::Unit;
 use crate::special::{HTTP_ALLOW_ORIGIN, HTTP_BIND};
 use std::path::Path;
 
-pub const HTTP: Section = Section {
+pub const HTTP: DirectiveSection = DirectiveSection {
     title: "HTTP",
     directives: &[
         Directive::new(
             "http-allow-origin",
             AtRunTime,
-            Kind::Words(HTTP_ALLOW_ORIGIN),
+            ValueKind::Words(HTTP_ALLOW_ORIGIN),
             "Origins whose web pages may use the HTTP server, such as https://example.org; `*` for all.
 Without a password, requests also have to call the server by a name that it knows: an IP address, the name of this machine, a private
 name, such as one without a dot, or the host of one of these origins. Name all origins in one line or flag.",
@@ -22,7 +22,7 @@ name, such as one without a dot, or the host of one of these origins. Name all o
         Directive::new(
             "http-bind",
             AtStart,
-            Kind::Words(HTTP_BIND),
+            ValueKind::Words(HTTP_BIND),
             "Addresses on which the HTTP server listens, as for `bind`.",
         ),
         Directive::new(

@@ -1,18 +1,18 @@
 //! Directives of Redis and Valkey that have no effect in Headcount. They are accepted so that
 //! existing configuration files work, and CONFIG GET returns their values.
 
-use super::Change::{AtRunTime, AtStart};
-use super::{Directive, Kind, Section, Visibility};
+use super::Mutability::{AtRunTime, AtStart};
+use super::{Directive, DirectiveSection, ValueKind, Visibility};
 use crate::special::REPLICA_OF;
 
 /// Defines a directive that accepts any value.
 const fn inert(name: &'static str, default: &'static str) -> Directive {
-    Directive::new(name, AtRunTime, Kind::Inert { default, is_list: false }, "")
+    Directive::new(name, AtRunTime, ValueKind::Inert { default, is_list: false }, "")
 }
 
 /// Defines a directive that accepts any value, but only before the server starts.
 const fn at_start(name: &'static str, default: &'static str) -> Directive {
-    Directive::new(name, AtStart, Kind::Inert { default, is_list: false }, "")
+    Directive::new(name, AtStart, ValueKind::Inert { default, is_list: false }, "")
 }
 
 /// Defines a directive that accepts any value and that CONFIG GET finds by its name only, not by a
@@ -23,10 +23,10 @@ const fn hidden(name: &'static str, default: &'static str) -> Directive {
 
 /// Defines a directive that accepts any number of arguments.
 const fn list(name: &'static str, default: &'static str) -> Directive {
-    Directive::new(name, AtRunTime, Kind::Inert { default, is_list: true }, "")
+    Directive::new(name, AtRunTime, ValueKind::Inert { default, is_list: true }, "")
 }
 
-pub const WITHOUT_EFFECT: Section = Section {
+pub const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
     title: "Without effect",
     directives: &[
         inert("active-defrag-cycle-max", "25"),
@@ -182,7 +182,7 @@ pub const WITHOUT_EFFECT: Section = Section {
         inert("replica-priority", "100").aliases(&["slave-priority"]),
         inert("replica-read-only", "yes").aliases(&["slave-read-only"]),
         inert("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]),
-        Directive::new("replicaof", AtStart, Kind::Words(REPLICA_OF), "")
+        Directive::new("replicaof", AtStart, ValueKind::Words(REPLICA_OF), "")
             .aliases(&["slaveof"])
             .only_default(
                 "there are no replicas: every node takes writes. Give the nodes a cluster-port",

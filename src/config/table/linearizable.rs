@@ -1,11 +1,11 @@
 //! Directives of linearizable keys.
 
-use super::Change::{AtRunTime, AtStart};
-use super::{Directive, INT_MAX, Kind, Section, number};
+use super::Mutability::{AtRunTime, AtStart};
+use super::{Directive, DirectiveSection, INT_MAX, ValueKind, number};
 use crate::linearizable::{PREFIX, VOTERS};
 use crate::number::Unit;
 
-pub const LINEARIZABLE: Section = Section {
+pub const LINEARIZABLE: DirectiveSection = DirectiveSection {
     title: "Linearizable keys",
     directives: &[
         Directive::new(
@@ -19,7 +19,7 @@ voters may run up to 1 % faster or slower than those of owners.",
         Directive::new(
             "linearizable-prefix",
             AtStart,
-            Kind::Words(PREFIX),
+            ValueKind::Words(PREFIX),
             "Keys whose names start with this prefix are linearizable.
 No two INCRs of such a key get the same reply, whichever nodes the clients use. The line may be
 repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes, and
@@ -57,7 +57,7 @@ replies take 64 MiB, new tokens are refused.",
         Directive::new(
             "linearizable-voters",
             AtStart,
-            Kind::Words(VOTERS),
+            ValueKind::Words(VOTERS),
             "Address of a voter's cluster-port, as host:port. The line may be repeated, for up to 16 voters.
 All nodes that start together need the same voters, in any order. The voters agree on their first
 configuration once all of them have connected to each other; from then on, only CLUSTER VOTER

@@ -1,11 +1,13 @@
 //! Directives of memory limits, eviction, idempotency tokens and expiry.
 
-use super::Change::AtRunTime;
-use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, ULONG_MAX, choice, number, yes_no};
+use super::Mutability::AtRunTime;
+use super::{
+    Directive, DirectiveSection, INT_MAX, LONG_MAX, ULONG_MAX, ValueKind, choice, number, yes_no,
+};
 use crate::number::Unit;
-use crate::{MaxmemoryPolicy, Share};
+use crate::{MaxmemoryPolicy, MemoryAmount};
 
-pub const MEMORY: Section = Section {
+pub const MEMORY: DirectiveSection = DirectiveSection {
     title: "Memory",
     directives: &[
         Directive::new(
@@ -30,10 +32,10 @@ Sizes may have a unit: 1k is 1000 bytes, 1kb is 1024 bytes; likewise m, mb, g an
         Directive::new(
             "maxmemory-clients",
             AtRunTime,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.maxmemory_clients.text().into(),
                 set: |config, text| {
-                    config.maxmemory_clients = Share::parse(text)?;
+                    config.maxmemory_clients = MemoryAmount::parse(text)?;
                     Ok(())
                 },
             },
@@ -83,7 +85,7 @@ times a second, so the limit can be exceeded slightly.",
     ],
 };
 
-pub const BACKGROUND: Section = Section {
+pub const BACKGROUND: DirectiveSection = DirectiveSection {
     title: "Background work",
     directives: &[
         Directive::new(
@@ -96,7 +98,7 @@ Higher values find them sooner, but leave less time for clients.",
         Directive::new(
             "hz",
             AtRunTime,
-            Kind::Number {
+            ValueKind::Number {
                 unit: Unit::Plain,
                 range: 0..=INT_MAX,
                 get: |config| config.background.hz.into(),

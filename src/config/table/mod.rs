@@ -13,16 +13,16 @@ mod security;
 mod text;
 mod tls;
 
-pub use super::kind::{Change, Directive, Kind, Visibility};
+pub use super::kind::{Directive, Mutability, ValueKind, Visibility};
 
 /// A group of related directives.
-pub struct Section {
+pub struct DirectiveSection {
     pub title: &'static str,
     pub directives: &'static [Directive],
 }
 
 /// Sections of directives that have an effect, in the order of the documentation.
-pub const SECTIONS: &[&Section] = &[
+pub const SECTIONS: &[&DirectiveSection] = &[
     &network::NETWORK,
     &network::CLIENTS,
     &security::SECURITY,
@@ -63,7 +63,7 @@ pub fn similar(name: &[u8]) -> Option<&'static str> {
 /// Defines the kind of a directive that is stored in a `bool` field of `Config`.
 macro_rules! yes_no {
     ($($field:ident).+) => {
-        Kind::YesNo {
+        ValueKind::YesNo {
             get: |config| config.$($field).+,
             set: |config, value| config.$($field).+ = value,
         }
@@ -73,7 +73,7 @@ macro_rules! yes_no {
 /// Defines the kind of a directive that is stored in a numeric field of `Config`.
 macro_rules! number {
     ($($field:ident).+, $unit:ident, $range:expr) => {
-        Kind::Number {
+        ValueKind::Number {
             unit: Unit::$unit,
             range: $range,
             get: |config| config.$($field).+.into(),
@@ -86,7 +86,7 @@ macro_rules! number {
 /// `choice`.
 macro_rules! choice {
     ($($field:ident).+, $choice:ident) => {
-        Kind::Choice {
+        ValueKind::Choice {
             names: $choice::NAMES,
             get: |config| config.$($field).+.name(),
             set: |config, name| {
@@ -100,7 +100,7 @@ macro_rules! choice {
 /// stands for `None`.
 macro_rules! optional_path {
     ($($field:ident).+) => {
-        Kind::Text {
+        ValueKind::Text {
             get: |config| path_bytes(config.$($field).+.as_deref().unwrap_or(Path::new(""))),
             set: |config, value| {
                 config.$($field).+ = (!value.is_empty()).then(|| path_of(value));

@@ -1,12 +1,12 @@
 //! Directives of the slow log, latency monitoring and keyspace notifications.
 
-use super::Change::AtRunTime;
-use super::{Directive, Kind, LONG_MAX, Section, number, yes_no};
+use super::Mutability::AtRunTime;
+use super::{Directive, DirectiveSection, LONG_MAX, ValueKind, number, yes_no};
 use crate::latency::PERCENTILES;
 use crate::number::Unit;
 use crate::{Config, EventClasses};
 
-pub const MONITORING: Section = Section {
+pub const MONITORING: DirectiveSection = DirectiveSection {
     title: "Monitoring",
     directives: &[
         Directive::new(
@@ -31,13 +31,13 @@ pub const MONITORING: Section = Section {
         Directive::new(
             "latency-tracking-info-percentiles",
             AtRunTime,
-            Kind::Words(PERCENTILES),
+            ValueKind::Words(PERCENTILES),
             "Latency percentiles that INFO latencystats shows.",
         ),
         Directive::new(
             "notify-keyspace-events",
             AtRunTime,
-            Kind::Text { get: show_events, set: set_events },
+            ValueKind::Text { get: show_events, set: set_events },
             "Keyspace events that are published on this node's channels, as letters; none by default.
 At least one of K (publish on `__keyspace@<db>__:<key>`) and E (on `__keyevent@<db>__:<event>`), and
 classes of events: g generic, $ strings, l lists, s sets, h hashes, z sorted sets, x expired,

@@ -2,19 +2,22 @@
 
 use std::path::Path;
 
-use super::Change::{AtRunTime, AtStart};
+use super::Mutability::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
-use super::{Directive, INT_MAX, Kind, LONG_MAX, Section, UINT_MAX, number, optional_path, yes_no};
+use super::{
+    Directive, DirectiveSection, INT_MAX, LONG_MAX, UINT_MAX, ValueKind, number, optional_path,
+    yes_no,
+};
 use crate::number::Unit;
 use crate::special::{BIND, CLIENT_OUTPUT_BUFFER_LIMIT, set_source_address, show_source_address};
 
-pub const NETWORK: Section = Section {
+pub const NETWORK: DirectiveSection = DirectiveSection {
     title: "Network",
     directives: &[
         Directive::new(
             "bind",
             AtRunTime,
-            Kind::Words(BIND),
+            ValueKind::Words(BIND),
             "Addresses to listen on.
 `*` stands for all IPv4 addresses, `::*` for all IPv6 addresses, `\"\"` for none. With a `-` prefix,
 an address may be unavailable on this machine. Without a configuration file, Redis listens on all
@@ -23,7 +26,7 @@ addresses, but Headcount only on loopback.",
         Directive::new(
             "bind-source-addr",
             AtRunTime,
-            Kind::Text { get: show_source_address, set: set_source_address },
+            ValueKind::Text { get: show_source_address, set: set_source_address },
             "Local IP address for connections to peers; if empty, the system chooses it.
 It must belong to this machine. It is not used for peers of the other IP version.",
         ),
@@ -74,13 +77,13 @@ Subscribers, monitors and blocked clients do not count as idle.",
     ],
 };
 
-pub const CLIENTS: Section = Section {
+pub const CLIENTS: DirectiveSection = DirectiveSection {
     title: "Clients",
     directives: &[
         Directive::new(
             "client-output-buffer-limit",
             AtRunTime,
-            Kind::Words(CLIENT_OUTPUT_BUFFER_LIMIT),
+            ValueKind::Words(CLIENT_OUTPUT_BUFFER_LIMIT),
             "Maximum output that may wait for a client that reads too slowly.
 The classes are normal, replica and pubsub. A client is disconnected immediately above the hard
 limit, and after soft-seconds above the soft limit; 0 disables a limit. Classes that are not named

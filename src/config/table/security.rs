@@ -1,14 +1,16 @@
 //! Directives of users, passwords and permissions.
 
-use super::Change::{AtRunTime, AtStart};
+use super::Mutability::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
-use super::{Directive, Kind, LONG_MAX, Section, Visibility, choice, number, optional_path};
+use super::{
+    Directive, DirectiveSection, LONG_MAX, ValueKind, Visibility, choice, number, optional_path,
+};
 use crate::number::Unit;
 use crate::renaming::RENAME_COMMAND;
 use crate::{Permission, PubsubDefault, users};
 use std::path::Path;
 
-pub const SECURITY: Section = Section {
+pub const SECURITY: DirectiveSection = DirectiveSection {
     title: "Security",
     directives: &[
         Directive::new(
@@ -45,7 +47,7 @@ It cannot be combined with `user` lines in the configuration.",
         Directive::new(
             "rename-command",
             AtStart,
-            Kind::Words(RENAME_COMMAND),
+            ValueKind::Words(RENAME_COMMAND),
             "A command and its new name for clients; `\"\"` disables the command.
 The line may be repeated. ACL rules still use the original names.",
         )
@@ -53,7 +55,7 @@ The line may be repeated. ACL rules still use the original names.",
         Directive::new(
             "requirepass",
             AtRunTime,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.requirepass.clone().unwrap_or_default(),
                 set: |config, value| {
                     config.requirepass = (!value.is_empty()).then(|| value.to_vec());
@@ -66,7 +68,7 @@ The line may be repeated. ACL rules still use the original names.",
         Directive::new(
             "user",
             AtStart,
-            Kind::Words(users::USER),
+            ValueKind::Words(users::USER),
             "A user and its ACL rules, as for ACL SETUSER. One line per user.",
         )
         .sensitive()

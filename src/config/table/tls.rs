@@ -1,8 +1,8 @@
 //! Directives of TLS.
 
-use super::Change::AtRunTime;
+use super::Mutability::AtRunTime;
 use super::text::{path_bytes, path_of};
-use super::{Directive, Kind, Section, choice, number, optional_path};
+use super::{Directive, DirectiveSection, ValueKind, choice, number, optional_path};
 use crate::choice::{TlsAuthClients, TlsCluster};
 use crate::number::Unit;
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::path::Path;
 /// Defines the kind of a directive that is stored as bytes in `Config`.
 macro_rules! bytes {
     ($($field:ident).+) => {
-        Kind::Text {
+        ValueKind::Text {
             get: |config| config.$($field).+.clone(),
             set: |config, value| {
                 config.$($field).+ = value.to_vec();
@@ -22,7 +22,7 @@ macro_rules! bytes {
 
 pub(super) use bytes;
 
-pub const TLS: Section = Section {
+pub const TLS: DirectiveSection = DirectiveSection {
     title: "TLS",
     directives: &[
         Directive::new(
@@ -54,7 +54,7 @@ CONFIG SET reads the files again, also if the names stay the same. New connectio
         Directive::new(
             "tls-ciphersuites",
             AtRunTime,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.tls.ciphersuites.clone().into(),
                 set: |config, value| {
                     let text = std::str::from_utf8(value).map_err(|_| "argument must be names")?;
@@ -114,7 +114,7 @@ the others.",
         Directive::new(
             "tls-protocols",
             AtRunTime,
-            Kind::Text {
+            ValueKind::Text {
                 get: |config| config.tls.protocols.clone().into(),
                 set: |config, value| config.tls.set_protocols(value),
             },

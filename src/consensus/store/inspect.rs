@@ -4,8 +4,8 @@
 //! copied if it is complete. Otherwise the node must start as a new voter, and the values that can
 //! still be read are saved as commands.
 
-use super::{Stored, read_all, text};
-use headcount_log::{Contents, Directory, check, find, repair};
+use super::{LogContents, read_all, text};
+use headcount_log::{Directory, FileContents, check, find, repair};
 use headcount_paxos::configuration::{Configuration, VoterSet};
 use headcount_paxos::message::Record;
 use headcount_paxos::register::{Change, State};
@@ -21,14 +21,14 @@ use std::path::{Path, PathBuf};
 /// called.
 pub fn is_voters(folder: &Path) -> bool {
     let Ok(report) = check(&Directory::new(folder)) else { return false };
-    // Voter logs are recognised by the identity that `Store::open_in` writes, in which the node id
+    // Voter logs are recognised by the identity that `VoterLog::open_in` writes, in which the node id
     // repeats the upper half of the incarnation. Only the main data directory has a lock file, and
     // it is never a voter's log.
-    let is_voters = |contents: &Contents| match contents {
-        Contents::Segment { header, .. } | Contents::Snapshot { header, .. } => {
+    let is_voters = |contents: &FileContents| match contents {
+        FileContents::Segment { header, .. } | FileContents::Snapshot { header, .. } => {
             u64::from(header.identity.node) == header.identity.incarnation >> 32
         }
-        Contents::Unfinished | Contents::Unreadable(_) => false,
+        FileContents::Unfinished | FileContents::Unreadable(_) => false,
     };
     !folder.join("headcount.lock").exists()
         && report.files.iter().any(|file| is_voters(&file.contents))
@@ -41,7 +41,7 @@ pub fn is_voters(folder: &Path) -> bool {
 pub fn check_log(folder: &Path) -> Result<String, String> {
     let directory = Directory::new(folder);
     let found = find(&directory).map_err(text)?;
-    let mut stored = Stored::default();
+    let mut stored = LogContents::default();
     let recovered = read_all(&directory, &found, &mut stored)?;
     stored.check_complete(&recovered)?;
     let Some(voter) = stored.voter else { return Ok("No voter has used this log yet".to_owned()) };
@@ -111,7 +111,7 @@ fn put(folder: &Path, name: &Path) -> io::Result<()> {
 fn salvage(from: &Path, scratch: &Path, values: &Path) -> Result<usize, String> {
     let scratch = Directory::new(scratch);
     repair(&Directory::new(from), &scratch, rand::random()).map_err(text)?;
-    let mut stored = Stored::default();
+    let mut stored = LogContents::default();
     let found = find(&scratch).map_err(text)?;
     // Records after one that cannot be decoded are lost as well.
     let _ = read_all(&scratch, &found, &mut stored);

@@ -1,8 +1,8 @@
 //! Bookkeeping for every change of a collection: digest, order, expiry queue and pending delta.
 
 use super::member::Member;
-use super::series::Place;
-use super::tracking::Tracking;
+use super::series::MemberLocation;
+use super::tracking::DeltaTracking;
 use super::{Collection, Index, Tombstone, Value};
 use crate::{LocalContribution, Tombstones};
 use headcount_base::hash::hash_name;
@@ -14,12 +14,12 @@ impl<V: Value> Collection<V> {
         if tombstones == Tombstones::Drop || self.tracking.is_some() {
             return;
         }
-        let mut tracking = Box::<Tracking>::default();
+        let mut tracking = Box::<DeltaTracking>::default();
         if !self.is_blank() {
             tracking.note_all();
         }
         self.live().for_each(|(name, member)| tracking.add_member(&name, &member));
-        tracking.merge_seen(&self.forgotten);
+        tracking.merge_seen(&self.reset_vector);
         self.tracking = Some(tracking);
     }
 
@@ -43,14 +43,14 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    pub(super) fn has_forgotten_parts(&self) -> bool {
-        self.tracking.as_ref().is_some_and(|tracking| tracking.has_forgotten_parts())
+    pub(super) fn has_reset_parts(&self) -> bool {
+        self.tracking.as_ref().is_some_and(|tracking| tracking.has_reset_parts())
     }
 
     /// Starts the chain of deltas of `me` before its first change in a run. A crash may have taken
     /// some of its earlier dots although later ones are known here, so the chain starts at its
     /// latest known dot and not at the stamp up to which all are known.
-    pub(super) fn begin_chain(&mut self, me: Replica) {
+    pub(super) fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
             let latest = self.known().filter_map(|(_, member)| {
                 let dots = member.dots().iter().filter(|dot| me.has_written_as(dot.replica));
@@ -58,7 +58,7 @@ impl<V: Value> Collection<V> {
             });
             let latest = latest.max();
             if let Some(tracking) = &mut self.tracking {
-                tracking.begin_chain(me, latest.unwrap_or_default());
+                tracking.begin_dot_range(me, latest.unwrap_or_default());
             }
         }
     }
@@ -75,19 +75,19 @@ impl<V: Value> Collection<V> {
     /// `before` is the deadline for which the queue has an entry.
     pub(super) fn put_live(
         &mut self,
-        place: Place,
+        location: MemberLocation,
         name: &[u8],
         member: Member<V>,
         before: Option<u64>,
     ) {
         self.index.add_member(name, &member.value);
-        self.put_indexed(place, name, member, before);
+        self.put_indexed(location, name, member, before);
     }
 
     /// As [`Collection::put_live`], for a member that is in the index already.
     pub(super) fn put_indexed(
         &mut self,
-        place: Place,
+        location: MemberLocation,
         name: &[u8],
         member: Member<V>,
         before: Option<u64>,
@@ -101,7 +101,7 @@ impl<V: Value> Collection<V> {
         {
             self.index.add_deadline(at_ms);
         }
-        self.fill(place, name, member);
+        self.fill(location, name, member);
         // Only an earlier deadline needs a new entry.
         if let Some(at_ms) = after
             && before.is_none_or(|before| at_ms < before)
@@ -130,11 +130,15 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes the member at `place` from the live members.
-    pub(super) fn take_member(&mut self, place: &Place, name: &[u8]) -> Option<Member<V>> {
-        let member = self.open(place, name)?;
+    /// Removes the member at `location` from the live members.
+    pub(super) fn take_member(
+        &mut self,
+        location: &MemberLocation,
+        name: &[u8],
+    ) -> Option<Member<V>> {
+        let member = self.open(location, name)?;
         self.remove_from_index(name, &member);
-        self.clear(place, name);
+        self.clear(location, name);
         self.tidy_after_removal();
         Some(member)
     }

@@ -54,9 +54,9 @@ impl<V: Value> Collection<V> {
         let bound = Stamp(own_stamps.min().unwrap_or_default().0.saturating_sub(1));
         let mut dots = self.tombstones.values().flat_map(|it| it.member.dots());
         if dots.any(|dot| dot.replica == me && dot.stamp <= bound) {
-            let forgotten = self.forgotten.get_or_insert_with(me, Stamp::default);
-            *forgotten = bound.max(*forgotten);
-            self.apply_forgotten(write.tombstones.gc_epoch());
+            let reset_vector = self.reset_vector.get_or_insert_with(me, Stamp::default);
+            *reset_vector = bound.max(*reset_vector);
+            self.apply_reset_vector(write.tombstones.gc_epoch());
         }
         if let Some(tracking) = &mut self.tracking {
             tracking.unbounded = self.tombstones.len();

@@ -20,18 +20,18 @@ impl<V: Value> Collection<V> {
             true => member.is_live(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
-        let mut forgotten = 0;
+        let mut count = 0;
         for (name, tombstone) in &mut self.tombstones {
             if tombstone.gc_epoch <= upto && has_live_part(&tombstone.member) {
                 tombstone.member.remove();
                 tombstone.gc_epoch = now;
-                forgotten += 1;
+                count += 1;
                 if let Some(tracking) = &mut self.tracking {
                     tracking.note(name, usize::MAX);
                 }
             }
         }
-        forgotten > 0
+        count > 0
     }
 
     /// Drops the tombstones of members up to the GC epoch `upto` and, if the `whole` key is
@@ -41,10 +41,10 @@ impl<V: Value> Collection<V> {
         if !whole {
             return;
         }
-        self.forgotten = ReplicaMap::default();
-        if self.has_forgotten_parts() {
-            self.members.edit_partly_forgotten(Member::collect);
-            for name in self.series.partly_forgotten() {
+        self.reset_vector = ReplicaMap::default();
+        if self.has_reset_parts() {
+            self.members.edit_partly_reset(Member::collect);
+            for name in self.series.partly_reset() {
                 if let Some(mut member) = self.series.get(&name) {
                     member.collect();
                     self.series.put(&name, member);
@@ -52,7 +52,7 @@ impl<V: Value> Collection<V> {
             }
         }
         if let Some(tracking) = &mut self.tracking {
-            tracking.reset_forgotten_parts();
+            tracking.clear_reset_parts();
         }
     }
 }

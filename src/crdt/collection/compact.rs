@@ -119,8 +119,8 @@ impl<V: Value> Compact<V> {
         match self {
             Compact::Packed(packed) => packed.remove_logged(name),
             Compact::Full(full) if V::LOGS_REMOVALS => {
-                let place = full.locate(name);
-                let removed = full.take_member(&place, name);
+                let location = full.locate(name);
+                let removed = full.take_member(&location, name);
                 removed.map_or(MemberRemoval::Absent, |_| MemberRemoval::Logged)
             }
             Compact::Full(full) => match full.remove(name, tombstones) {
@@ -145,7 +145,7 @@ impl<V: Value> Compact<V> {
         max: usize,
         in_full: impl FnOnce(&mut Collection<V>) -> usize,
     ) -> usize {
-        if self.next_due_ms().is_none_or(|due_ms| due_ms > now_ms) {
+        if self.next_due_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return 0;
         }
         match self {
@@ -242,8 +242,8 @@ impl<V: Value> Members for Compact<V> {
         either!(self, members => members.has_live_member(now_ms))
     }
 
-    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, ends, name, now_ms)
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        fingerprint_alone(self, deadline, name, now_ms)
     }
 
     fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
@@ -271,10 +271,10 @@ impl<V: Value> Members for Compact<V> {
         Box::new(self.full_mut().take_delta(me)).into()
     }
 
-    fn part_from(&self, place: Option<u64>, count: usize) -> Option<(Collections, u64)> {
+    fn part_from(&self, cursor: Option<u64>, count: usize) -> Option<(Collections, u64)> {
         match self {
             Compact::Packed(_) => None,
-            Compact::Full(full) => Members::part_from(&**full, place, count),
+            Compact::Full(full) => Members::part_from(&**full, cursor, count),
         }
     }
 

@@ -8,12 +8,12 @@ use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
 use super::series::{NameRef, Series};
-use super::tracking::Tracking;
-use super::unsent::Unsent;
-use super::wire::{Head, encode_member};
+use super::tracking::DeltaTracking;
+use super::unsent::UnsentMembers;
+use super::wire::{CollectionHead, encode_member};
 use super::{Collection, Value};
 use crate::wire::Encoder;
-use crate::{Delivery, GcEpoch, Kind, LocalContribution, Missing};
+use crate::{DeliveredWrites, GcEpoch, Kind, LocalContribution, MissingWrites};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica, Tag};
 use std::borrow::Cow;
@@ -24,18 +24,18 @@ impl<V: Value> Collection<V> {
     /// collection if there were more changes than members, or if changes were not tracked.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         let Some(tracking) = &mut self.tracking else { return self.clone() };
-        let (unsent, chain) = tracking.take_changes(me);
-        let mut context = Tracking::default();
+        let (unsent, dot_range) = tracking.take_changes(me);
+        let mut context = DeltaTracking::default();
         context.baselines = tracking.take_baselines();
         match unsent {
-            Unsent::All | Unsent::From(..) => {
+            UnsentMembers::All | UnsentMembers::From(..) => {
                 context.seen = tracking.seen.clone();
                 self.with_context(context, self.known())
             }
-            Unsent::Names(names) => {
-                context.chain = Some(chain);
+            UnsentMembers::Names(names) => {
+                context.dot_range = Some(dot_range);
                 self.with_context(
                     context,
                     names.iter().filter_map(|name| self.find_entry(Left(name))),
@@ -53,20 +53,20 @@ impl<V: Value> Collection<V> {
     pub fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
         let is_small = self.len() <= max;
         let unsent = self.tracking.as_mut()?.unsent();
-        if let Some(place) = unsent.next_place().filter(|place| place.is_some() || !is_small) {
-            let (part, next) = self.part_from(place, max);
-            self.tracking.as_mut()?.unsent().go_on_from(next);
+        if let Some(cursor) = unsent.next_cursor().filter(|cursor| cursor.is_some() || !is_small) {
+            let (part, next) = self.part_from(cursor, max);
+            self.tracking.as_mut()?.unsent().continue_from(next);
             return Some(part);
         }
         let names = unsent.take_some(max)?;
         let members = names.iter().filter_map(|name| self.find_entry(Left(name)));
-        Some(self.with_context(Tracking::default(), members))
+        Some(self.with_context(DeltaTracking::default(), members))
     }
 
     /// Prepares [`Collection::encode_delta`] for a log whose node has no peers, and thus needs no
     /// baselines. Returns false if changes are not tracked.
     pub(super) fn begin_delta(&mut self, me: Replica) -> bool {
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         self.tracking.as_mut().map(|tracking| tracking.unsent().tidy()).is_some()
     }
 
@@ -80,9 +80,10 @@ impl<V: Value> Collection<V> {
         };
         let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
         let changed: Vec<_> = changed.collect();
-        let chain = Some(tracking.next_chain(tracking.drained().replica));
-        let (created, forgotten) = (self.created, Some(&self.forgotten));
-        Head { created, forgotten, seen: None, chain, members: changed.len() }.encode(out);
+        let dot_range = Some(tracking.next_dot_range(tracking.drained().replica));
+        let (created, reset_vector) = (self.created, Some(&self.reset_vector));
+        CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
+            .encode(out);
         changed.iter().for_each(|(name, member)| encode_member(out, name, member));
     }
 
@@ -90,9 +91,9 @@ impl<V: Value> Collection<V> {
     pub(super) fn is_reported(&self) -> bool {
         let Some(tracking) = &self.tracking else { return false };
         let is_unchanged = |names: &[Name]| names.iter().all(|name| self.find(name).is_none());
-        let chain = tracking.next_chain(tracking.drained().replica);
-        chain.since == chain.upto
-            && self.forgotten.is_empty()
+        let dot_range = tracking.next_dot_range(tracking.drained().replica);
+        dot_range.since == dot_range.upto
+            && self.reset_vector.is_empty()
             && tracking.names().is_some_and(is_unchanged)
     }
 
@@ -113,22 +114,23 @@ impl<V: Value> Collection<V> {
 
     /// The whole state without its causal context.
     pub fn without_context(&self) -> Collection<V> {
-        self.with_context(Tracking::default(), self.known())
+        self.with_context(DeltaTracking::default(), self.known())
     }
 
     /// The present state of the members that `delta` mentions, without causal context.
     pub fn part(&self, delta: &Collection<V>) -> Collection<V> {
         self.with_context(
-            Tracking::default(),
+            DeltaTracking::default(),
             delta.known().filter_map(|(name, _)| self.find_entry(name)),
         )
     }
 
     /// Whether this is a delta without any news.
     pub fn reports_nothing(&self) -> bool {
-        let is_idle = |tracking: &Tracking| {
-            let chain = tracking.chain.filter(|chain| chain.since == chain.upto);
-            chain.is_some() && tracking.baselines.is_empty()
+        let is_idle = |tracking: &DeltaTracking| {
+            let dot_range =
+                tracking.dot_range.filter(|dot_range| dot_range.since == dot_range.upto);
+            dot_range.is_some() && tracking.baselines.is_empty()
         };
         self.is_blank() && self.tracking.as_deref().is_some_and(is_idle)
     }
@@ -137,9 +139,9 @@ impl<V: Value> Collection<V> {
     /// first part, from `None`, has everything but the live members of the table, and the others
     /// have about `count` of these each. Returns the place of the next part, as
     /// [`Collection::scan`] does.
-    pub fn part_from(&self, place: Option<u64>, count: usize) -> (Collection<V>, u64) {
-        let Some(place) = place else {
-            let mut context = Tracking::default();
+    pub fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
+        let Some(cursor) = cursor else {
+            let mut context = DeltaTracking::default();
             context.seen =
                 self.tracking.as_ref().map(|known| known.seen.clone()).unwrap_or_default();
             let in_series = self.series.iter();
@@ -149,9 +151,9 @@ impl<V: Value> Collection<V> {
                 tombstones.map(|(name, known)| (Left(&**name), Cow::Borrowed(&known.member)));
             return (self.with_context(context, in_series.chain(tombstones)), 0);
         };
-        let (next, names) = self.members.scan(place, count);
+        let (next, names) = self.members.scan(cursor, count);
         let members = names.into_iter().filter_map(|name| self.find_entry(Left(name)));
-        (self.with_context(Tracking::default(), members), next)
+        (self.with_context(DeltaTracking::default(), members), next)
     }
 
     /// All tombstones and forgotten stamps, without causal context.
@@ -165,7 +167,7 @@ impl<V: Value> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their context, the entries of a stream would seem to follow a gap.
             true if V::KIND == Kind::Stream => {
-                let mut context = Tracking::default();
+                let mut context = DeltaTracking::default();
                 context.seen = self.tracking.as_ref().map(|it| it.seen.clone()).unwrap_or_default();
                 self.with_context(context, self.known())
             }
@@ -178,15 +180,15 @@ impl<V: Value> Collection<V> {
     fn tombstones_and(&self, part_of: impl Fn(&Member<V>) -> Member<V>) -> Collection<V> {
         let mut part = Collection {
             created: self.created,
-            forgotten: self.forgotten.clone(),
+            reset_vector: self.reset_vector.clone(),
             ..Collection::default()
         };
         for (name, tombstone) in &self.tombstones {
             part.put(name, tombstone.member.clone());
         }
-        // `has_forgotten_parts` misses values of which only a part is forgotten, because that part
+        // `has_reset_parts` misses values of which only a part is forgotten, because that part
         // cannot be dropped.
-        if self.has_forgotten_parts() || V::COUNTS {
+        if self.has_reset_parts() || V::COUNTS {
             self.live().for_each(|(name, member)| part.put(&name, part_of(&member)));
         }
         part
@@ -199,11 +201,11 @@ impl<V: Value> Collection<V> {
     /// in it since they dropped it.
     pub fn undelivered(
         &self,
-        delivered: &Delivery<'_>,
+        delivered: &DeliveredWrites<'_>,
         theirs: Option<&Collection<V>>,
     ) -> Collection<V> {
-        let (created, forgotten) = (self.created, self.forgotten.clone());
-        let mut part = Collection { created, forgotten, ..Collection::default() };
+        let (created, reset_vector) = (self.created, self.reset_vector.clone());
+        let mut part = Collection { created, reset_vector, ..Collection::default() };
         let is_lacking =
             |dot: &&Dot| dot.is_live() && delivered.lacks(Tag::new(dot.stamp, dot.replica));
         for (name, member) in self.known() {
@@ -221,8 +223,8 @@ impl<V: Value> Collection<V> {
                 part.put(&name, kept);
             }
         }
-        if V::KIND == Kind::Stream && delivered.missing == Missing::Deleted {
-            part.follow_on(theirs, delivered.writer);
+        if V::KIND == Kind::Stream && delivered.missing == MissingWrites::Deleted {
+            part.close_gap_after(theirs, delivered.writer);
         }
         part
     }
@@ -251,12 +253,12 @@ impl<V: Value> Collection<V> {
 
     fn with_context<'a>(
         &self,
-        context: Tracking,
+        context: DeltaTracking,
         members: impl Iterator<Item = (NameRef<'a>, Cow<'a, Member<V>>)>,
     ) -> Collection<V> {
         let mut part = Collection {
             created: self.created,
-            forgotten: self.forgotten.clone(),
+            reset_vector: self.reset_vector.clone(),
             ..Collection::default()
         };
         members.for_each(|(name, member)| part.put(&name, member.into_owned()));

@@ -5,7 +5,7 @@
 //! are encoded. Each operation that needs more than a summary decodes the full form again, with
 //! all of its bookkeeping. The bytes exist only in memory, so their format may change.
 
-use super::tracking::Tracking;
+use super::tracking::DeltaTracking;
 use super::wire::{decode_member, encode_member};
 use super::{Collection, Index, Tombstone, Value};
 use crate::members::fingerprint_alone;
@@ -39,9 +39,9 @@ impl<V: Value> Emptied<V> {
         fits.then(|| Emptied::encoding(full, tracking))
     }
 
-    fn encoding(full: &Collection<V>, tracking: &Tracking) -> Emptied<V> {
+    fn encoding(full: &Collection<V>, tracking: &DeltaTracking) -> Emptied<V> {
         let mut out = Encoder::new(full.created);
-        out.stamps(&full.forgotten);
+        out.stamps(&full.reset_vector);
         tracking.encode(&mut out);
         for (name, Tombstone { member, gc_epoch }) in &full.tombstones {
             out.varint(gc_epoch.0.into());
@@ -61,9 +61,10 @@ impl<V: Value> Emptied<V> {
 
     fn decode(&self) -> Result<Collection<V>, Malformed> {
         let mut from = Decoder::new(&self.bytes)?;
-        let (forgotten, tracking) = (from.stamps()?, Some(Tracking::decode(&mut from)?.into()));
+        let (reset_vector, tracking) =
+            (from.stamps()?, Some(DeltaTracking::decode(&mut from)?.into()));
         let mut full =
-            Collection { created: self.created, forgotten, tracking, ..Collection::default() };
+            Collection { created: self.created, reset_vector, tracking, ..Collection::default() };
         while !from.is_empty() {
             let (gc_epoch, name) = (GcEpoch(from.varint()? as u32), from.bytes()?);
             let member = decode_member(&mut from)?;
@@ -140,8 +141,8 @@ impl<V: Value> Members for Emptied<V> {
         false
     }
 
-    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, ends, name, now_ms)
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        fingerprint_alone(self, deadline, name, now_ms)
     }
 
     fn purge_expired(&mut self, _now_ms: u64, _tombstones: Tombstones) -> usize {

@@ -27,9 +27,9 @@ impl<V: Value> Collection<V> {
         if self.tombstones.is_empty() && !self.contains(name) {
             self.add_as_guest(write, me, name, dot, edit);
         } else {
-            self.edit_as_guest(write, me, name, |part| {
+            self.edit_external(write, me, name, |part| {
                 if !part.has_live_dot() {
-                    part.value.forget();
+                    part.value.reset();
                 }
                 edit(&mut part.value);
                 part.put(dot);
@@ -48,7 +48,7 @@ impl<V: Value> Collection<V> {
         edit: impl FnOnce(&mut V),
     ) {
         self.track(write.tombstones);
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         let mut member = Member::default();
         edit(&mut member.value);
         member.put(dot);
@@ -61,20 +61,20 @@ impl<V: Value> Collection<V> {
     /// the member in time.
     pub fn write_as_guest(
         &mut self,
-        guest: &GuestWrite,
+        external: &GuestWrite,
         me: Replica,
         name: &[u8],
         deadline: MemberDeadline,
         edit: impl FnOnce(&mut V),
     ) {
         let is_continued = |member: &Member<V>| {
-            member.is_of_guest(guest.write.replica().node)
-                && member.deadline_ms().is_some_and(|at_ms| guest.as_of < Stamp::at_ms(at_ms))
+            member.is_of_guest(external.write.replica().node)
+                && member.deadline_ms().is_some_and(|at_ms| external.as_of < Stamp::at_ms(at_ms))
         };
         if self.expired(name).is_some_and(|member| !is_continued(member)) {
-            self.remove_expired(&guest.write, me, name);
+            self.remove_expired(&external.write, me, name);
         }
-        self.put_as_guest(&guest.write, me, name, deadline, edit);
+        self.put_as_guest(&external.write, me, name, deadline, edit);
     }
 
     /// What remains of a member that has expired, and that nobody has removed since.
@@ -83,7 +83,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// The expired members that the guest has written: those among `names`, or else all.
-    pub(crate) fn expired_of_guest(&self, node: u32, names: Option<&[&[u8]]>) -> Vec<Name> {
+    pub(crate) fn expired_written_by(&self, node: u32, names: Option<&[&[u8]]>) -> Vec<Name> {
         let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.is_of_guest(node));
         match names {
             Some(names) => names.iter().copied().filter(is_meant).map(Name::from_slice).collect(),
@@ -94,7 +94,7 @@ impl<V: Value> Collection<V> {
     /// Removes an expired member as a whole, because its expiry has ended all writes to it.
     pub(crate) fn remove_expired(&mut self, write: &Write, me: Replica, name: &[u8]) {
         self.track(write.tombstones);
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         if let Some(mut tombstone) = self.tombstones.remove(name) {
             tombstone.member.remove();
             self.add_tombstone(name, tombstone.member, write.tombstones);
@@ -108,14 +108,14 @@ impl<V: Value> Collection<V> {
             // A part of a stream has only one value, whichever node has written it, so it goes as a
             // whole.
             if self.is_of_guest(name, write.replica().node) {
-                self.begin_chain(me);
+                self.begin_dot_range(me);
                 self.remove(name, write.tombstones);
             }
             return;
         }
         match self.expired(name) {
             Some(_) => self.remove_expired(write, me, name),
-            None => self.edit_as_guest(write, me, name, Member::remove),
+            None => self.edit_external(write, me, name, Member::remove),
         }
     }
 
@@ -136,18 +136,18 @@ impl<V: Value> Collection<V> {
     }
 
     /// Removes all that the guest has written.
-    pub(crate) fn forget_guest(&mut self, write: &Write, me: Replica) {
+    pub(crate) fn reset_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         let names = self.live().map(|(name, _)| name);
         let names = names.filter(|name| self.is_of_guest(name, node));
         let mut names: Vec<Name> = names.map(|name| Name::from_slice(&name)).collect();
-        names.extend(self.expired_of_guest(node, None));
+        names.extend(self.expired_written_by(node, None));
         names.iter().for_each(|name| self.remove_as_guest(write, me, name));
     }
 
     /// Runs `edit` on what the guest has written of a member, and merges the result. This node
     /// reports the change to its peers and its log, as nobody else does.
-    fn edit_as_guest(
+    fn edit_external(
         &mut self,
         write: &Write,
         me: Replica,
@@ -155,7 +155,7 @@ impl<V: Value> Collection<V> {
         edit: impl FnOnce(&mut Member<V>),
     ) {
         self.track(write.tombstones);
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         let known = self.find(name).map(|member| member.written_by(write.replica().node));
         let mut part = known.unwrap_or_default();
         edit(&mut part);
@@ -172,12 +172,12 @@ impl<V: Value> Collection<V> {
     /// Drops what is removed or forgotten of a member.
     fn drop_tombstones_of(&mut self, name: &[u8]) {
         self.tombstones.remove(name);
-        let place = self.locate(name);
-        if let Some(mut member) = self.open(&place, name) {
+        let location = self.locate(name);
+        if let Some(mut member) = self.open(&location, name) {
             self.remove_from_index(name, &member);
             member.collect();
             let deadline = member.deadline_ms();
-            self.put_live(place, name, member, deadline);
+            self.put_live(location, name, member, deadline);
         }
     }
 }

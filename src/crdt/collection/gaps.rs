@@ -2,34 +2,34 @@
 //! Consumer groups wait for the missing entries, which they would otherwise skip.
 
 use super::dots::Dot;
-use super::tracking::Chain;
+use super::tracking::DotRange;
 use super::{Collection, Value};
 use crate::GcEpoch;
 use headcount_base::{Replica, Stamp, Tag};
 
 /// The latest dot of a replica beyond those that are all known.
 #[derive(Clone, Copy, Debug)]
-struct Gap {
+struct DotGap {
     latest: Tag,
     noticed: GcEpoch,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Gaps(Vec<Gap>);
+pub(super) struct DotGaps(Vec<DotGap>);
 
-impl Gaps {
+impl DotGaps {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     pub fn heap_bytes(&self) -> usize {
-        self.0.capacity() * size_of::<Gap>()
+        self.0.capacity() * size_of::<DotGap>()
     }
 
     fn note(&mut self, latest: Tag, noticed: GcEpoch) {
         match self.0.iter_mut().find(|gap| gap.latest.replica == latest.replica) {
             Some(gap) => gap.latest = gap.latest.max(latest),
-            None => self.0.push(Gap { latest, noticed }),
+            None => self.0.push(DotGap { latest, noticed }),
         }
     }
 }
@@ -39,8 +39,10 @@ impl<V: Value> Collection<V> {
     pub(super) fn note_gaps(&mut self, merged: &Collection<V>, now: GcEpoch) {
         let Some(tracking) = &mut self.tracking else { return };
         // The deltas of a node have the entries of its guests, but no range of dots for them.
-        let sender = merged.tracking.as_ref().and_then(|it| it.chain).map(|chain| chain.replica);
-        let is_guest = |writer| sender.is_some_and(|node| node != writer && node.reports(writer));
+        let sender =
+            merged.tracking.as_ref().and_then(|it| it.dot_range).map(|dot_range| dot_range.replica);
+        let is_external =
+            |writer| sender.is_some_and(|node| node != writer && node.reports(writer));
         for (_, member) in merged.live() {
             // A rejoining node of an earlier release repeats a write under a new replica, with the
             // dead original beside it. That leaves no gap.
@@ -50,7 +52,7 @@ impl<V: Value> Collection<V> {
                 })
             };
             for dot in member.dots().iter().filter(|dot| dot.is_live() && !is_repeated(dot)) {
-                if dot.stamp > tracking.seen(dot.replica) && !is_guest(dot.replica) {
+                if dot.stamp > tracking.seen(dot.replica) && !is_external(dot.replica) {
                     tracking.gaps.note(Tag::new(dot.stamp, dot.replica), now);
                 }
             }
@@ -71,15 +73,15 @@ impl<V: Value> Collection<V> {
 
     /// Has the undelivered part of a removed `writer` say that it leaves no gap after what the
     /// members have, which is `theirs`.
-    pub(super) fn follow_on(&mut self, theirs: Option<&Collection<V>>, writer: Replica) {
+    pub(super) fn close_gap_after(&mut self, theirs: Option<&Collection<V>>, writer: Replica) {
         let known = theirs.and_then(|theirs| theirs.tracking.as_ref());
         let since = known.map_or(Stamp::NEVER, |known| known.seen(writer));
         let latest = self.live().filter_map(|(_, member)| {
             member.dots().iter().find(|dot| dot.replica == writer).map(|dot| dot.stamp)
         });
         if let Some(upto) = latest.max().filter(|upto| *upto > since) {
-            let chain = Chain { replica: writer, since, upto };
-            self.tracking.get_or_insert_default().chain = Some(chain);
+            let dot_range = DotRange { replica: writer, since, upto };
+            self.tracking.get_or_insert_default().dot_range = Some(dot_range);
         }
     }
 }

@@ -53,7 +53,7 @@ impl<V: Value> Member<V> {
     }
 
     /// Number of dead dots, plus one if something of the value is forgotten.
-    pub fn partly_forgotten(&self) -> usize {
+    pub fn partly_reset(&self) -> usize {
         let dead = self.dots.iter().filter(|dot| !dot.is_live()).count();
         dead + usize::from(self.value.tombstones_hash() != 0)
     }
@@ -101,7 +101,7 @@ impl<V: Value> Member<V> {
         for dot in &mut *self.dots {
             *dot = dot.killed();
         }
-        self.value.forget();
+        self.value.reset();
     }
 
     pub fn merge(&mut self, other: &Member<V>) {
@@ -114,7 +114,7 @@ impl<V: Value> Member<V> {
         }
         match self.has_live_dot() {
             true => self.drop_removed_writes(),
-            false => self.value.forget_value(),
+            false => self.value.drop_value(),
         }
     }
 
@@ -149,9 +149,9 @@ impl<V: Value> Member<V> {
     }
 
     /// Drops the dots that a deletion of the whole collection had seen.
-    pub fn drop_forgotten(&mut self, forgotten: &ReplicaMap<Stamp>) {
-        if !forgotten.is_empty() {
-            self.retain(|dot| forgotten.get(dot.replica).is_none_or(|upto| dot.stamp > *upto));
+    pub fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
+        if !reset_vector.is_empty() {
+            self.retain(|dot| reset_vector.get(dot.replica).is_none_or(|upto| dot.stamp > *upto));
             self.drop_removed_writes();
         }
     }

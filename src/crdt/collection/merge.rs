@@ -2,7 +2,7 @@
 
 use super::dots::Dot;
 use super::member::Member;
-use super::series::Place;
+use super::series::MemberLocation;
 use super::{Collection, Index, Value};
 use crate::{GcEpoch, Kind, Tombstones};
 use headcount_base::Name;
@@ -15,14 +15,14 @@ impl<V: Value> Collection<V> {
         self.track(tombstones);
         let gc_epoch = tombstones.gc_epoch();
         self.created = self.created.max(other.created);
-        let news = other
-            .forgotten
+        let has_updates = other
+            .reset_vector
             .iter()
-            .any(|(replica, upto)| self.forgotten.get(replica).is_none_or(|known| known < upto));
-        if news {
-            self.forgotten
-                .merge_with(&other.forgotten, |mine, theirs| *mine = (*mine).max(*theirs));
-            self.apply_forgotten(gc_epoch);
+            .any(|(replica, upto)| self.reset_vector.get(replica).is_none_or(|known| known < upto));
+        if has_updates {
+            self.reset_vector
+                .merge_with(&other.reset_vector, |mine, theirs| *mine = (*mine).max(*theirs));
+            self.apply_reset_vector(gc_epoch);
         }
         V::begin_merge(self);
         for (name, theirs) in other.known() {
@@ -30,16 +30,16 @@ impl<V: Value> Collection<V> {
         }
         V::end_merge(&mut self.index, &self.series);
         self.tidy_expiry_queue();
-        let mut follows = true;
+        let mut is_contiguous = true;
         if let (Some(mine), Some(theirs)) = (&mut self.tracking, &other.tracking) {
             // Forgotten stamps are known stamps, so a delta that carries them closes its own gap.
-            mine.merge_seen(&other.forgotten);
-            follows = mine.merge_context(theirs);
+            mine.merge_seen(&other.reset_vector);
+            is_contiguous = mine.merge_context(theirs);
         }
         if V::KIND == Kind::Stream {
             self.note_gaps(other, gc_epoch);
         }
-        follows
+        is_contiguous
     }
 
     /// Forgets in which order merges have brought the members.
@@ -48,22 +48,22 @@ impl<V: Value> Collection<V> {
     }
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
-        let place = self.locate(name);
-        match self.open(&place, name) {
+        let location = self.locate(name);
+        match self.open(&location, name) {
             Some(mut mine) => {
                 self.remove_from_index(name, &mine);
                 let before = mine.deadline_ms();
                 mine.merge(theirs);
-                mine.drop_forgotten(&self.forgotten);
-                self.finish_change(place, name, mine, before, gc_epoch);
+                mine.drop_covered_dots(&self.reset_vector);
+                self.finish_change(location, name, mine, before, gc_epoch);
             }
-            None => self.merge_tombstone(place, name, theirs, gc_epoch),
+            None => self.merge_tombstone(location, name, theirs, gc_epoch),
         }
     }
 
     fn merge_tombstone(
         &mut self,
-        place: Place,
+        location: MemberLocation,
         name: &[u8],
         theirs: &Member<V>,
         gc_epoch: GcEpoch,
@@ -72,32 +72,33 @@ impl<V: Value> Collection<V> {
         let mut member =
             tombstone.as_ref().map(|tombstone| tombstone.member.clone()).unwrap_or_default();
         member.merge(theirs);
-        member.drop_forgotten(&self.forgotten);
+        member.drop_covered_dots(&self.reset_vector);
         match tombstone {
             // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.
             Some(tombstone) if tombstone.member == member => {
                 self.tombstones.insert(Name::from_slice(name), tombstone);
             }
-            _ => self.put_member_or_tombstone(place, name, member, gc_epoch),
+            _ => self.put_member_or_tombstone(location, name, member, gc_epoch),
         }
     }
 
     /// Drops all dots that the forgotten stamps cover.
-    pub(super) fn apply_forgotten(&mut self, gc_epoch: GcEpoch) {
+    pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
         let has_covered_dots = |member: &Member<V>| {
-            let covers =
-                |dot: &Dot| self.forgotten.get(dot.replica).is_some_and(|upto| dot.stamp <= *upto);
+            let covers = |dot: &Dot| {
+                self.reset_vector.get(dot.replica).is_some_and(|upto| dot.stamp <= *upto)
+            };
             member.dots().iter().any(covers)
         };
         let covered = self.live().filter(|(_, member)| has_covered_dots(member));
         let covered: Vec<Name> = covered.map(|(name, _)| Name::from_slice(&name)).collect();
         for name in covered {
-            let place = self.locate(&name);
-            let Some(mut member) = self.open(&place, &name) else { continue };
+            let location = self.locate(&name);
+            let Some(mut member) = self.open(&location, &name) else { continue };
             self.remove_from_index(&name, &member);
             let before = member.deadline_ms();
-            member.drop_forgotten(&self.forgotten);
-            self.finish_change(place, &name, member, before, gc_epoch);
+            member.drop_covered_dots(&self.reset_vector);
+            self.finish_change(location, &name, member, before, gc_epoch);
         }
         if self.live().next().is_none() {
             // As after a local DEL, a stream of the same name must not inherit the order of
@@ -106,7 +107,7 @@ impl<V: Value> Collection<V> {
         }
         for (name, mut tombstone) in std::mem::take(&mut self.tombstones) {
             let before = tombstone.member.dots().len();
-            tombstone.member.drop_forgotten(&self.forgotten);
+            tombstone.member.drop_covered_dots(&self.reset_vector);
             if tombstone.member.dots().len() == before {
                 self.tombstones.insert(name, tombstone);
             } else {
@@ -120,16 +121,16 @@ impl<V: Value> Collection<V> {
     /// `before`: when the latest dot is forgotten, an earlier one counts again.
     fn finish_change(
         &mut self,
-        place: Place,
+        location: MemberLocation,
         name: &[u8],
         member: Member<V>,
         before: Option<u64>,
         gc_epoch: GcEpoch,
     ) {
         if member.is_live() {
-            self.put_live(place, name, member, before);
+            self.put_live(location, name, member, before);
         } else {
-            self.clear(&place, name);
+            self.clear(&location, name);
             self.tidy_after_removal();
             self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
         }
@@ -144,19 +145,19 @@ impl<V: Value> Collection<V> {
         member: Member<V>,
         gc_epoch: GcEpoch,
     ) {
-        let place = self.place_for(name);
-        self.put_member_or_tombstone(place, name, member, gc_epoch);
+        let location = self.location_for(name);
+        self.put_member_or_tombstone(location, name, member, gc_epoch);
     }
 
     fn put_member_or_tombstone(
         &mut self,
-        place: Place,
+        location: MemberLocation,
         name: &[u8],
         member: Member<V>,
         gc_epoch: GcEpoch,
     ) {
         if member.is_live() {
-            self.put_live(place, name, member, None);
+            self.put_live(location, name, member, None);
         } else {
             self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
         }

@@ -1,6 +1,7 @@
 //! Collections whose members may carry a value and may expire: observed-remove maps in which a
 //! concurrent addition wins over a removal, merged member by member.
 
+mod bookkeeping;
 mod bound;
 mod chunked;
 mod collect;
@@ -8,8 +9,8 @@ mod compact;
 mod delta;
 mod dots;
 mod emptied;
-mod gaps;
 mod external;
+mod gaps;
 mod member;
 mod merge;
 mod packed;
@@ -19,7 +20,6 @@ mod series;
 mod tombstones;
 mod tracking;
 mod unsent;
-mod bookkeeping;
 mod value;
 mod wire;
 mod write;
@@ -46,7 +46,7 @@ use series::NameRef;
 use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use tracking::{Chain, Tracking};
+use tracking::{DeltaTracking, DotRange};
 
 /// How adding a member affects its deadline (Unix ms).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,12 +113,12 @@ pub struct Collection<V: Value> {
     members: MemberTable<V>,
     series: V::Series,
     tombstones: BTreeMap<Name, Tombstone<V>>,
-    forgotten: ReplicaMap<Stamp>,
+    reset_vector: ReplicaMap<Stamp>,
     expiry_queue: ExpiryQueue,
     /// The live members, ordered by their values.
     index: V::Index,
     /// `None` until the first write or merge that keeps tombstones.
-    tracking: Option<Box<Tracking>>,
+    tracking: Option<Box<DeltaTracking>>,
 }
 
 impl<V: Value> Collection<V> {
@@ -238,21 +238,21 @@ impl<V: Value> Collection<V> {
 
     /// Whether [`Collection::collect`] could drop anything.
     pub fn has_tombstones(&self) -> bool {
-        !self.tombstones.is_empty() || !self.forgotten.is_empty() || self.has_forgotten_parts()
+        !self.tombstones.is_empty() || !self.reset_vector.is_empty() || self.has_reset_parts()
     }
 
     /// Whether the collection holds nothing, not even tombstones.
     pub fn is_blank(&self) -> bool {
-        self.is_empty() && self.tombstones.is_empty() && self.forgotten.is_empty()
+        self.is_empty() && self.tombstones.is_empty() && self.reset_vector.is_empty()
     }
 
     /// The latest stamp in the collection. O(n), so only for states that are rarely written.
     pub fn max_stamp(&self) -> Stamp {
         let dots = self.known().map(|(_, member)| member.max_stamp());
-        let forgotten = self.forgotten.iter().map(|(_, upto)| *upto);
+        let reset_vector = self.reset_vector.iter().map(|(_, upto)| *upto);
         let seen = self.tracking.iter().flat_map(|tracking| tracking.seen.iter());
         let seen = seen.map(|(_, upto)| *upto);
-        dots.chain(forgotten).chain(seen).chain([self.created]).max().unwrap_or_default()
+        dots.chain(reset_vector).chain(seen).chain([self.created]).max().unwrap_or_default()
     }
 
     /// Heap bytes of the collection. The share of long names and values is estimated from the first
@@ -332,12 +332,12 @@ impl<V: Value> PartialEq for Collection<V> {
             let known = collection.known();
             known.map(|(name, member)| (Name::from_slice(&name), member)).collect()
         }
-        fn context<V: Value>(collection: &Collection<V>) -> (Option<Chain>, ReplicaMap<Stamp>) {
+        fn context<V: Value>(collection: &Collection<V>) -> (Option<DotRange>, ReplicaMap<Stamp>) {
             let tracking = collection.tracking.as_deref();
-            tracking.map(|t| (t.chain, t.seen.clone())).unwrap_or_default()
+            tracking.map(|t| (t.dot_range, t.seen.clone())).unwrap_or_default()
         }
         self.created == other.created
-            && self.forgotten == other.forgotten
+            && self.reset_vector == other.reset_vector
             && context(self) == context(other)
             && all(self) == all(other)
     }

@@ -1,7 +1,7 @@
 //! Expiry of members.
 
 use super::packed::table::MemberRef;
-use super::series::Place;
+use super::series::MemberLocation;
 use super::{Collection, Index, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::Name;
@@ -21,7 +21,7 @@ impl<V: Value> Collection<V> {
         // a pass over all members is cheaper, and costs no more than a constant for each of them.
         let most = (self.members.len() / ONE_BY_ONE_PART).max(ONE_BY_ONE_MIN);
         let expired = self.purge_some_expired(now_ms, tombstones, most);
-        if self.next_due_ms().is_none_or(|due_ms| due_ms > now_ms) {
+        if self.next_due_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return expired;
         }
         expired + self.purge_in_one_pass(now_ms, tombstones)
@@ -34,14 +34,14 @@ impl<V: Value> Collection<V> {
         let mut expired = 0;
         for _ in 0..max {
             let Some(hash) = self.expiry_queue.pop_due(now_ms) else { break };
-            let place = self.members.locate_hash(hash);
-            let Some(member) = self.members.at(&place) else { continue };
+            let location = self.members.locate_hash(hash);
+            let Some(member) = self.members.at(&location) else { continue };
             let Some(deadline) = member.deadline_ms() else { continue };
             if deadline > now_ms {
                 self.expiry_queue.note(deadline, hash);
             } else {
                 let name = Name::from_slice(member.name());
-                if let Some(member) = self.take_member(&Place::InTable(place), &name) {
+                if let Some(member) = self.take_member(&MemberLocation::InTable(location), &name) {
                     self.add_tombstone(&name, member, tombstones);
                 }
                 expired += 1;
@@ -52,10 +52,10 @@ impl<V: Value> Collection<V> {
 
     /// Removes all expired members in one pass.
     fn purge_in_one_pass(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        let is_due =
+        let is_expired =
             |member: MemberRef<'_, V>| member.deadline_ms().is_some_and(|at_ms| at_ms <= now_ms);
         let mut expired = 0;
-        self.members.extract(is_due, |name, member| {
+        self.members.extract(is_expired, |name, member| {
             expired += 1;
             self.index.remove_member(&name, &member.value);
             if !V::LEAVES_TOMBSTONES

@@ -47,7 +47,7 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     }
 
     /// The names of the members of which anything is forgotten.
-    fn partly_forgotten(&self) -> Vec<Name> {
+    fn partly_reset(&self) -> Vec<Name> {
         Vec::new()
     }
 
@@ -61,8 +61,8 @@ impl<V: Value> Series<V> for () {}
 
 /// Where a live member is, or would be. Every change of the collection ends its use.
 #[derive(Clone, Debug)]
-pub(super) enum Place {
-    InTable(table::Place),
+pub(super) enum MemberLocation {
+    InTable(table::TableLocation),
     /// The member is found by its name.
     InSeries,
 }
@@ -71,43 +71,43 @@ pub(super) enum Place {
 pub(super) type NameRef<'a> = Either<&'a [u8], Name>;
 
 impl<V: Value> Collection<V> {
-    pub(super) fn locate(&self, name: &[u8]) -> Place {
+    pub(super) fn locate(&self, name: &[u8]) -> MemberLocation {
         match V::Series::takes(name) {
-            true => Place::InSeries,
-            false => Place::InTable(self.members.locate(name)),
+            true => MemberLocation::InSeries,
+            false => MemberLocation::InTable(self.members.locate(name)),
         }
     }
 
     /// The place of a member that is not in the collection yet, which spares the search.
-    pub(super) fn place_for(&self, name: &[u8]) -> Place {
+    pub(super) fn location_for(&self, name: &[u8]) -> MemberLocation {
         match V::Series::takes(name) {
-            true => Place::InSeries,
-            false => Place::InTable(self.members.place_for(name)),
+            true => MemberLocation::InSeries,
+            false => MemberLocation::InTable(self.members.location_for(name)),
         }
     }
 
     /// Hands the member at a place out for a change. [`Collection::fill`] or [`Collection::clear`]
     /// has to follow.
-    pub(super) fn open(&mut self, place: &Place, name: &[u8]) -> Option<Member<V>> {
-        match place {
-            Place::InTable(place) => self.members.open(place),
-            Place::InSeries => self.series.get(name),
+    pub(super) fn open(&mut self, location: &MemberLocation, name: &[u8]) -> Option<Member<V>> {
+        match location {
+            MemberLocation::InTable(location) => self.members.open(location),
+            MemberLocation::InSeries => self.series.get(name),
         }
     }
 
     /// Puts a member at a place.
-    pub(super) fn fill(&mut self, place: Place, name: &[u8], member: Member<V>) {
-        match place {
-            Place::InTable(place) => self.members.put(place, name, member),
-            Place::InSeries => self.series.put(name, member),
+    pub(super) fn fill(&mut self, location: MemberLocation, name: &[u8], member: Member<V>) {
+        match location {
+            MemberLocation::InTable(location) => self.members.put(location, name, member),
+            MemberLocation::InSeries => self.series.put(name, member),
         }
     }
 
     /// Removes what is at a place.
-    pub(super) fn clear(&mut self, place: &Place, name: &[u8]) {
-        match place {
-            Place::InTable(place) => self.members.remove(place),
-            Place::InSeries => self.series.remove(name),
+    pub(super) fn clear(&mut self, location: &MemberLocation, name: &[u8]) {
+        match location {
+            MemberLocation::InTable(location) => self.members.remove(location),
+            MemberLocation::InSeries => self.series.remove(name),
         }
     }
 

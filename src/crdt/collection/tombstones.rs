@@ -14,15 +14,14 @@ impl<V: Value> Collection<V> {
     /// members do not count, because [`Collection::has_member_tombstones`] reports them. An empty
     /// collection counts as forgotten, so that it is collected.
     pub fn tombstones_hash(&self) -> u64 {
-        let partly_forgotten =
-            self.tracking.as_ref().map_or(0, |tracking| tracking.forgotten_digest());
-        if self.forgotten.is_empty() && !self.has_forgotten_parts() && !self.is_empty() {
+        let partly_reset = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest());
+        if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {
             return 0;
         }
         let mut hasher = Xxh3Default::new();
         hasher.update(&[u8::from(self.is_empty())]);
-        hasher.update(&partly_forgotten.to_le_bytes());
-        for (replica, upto) in self.forgotten.iter() {
+        hasher.update(&partly_reset.to_le_bytes());
+        for (replica, upto) in self.reset_vector.iter() {
             hasher.update(&replica.node.to_le_bytes());
             hasher.update(&replica.epoch.to_le_bytes());
             hasher.update(&upto.0.to_le_bytes());

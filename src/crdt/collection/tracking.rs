@@ -3,9 +3,9 @@
 
 use super::Value;
 use super::dots::{Dot, DotState};
-use super::gaps::Gaps;
+use super::gaps::DotGaps;
 use super::member::Member;
-use super::unsent::Unsent;
+use super::unsent::UnsentMembers;
 use crate::wire::{Decoder, Encoder};
 use crate::{LocalContribution, ReplicaMap};
 use headcount_base::codec::Malformed;
@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// The dots that a delta covers: all those of `replica` after `since`, up to `upto`. The delta
 /// follows on the one that ended at `since`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Chain {
+pub(super) struct DotRange {
     pub replica: Replica,
     pub since: Stamp,
     pub upto: Stamp,
@@ -26,16 +26,16 @@ pub(super) struct Chain {
 const BASELINES_MIN: usize = 16;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tracking {
+pub(super) struct DeltaTracking {
     /// The range of dots that this state covers, if it is a delta.
-    pub chain: Option<Chain>,
+    pub dot_range: Option<DotRange>,
     /// Every dot of the replica up to this stamp is known here, if only as a forgotten one.
     pub seen: ReplicaMap<Stamp>,
     /// What the latest deltas covered that did not follow on what was seen.
-    ahead: Option<Chain>,
+    ahead: Option<DotRange>,
     /// Only streams record their gaps.
-    pub gaps: Gaps,
-    unsent: Unsent,
+    pub gaps: DotGaps,
+    unsent: UnsentMembers,
     /// Baselines: what this node alone had contributed to the value of a member before it changed
     /// it. The first entry for a member counts; in a delta each member has only one.
     pub baselines: Vec<(Name, LocalContribution)>,
@@ -43,36 +43,36 @@ pub(super) struct Tracking {
     sorted_baselines: usize,
     /// Number of tombstones that the last attempt to replace them by a bound has left.
     pub unbounded: usize,
-    /// See [`Tracking::drained`].
+    /// See [`DeltaTracking::drained`].
     drained: Tag,
     /// The sum of the digests of all live members, once it was asked for. Only nodes with peers
     /// need it.
     digest: OnceLock<u64>,
     /// Number of the tombstones within live members: dead dots and forgotten parts of values.
-    partly_forgotten: usize,
+    partly_reset: usize,
     /// The sum of a hash of each of these tombstones.
-    forgotten_digest: u64,
+    reset_digest: u64,
 }
 
-impl Tracking {
+impl DeltaTracking {
     /// The sum of the digests of all live members, whatever their order. `from_scratch` computes it
     /// when it is first asked for.
     pub fn digest(&self, from_scratch: impl FnOnce() -> u64) -> u64 {
         *self.digest.get_or_init(from_scratch)
     }
 
-    pub fn has_forgotten_parts(&self) -> bool {
-        self.partly_forgotten > 0
+    pub fn has_reset_parts(&self) -> bool {
+        self.partly_reset > 0
     }
 
     /// A hash that changes whenever another dot of a live member dies.
-    pub fn forgotten_digest(&self) -> u64 {
-        self.forgotten_digest
+    pub fn reset_digest(&self) -> u64 {
+        self.reset_digest
     }
 
     /// Whether no change waits for the next delta.
     pub fn has_no_changes(&self) -> bool {
-        self.chain.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
+        self.dot_range.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
     }
 
     /// The replica whose changes go to this node's stream, and the stamp up to which they were
@@ -105,7 +105,7 @@ impl Tracking {
     }
 
     /// Starts the chain of deltas of `me`. Its earlier runs have sent dots up to the stamp `sent`.
-    pub fn begin_chain(&mut self, me: Replica, sent: Stamp) {
+    pub fn begin_dot_range(&mut self, me: Replica, sent: Stamp) {
         self.drained = Tag::new(self.seen(me).max(sent), me);
     }
 
@@ -128,29 +128,30 @@ impl Tracking {
 
     /// Merges the causal context of another state. Returns false if that state is a delta that does
     /// not follow on what was seen here, because an earlier delta was missed.
-    pub fn merge_context(&mut self, other: &Tracking) -> bool {
+    pub fn merge_context(&mut self, other: &DeltaTracking) -> bool {
         self.merge_seen(&other.seen);
-        let follows = other.chain.is_none_or(|chain| self.follow(chain));
+        let is_contiguous = other.dot_range.is_none_or(|dot_range| self.add_dot_range(dot_range));
         if let Some(ahead) = self.ahead.take() {
-            self.follow(ahead);
+            self.add_dot_range(ahead);
         }
-        follows
+        is_contiguous
     }
 
     /// Notes that a delta has brought these dots. Returns false if they do not follow on what was
     /// seen here. Once the dots before them are known, they count as seen, too.
-    fn follow(&mut self, chain: Chain) -> bool {
-        let follows = self.seen(chain.replica) >= chain.since;
-        if follows {
-            self.raise_seen(chain.replica, chain.upto);
+    fn add_dot_range(&mut self, dot_range: DotRange) -> bool {
+        let is_contiguous = self.seen(dot_range.replica) >= dot_range.since;
+        if is_contiguous {
+            self.raise_seen(dot_range.replica, dot_range.upto);
         } else {
-            let before = self
-                .ahead
-                .filter(|ahead| ahead.replica == chain.replica && ahead.upto == chain.since);
-            self.ahead =
-                Some(before.map_or(chain, |before| Chain { since: before.since, ..chain }));
+            let before = self.ahead.filter(|ahead| {
+                ahead.replica == dot_range.replica && ahead.upto == dot_range.since
+            });
+            self.ahead = Some(
+                before.map_or(dot_range, |before| DotRange { since: before.since, ..dot_range }),
+            );
         }
-        follows
+        is_contiguous
     }
 
     /// Adds a live member to the running sums, after it was added or changed.
@@ -158,11 +159,10 @@ impl Tracking {
         if let Some(digest) = self.digest.get_mut() {
             *digest = digest.wrapping_add(digest_of(name, member));
         }
-        let forgotten = member.partly_forgotten();
-        if forgotten > 0 {
-            self.partly_forgotten += forgotten;
-            self.forgotten_digest =
-                self.forgotten_digest.wrapping_add(digest_of_forgotten(name, member));
+        let reset_parts = member.partly_reset();
+        if reset_parts > 0 {
+            self.partly_reset += reset_parts;
+            self.reset_digest = self.reset_digest.wrapping_add(digest_of_reset(name, member));
         }
     }
 
@@ -171,18 +171,17 @@ impl Tracking {
         if let Some(digest) = self.digest.get_mut() {
             *digest = digest.wrapping_sub(digest_of(name, member));
         }
-        let forgotten = member.partly_forgotten();
-        if forgotten > 0 {
-            self.partly_forgotten -= forgotten;
-            self.forgotten_digest =
-                self.forgotten_digest.wrapping_sub(digest_of_forgotten(name, member));
+        let reset_parts = member.partly_reset();
+        if reset_parts > 0 {
+            self.partly_reset -= reset_parts;
+            self.reset_digest = self.reset_digest.wrapping_sub(digest_of_reset(name, member));
         }
     }
 
     /// Heap bytes, including this struct.
     pub fn heap_bytes(&self) -> usize {
         let baselines = self.baselines.capacity() * size_of::<(Name, LocalContribution)>();
-        size_of::<Tracking>()
+        size_of::<DeltaTracking>()
             + self.seen.heap_bytes()
             + self.unsent.heap_bytes()
             + self.gaps.heap_bytes()
@@ -190,15 +189,15 @@ impl Tracking {
     }
 
     /// Resets the running sums after all members were removed.
-    pub fn reset_sums(&mut self) {
+    pub fn clear_sums(&mut self) {
         self.digest = OnceLock::new();
-        self.reset_forgotten_parts();
+        self.clear_reset_parts();
     }
 
     /// Resets the sums of the tombstones within live members, after all of them were dropped.
-    pub fn reset_forgotten_parts(&mut self) {
-        self.partly_forgotten = 0;
-        self.forgotten_digest = 0;
+    pub fn clear_reset_parts(&mut self) {
+        self.partly_reset = 0;
+        self.reset_digest = 0;
     }
 
     /// Whether the latest baseline is that of this member, so that the member needs no other one.
@@ -237,7 +236,7 @@ impl Tracking {
 
     /// Records that no peer has received any of the collection.
     pub fn note_all(&mut self) {
-        self.unsent = Unsent::All;
+        self.unsent = UnsentMembers::All;
     }
 
     /// Whether the next delta is the whole collection.
@@ -251,33 +250,33 @@ impl Tracking {
         self.unsent.names()
     }
 
-    pub fn unsent(&mut self) -> &mut Unsent {
+    pub fn unsent(&mut self) -> &mut UnsentMembers {
         &mut self.unsent
     }
 
     /// The range of dots that the next delta of `me` covers.
-    pub fn next_chain(&self, me: Replica) -> Chain {
+    pub fn next_dot_range(&self, me: Replica) -> DotRange {
         let since = if self.drained.replica == me { self.drained.stamp } else { Stamp::NEVER };
         // `since` is above `seen` if a crash has taken earlier dots, but not the latest one.
-        Chain { replica: me, since, upto: self.seen(me).max(since) }
+        DotRange { replica: me, since, upto: self.seen(me).max(since) }
     }
 
     /// Takes the content of the next delta of `me`: the changed members, and the range of dots.
-    pub fn take_changes(&mut self, me: Replica) -> (Unsent, Chain) {
-        let chain = self.next_chain(me);
-        self.drained = Tag::new(chain.upto, me);
+    pub fn take_changes(&mut self, me: Replica) -> (UnsentMembers, DotRange) {
+        let dot_range = self.next_dot_range(me);
+        self.drained = Tag::new(dot_range.upto, me);
         self.unsent.tidy();
-        (std::mem::take(&mut self.unsent), chain)
+        (std::mem::take(&mut self.unsent), dot_range)
     }
 }
 
 /// The encoding within an [`Emptied`](super::Emptied) collection.
-impl Tracking {
-    /// Whether [`Tracking::encode`] keeps everything, if the collection has no live members.
+impl DeltaTracking {
+    /// Whether [`DeltaTracking::encode`] keeps everything, if the collection has no live members.
     pub fn can_be_encoded(&self) -> bool {
         // All fields are named, so that a new one is not forgotten here.
-        let Tracking {
-            chain,
+        let DeltaTracking {
+            dot_range,
             ahead,
             gaps,
             baselines,
@@ -289,14 +288,14 @@ impl Tracking {
             // These are 0 without baselines and live members.
             sorted_baselines: _,
             digest: _,
-            partly_forgotten: _,
-            forgotten_digest: _,
+            partly_reset: _,
+            reset_digest: _,
         } = self;
-        chain.is_none()
+        dot_range.is_none()
             && ahead.is_none()
             && gaps.is_empty()
             && baselines.is_empty()
-            && !matches!(unsent, Unsent::From(..))
+            && !matches!(unsent, UnsentMembers::From(..))
     }
 
     pub fn encode(&self, out: &mut Encoder) {
@@ -308,16 +307,16 @@ impl Tracking {
         self.names().into_iter().flatten().for_each(|name| out.bytes(name));
     }
 
-    pub fn decode(from: &mut Decoder<'_>) -> Result<Tracking, Malformed> {
+    pub fn decode(from: &mut Decoder<'_>) -> Result<DeltaTracking, Malformed> {
         let (seen, drained, unbounded) = (from.stamps()?, from.tag()?, from.varint()? as usize);
         let unsent = match from.varint()? {
-            0 => Unsent::All,
+            0 => UnsentMembers::All,
             count => {
                 let names = (1..count).map(|_| from.bytes().map(Name::from_slice));
-                Unsent::Names(names.collect::<Result<_, _>>()?)
+                UnsentMembers::Names(names.collect::<Result<_, _>>()?)
             }
         };
-        Ok(Tracking { seen, drained, unbounded, unsent, ..Tracking::default() })
+        Ok(DeltaTracking { seen, drained, unbounded, unsent, ..DeltaTracking::default() })
     }
 }
 
@@ -337,7 +336,7 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
 }
 
 /// Digest of what is dead in a live member.
-fn digest_of_forgotten<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
+fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let seed = xxh3_64(name);
     let dead = member.dots().iter().filter(|dot| !dot.is_live());
     let value = match member.value.tombstones_hash() {

@@ -4,7 +4,7 @@ use headcount_base::Name;
 
 /// Members that this node has changed since the last delta.
 #[derive(Clone, Debug)]
-pub(super) enum Unsent {
+pub(super) enum UnsentMembers {
     /// These members, some of them repeatedly.
     Names(Vec<Name>),
     /// There were more changes than members, so the next delta is the whole collection.
@@ -14,32 +14,34 @@ pub(super) enum Unsent {
     From(u64, Vec<Name>),
 }
 
-impl Default for Unsent {
+impl Default for UnsentMembers {
     fn default() -> Self {
-        Unsent::Names(Vec::new())
+        UnsentMembers::Names(Vec::new())
     }
 }
 
-impl Unsent {
+impl UnsentMembers {
     pub fn is_empty(&self) -> bool {
-        matches!(self, Unsent::Names(names) if names.is_empty())
+        matches!(self, UnsentMembers::Names(names) if names.is_empty())
     }
 
     pub fn heap_bytes(&self) -> usize {
         match self {
-            Unsent::Names(names) | Unsent::From(_, names) => names.capacity() * size_of::<Name>(),
-            Unsent::All => 0,
+            UnsentMembers::Names(names) | UnsentMembers::From(_, names) => {
+                names.capacity() * size_of::<Name>()
+            }
+            UnsentMembers::All => 0,
         }
     }
 
     /// Adds a member. `known` is the number of members and tombstones in the collection.
     pub fn add(&mut self, name: &[u8], known: usize) {
-        let (Unsent::Names(names) | Unsent::From(_, names)) = self else { return };
+        let (UnsentMembers::Names(names) | UnsentMembers::From(_, names)) = self else { return };
         if names.last().is_some_and(|last| **last == *name) {
             return;
         }
         if names.len() > known {
-            *self = Unsent::All;
+            *self = UnsentMembers::All;
         } else {
             names.push(Name::from_slice(name));
         }
@@ -48,14 +50,14 @@ impl Unsent {
     /// The names of the changed members; `None` if the next delta has others, too.
     pub fn names(&self) -> Option<&[Name]> {
         match self {
-            Unsent::Names(names) => Some(names),
-            Unsent::All | Unsent::From(..) => None,
+            UnsentMembers::Names(names) => Some(names),
+            UnsentMembers::All | UnsentMembers::From(..) => None,
         }
     }
 
     /// Drops repetitions from the names of changed members.
     pub fn tidy(&mut self) {
-        if let Unsent::Names(names) = self {
+        if let UnsentMembers::Names(names) = self {
             names.sort_unstable();
             names.dedup();
         }
@@ -63,7 +65,7 @@ impl Unsent {
 
     /// Takes out the names of `max` changed members. Returns `None` if there are no more than that.
     pub fn take_some(&mut self, max: usize) -> Option<Vec<Name>> {
-        let Unsent::Names(names) = self else { return None };
+        let UnsentMembers::Names(names) = self else { return None };
         let rest = names.len().checked_sub(max).filter(|rest| *rest > 0)?;
         let mut some = names.split_off(rest);
         some.sort_unstable();
@@ -75,20 +77,20 @@ impl Unsent {
     /// [`Collection::part_from`] takes it.
     ///
     /// [`Collection::part_from`]: super::Collection::part_from
-    pub fn next_place(&self) -> Option<Option<u64>> {
+    pub fn next_cursor(&self) -> Option<Option<u64>> {
         match self {
-            Unsent::Names(_) => None,
-            Unsent::All => Some(None),
-            Unsent::From(place, _) => Some(Some(*place)),
+            UnsentMembers::Names(_) => None,
+            UnsentMembers::All => Some(None),
+            UnsentMembers::From(cursor, _) => Some(Some(*cursor)),
         }
     }
 
-    /// Notes that the part at [`Unsent::next_place`] was reported, and where the next one begins.
-    pub fn go_on_from(&mut self, next: u64) {
+    /// Notes that the part at [`UnsentMembers::next_cursor`] was reported, and where the next one begins.
+    pub fn continue_from(&mut self, next: u64) {
         *self = match std::mem::take(self) {
-            Unsent::From(_, names) if next == 0 => Unsent::Names(names),
-            Unsent::From(_, names) => Unsent::From(next, names),
-            _ => Unsent::From(next, Vec::new()),
+            UnsentMembers::From(_, names) if next == 0 => UnsentMembers::Names(names),
+            UnsentMembers::From(_, names) => UnsentMembers::From(next, names),
+            _ => UnsentMembers::From(next, Vec::new()),
         };
     }
 }

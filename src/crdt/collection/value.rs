@@ -4,7 +4,7 @@ use super::packed::MEMBERS_MAX;
 use super::series::Series;
 use super::{Collection, MemberDeadline, Packer, Unpacker};
 use crate::wire::{Decoder, Encoder};
-use crate::{Delivery, InCollections, Key, LocalContribution, Write};
+use crate::{DeliveredWrites, InCollections, Key, LocalContribution, Write};
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -90,8 +90,8 @@ pub trait Value:
     }
 
     /// Forgets everything that this node has seen of the value.
-    fn forget(&mut self) {
-        self.forget_value();
+    fn reset(&mut self) {
+        self.drop_value();
     }
 
     fn merge(&mut self, other: &Self);
@@ -101,7 +101,7 @@ pub trait Value:
     fn keep_writes_of(&mut self, _is_kept: &dyn Fn(Replica) -> bool) {}
 
     /// Drops what nobody needs once the member is removed.
-    fn forget_value(&mut self) {}
+    fn drop_value(&mut self) {}
 
     /// Drops what is forgotten. Sound only once nothing can bring it back.
     fn collect(&mut self) {}
@@ -130,7 +130,7 @@ pub trait Value:
     }
 
     /// The writes that were not `delivered`. `theirs` is the value that the members have now.
-    fn undelivered(&self, _delivered: &Delivery<'_>, _theirs: Option<&Self>) -> Self {
+    fn undelivered(&self, _delivered: &DeliveredWrites<'_>, _theirs: Option<&Self>) -> Self {
         self.clone()
     }
 

@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState};
 use super::member::Member;
-use super::tracking::{Chain, Tracking};
+use super::tracking::{DeltaTracking, DotRange};
 use super::{Collection, Value};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
@@ -11,9 +11,9 @@ use headcount_base::{Replica, Stamp};
 
 // Flags in the first byte of a collection: which parts follow.
 const CREATED: u8 = 1;
-const FORGOTTEN: u8 = 2;
+const RESET_VECTOR: u8 = 2;
 const SEEN: u8 = 4;
-const CHAIN: u8 = 8;
+const DOT_RANGE: u8 = 8;
 
 // Flags next to the replica of a dot.
 const DOT_BITS: u32 = 3;
@@ -30,33 +30,33 @@ const MEMBER_BYTES_MIN: usize = 3;
 
 /// What precedes the members of an encoded collection.
 #[derive(Default)]
-pub(super) struct Head<'a> {
+pub(super) struct CollectionHead<'a> {
     pub created: Stamp,
-    pub forgotten: Option<&'a ReplicaMap<Stamp>>,
+    pub reset_vector: Option<&'a ReplicaMap<Stamp>>,
     pub seen: Option<&'a ReplicaMap<Stamp>>,
-    pub chain: Option<Chain>,
+    pub dot_range: Option<DotRange>,
     /// Number of members, live ones and tombstones.
     pub members: usize,
 }
 
-impl Head<'_> {
+impl CollectionHead<'_> {
     pub fn encode(&self, out: &mut Encoder) {
-        let forgotten = self.forgotten.filter(|forgotten| !forgotten.is_empty());
+        let reset_vector = self.reset_vector.filter(|reset_vector| !reset_vector.is_empty());
         let seen = self.seen.filter(|seen| !seen.is_empty());
         out.byte(
             flag_if(self.created != Stamp::NEVER, CREATED)
-                | flag_if(forgotten.is_some(), FORGOTTEN)
+                | flag_if(reset_vector.is_some(), RESET_VECTOR)
                 | flag_if(seen.is_some(), SEEN)
-                | flag_if(self.chain.is_some(), CHAIN),
+                | flag_if(self.dot_range.is_some(), DOT_RANGE),
         );
         if self.created != Stamp::NEVER {
             out.stamp(self.created);
         }
-        forgotten.into_iter().chain(seen).for_each(|stamps| out.stamps(stamps));
-        if let Some(chain) = self.chain {
-            out.replica(chain.replica);
-            out.stamp(chain.since);
-            out.stamp(chain.upto);
+        reset_vector.into_iter().chain(seen).for_each(|stamps| out.stamps(stamps));
+        if let Some(dot_range) = self.dot_range {
+            out.replica(dot_range.replica);
+            out.stamp(dot_range.since);
+            out.stamp(dot_range.upto);
         }
         out.varint(self.members as u64);
     }
@@ -77,11 +77,11 @@ pub(super) fn decode_member<V: Value>(from: &mut Decoder<'_>) -> Result<Member<V
 
 impl<V: Value> Collection<V> {
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        let head = Head {
+        let head = CollectionHead {
             created: self.created,
-            forgotten: Some(&self.forgotten),
+            reset_vector: Some(&self.reset_vector),
             seen: self.tracking.as_ref().map(|tracking| &tracking.seen),
-            chain: self.tracking.as_ref().and_then(|tracking| tracking.chain),
+            dot_range: self.tracking.as_ref().and_then(|tracking| tracking.dot_range),
             members: self.len() + self.tombstones.len(),
         };
         head.encode(out);
@@ -90,23 +90,23 @@ impl<V: Value> Collection<V> {
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Collection<V>, Malformed> {
         let flags = from.byte()?;
-        let forgotten = if V::COUNTS { 0 } else { FORGOTTEN };
-        if flags & !(CREATED | forgotten | SEEN | CHAIN) != 0 {
+        let reset_vector = if V::COUNTS { 0 } else { RESET_VECTOR };
+        if flags & !(CREATED | reset_vector | SEEN | DOT_RANGE) != 0 {
             return Err(Malformed("an unknown kind of collection"));
         }
-        let (mut set, mut context) = (Collection::default(), Tracking::default());
+        let (mut set, mut context) = (Collection::default(), DeltaTracking::default());
         if flags & CREATED != 0 {
             set.created = from.stamp()?;
         }
-        if flags & FORGOTTEN != 0 {
-            set.forgotten = from.stamps()?;
+        if flags & RESET_VECTOR != 0 {
+            set.reset_vector = from.stamps()?;
         }
         if flags & SEEN != 0 {
             context.seen = from.stamps()?;
         }
-        if flags & CHAIN != 0 {
+        if flags & DOT_RANGE != 0 {
             let (replica, since, upto) = (from.replica()?, from.stamp()?, from.stamp()?);
-            context.chain = Some(Chain { replica, since, upto });
+            context.dot_range = Some(DotRange { replica, since, upto });
         }
         set.tracking = Some(Box::new(context));
         for _ in 0..from.reader().count(MEMBER_BYTES_MIN)? {

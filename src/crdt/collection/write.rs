@@ -20,9 +20,9 @@ impl<V: Value> Collection<V> {
         if self.is_empty() {
             self.created = self.created.max(write.stamp());
         }
-        self.begin_chain(write.replica());
-        let place = self.locate(name);
-        let known = self.open(&place, name);
+        self.begin_dot_range(write.replica());
+        let location = self.locate(name);
+        let known = self.open(&location, name);
         let present = known.as_ref().map(Member::deadline_ms);
         let mut member = known.or_else(|| self.take_tombstone(name)).unwrap_or_default();
         self.note_baseline(name, &member, write.replica());
@@ -30,7 +30,7 @@ impl<V: Value> Collection<V> {
         match present {
             Some(_) if is_indexed => self.remove_from_sums(name, &member),
             Some(_) => self.remove_from_index(name, &member),
-            None => member.value.forget(),
+            None => member.value.reset(),
         }
         edit(&mut member.value);
         if write.tombstones == Tombstones::Drop {
@@ -39,8 +39,8 @@ impl<V: Value> Collection<V> {
         let state = DotState::Live(deadline.after(present));
         member.put(Dot::new(deadline.writer::<V>(write), write.stamp(), state));
         match is_indexed {
-            true => self.put_indexed(place, name, member, present.flatten()),
-            false => self.put_live(place, name, member, present.flatten()),
+            true => self.put_indexed(location, name, member, present.flatten()),
+            false => self.put_live(location, name, member, present.flatten()),
         }
         if let Some(tracking) = &mut self.tracking {
             tracking.raise_seen(write.replica(), write.stamp());
@@ -66,10 +66,10 @@ impl<V: Value> Collection<V> {
         if !self.contains(name) {
             return false;
         }
-        let place = self.locate(name);
+        let location = self.locate(name);
         self.track(tombstones);
         // The deadline goes with the member; its entries in the expiry queue are stale from now on.
-        if let Some(mut member) = self.take_member(&place, name) {
+        if let Some(mut member) = self.take_member(&location, name) {
             member.remove();
             self.add_tombstone(name, member, tombstones);
         }
@@ -79,14 +79,14 @@ impl<V: Value> Collection<V> {
 
     /// Drops a member with all that is known of it.
     pub fn drop_member(&mut self, name: &[u8]) {
-        let place = self.locate(name);
-        self.take_member(&place, name);
+        let location = self.locate(name);
+        self.take_member(&location, name);
     }
 
     /// Forgets every dot that this node has seen (DEL). One stamp per replica is enough where all
     /// dots up to that stamp are known. Other dots, and members that carry values, are removed one
     /// by one.
-    pub fn forget(&mut self, tombstones: Tombstones) {
+    pub fn reset(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
         let (members, former) = (self.members.drain(), std::mem::take(&mut self.tombstones));
         let series = std::mem::take(&mut self.series);
@@ -95,23 +95,24 @@ impl<V: Value> Collection<V> {
         let (Some(tracking), Tombstones::Keep(gc_epoch)) = (&mut self.tracking, tombstones) else {
             return;
         };
-        tracking.reset_sums();
+        tracking.clear_sums();
         let mut deadlines = ReplicaMap::default();
         if !V::COUNTS {
-            self.forgotten.merge_with(&tracking.seen, |mine, theirs| *mine = (*mine).max(*theirs));
+            self.reset_vector
+                .merge_with(&tracking.seen, |mine, theirs| *mine = (*mine).max(*theirs));
             deadlines = tracking.seen_deadlines();
         }
         // Few sets need the stamps up to which changes of deadlines are forgotten.
         let mut had_deadlines = false;
-        let mut drop_forgotten = |member: &mut Member<V>| {
-            member.drop_forgotten(&self.forgotten);
+        let mut drop_covered_dots = |member: &mut Member<V>| {
+            member.drop_covered_dots(&self.reset_vector);
             if !member.dots().is_empty() {
                 had_deadlines |= member.dots().iter().any(|dot| dot.replica.is_for_deadlines());
-                member.drop_forgotten(&deadlines);
+                member.drop_covered_dots(&deadlines);
             }
         };
         for (name, mut tombstone) in former {
-            drop_forgotten(&mut tombstone.member);
+            drop_covered_dots(&mut tombstone.member);
             if tombstone.member.has_live_dot() {
                 tombstone.member.remove();
                 tombstone.gc_epoch = gc_epoch;
@@ -122,7 +123,7 @@ impl<V: Value> Collection<V> {
             }
         }
         for (name, mut member) in members.chain(series.iter()) {
-            drop_forgotten(&mut member);
+            drop_covered_dots(&mut member);
             member.remove();
             if !member.is_blank() {
                 tracking.note(&name, self.tombstones.len() + 1);
@@ -130,7 +131,7 @@ impl<V: Value> Collection<V> {
             }
         }
         if had_deadlines {
-            self.forgotten.merge_with(&deadlines, |mine, theirs| *mine = (*mine).max(*theirs));
+            self.reset_vector.merge_with(&deadlines, |mine, theirs| *mine = (*mine).max(*theirs));
         }
     }
 

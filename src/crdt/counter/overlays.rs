@@ -1,17 +1,20 @@
 //! Overlays of a counter: bits and HyperLogLog registers over its text.
 
 use super::Counter;
-use crate::{Bits, GcEpoch, Overlays, Reading, Register, Registers, Tombstones, Visible, Write};
+use crate::{
+    BitOverlay, GcEpoch, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible,
+    Write,
+};
 use headcount_base::Replica;
 
 impl Counter {
     /// The bits over the text, if any are live.
-    pub fn bits(&self) -> Option<&Bits> {
+    pub fn bits(&self) -> Option<&BitOverlay> {
         self.overlays.as_ref().map(|overlays| &overlays.bits).filter(|bits| bits.has_value())
     }
 
     /// The registers over the text, if any are live.
-    pub fn registers(&self) -> Option<&Registers> {
+    pub fn registers(&self) -> Option<&RegisterOverlay> {
         let registers = self.overlays.as_ref().map(|overlays| &overlays.registers);
         registers.filter(|registers| registers.has_value())
     }
@@ -23,22 +26,22 @@ impl Counter {
 
     /// Whether a replica of this node has written live bits or registers.
     pub fn has_cells_of(&self, node: u32) -> bool {
-        self.cell_writers().any(|writer| writer.node == node)
+        self.overlay_writers().any(|writer| writer.node == node)
     }
 
     /// Whether another node than this one has written live bits or registers.
     pub fn has_cells_of_others(&self, node: u32) -> bool {
-        self.cell_writers().any(|writer| writer.node != node)
+        self.overlay_writers().any(|writer| writer.node != node)
     }
 
-    fn cell_writers(&self) -> impl Iterator<Item = Replica> {
+    fn overlay_writers(&self) -> impl Iterator<Item = Replica> {
         self.overlays.iter().flat_map(|all| all.bits.writers().chain(all.registers.writers()))
     }
 
     /// Whether any count is live.
     pub fn is_counted(&self) -> bool {
-        self.slots.iter().any(|(_, slot)| !slot.is_forgotten())
-            || self.floats.iter().any(|(_, slot)| !slot.is_forgotten())
+        self.cells.iter().any(|(_, cell)| !cell.is_reset())
+            || self.floats.iter().any(|(_, cell)| !cell.is_reset())
     }
 
     /// Whether there are overlays, including forgotten ones that are not collected yet.
@@ -47,23 +50,23 @@ impl Counter {
     }
 
     /// Whether any cells are fresh, that is, not yet known to be on all nodes.
-    pub fn has_fresh_cells(&self) -> bool {
-        self.overlays.as_ref().is_some_and(|overlays| overlays.has_fresh())
+    pub fn has_unstable_cells(&self) -> bool {
+        self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
     /// Whether a bit is 1, in the overlay or, where that has none, in the text below.
-    pub fn shows_bit(&self, place: u32) -> bool {
+    pub fn shows_bit(&self, position: u32) -> bool {
         let below = || {
-            let byte = self.base.get().and_then(|(_, text)| text.get(place as usize / 8));
-            byte.is_some_and(|byte| byte & (0x80 >> (place % 8)) != 0)
+            let byte = self.base.get().and_then(|(_, string)| string.get(position as usize / 8));
+            byte.is_some_and(|byte| byte & (0x80 >> (position % 8)) != 0)
         };
-        self.bits().and_then(|bits| bits.shown().get(place)).unwrap_or_else(below)
+        self.bits().and_then(|bits| bits.visible().get(position)).unwrap_or_else(below)
     }
 
     /// Writes one bit over the text.
-    pub fn put_bit(&mut self, write: &Write, place: u32, bit: bool) {
+    pub fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().bits.put(write, place, u8::from(bit));
+        self.overlays.get_or_insert_default().bits.put(write, position, u8::from(bit));
     }
 
     /// Raises one register to at least `rank`.
@@ -85,7 +88,7 @@ impl Counter {
         Counter {
             created: self.created,
             base,
-            slots: self.slots.clone(),
+            cells: self.cells.clone(),
             floats: self.floats.clone(),
             overlays: Some(part).filter(|part| *part != Overlays::default()).map(Box::new),
         }
@@ -100,7 +103,7 @@ impl Counter {
         Counter {
             created: self.created,
             base: if has_base { self.base.clone() } else { Register::default() },
-            slots: self.slots.clone(),
+            cells: self.cells.clone(),
             floats: self.floats.clone(),
             overlays: part.filter(|part| *part != Overlays::default()).map(Box::new),
         }
@@ -111,19 +114,19 @@ impl Counter {
     }
 
     /// Forgets everything that this node has seen, including overlays (DEL).
-    pub fn forget_with_cells(&mut self, tombstones: Tombstones) {
-        self.forget();
-        self.forget_cells(tombstones);
+    pub fn reset_with_overlays(&mut self, tombstones: Tombstones) {
+        self.reset();
+        self.reset_overlays(tombstones);
     }
 
     /// Forgets the bits and registers that this node has seen, but not the text below them.
-    pub(crate) fn forget_cells(&mut self, tombstones: Tombstones) {
-        self.overlays.iter_mut().for_each(|overlays| overlays.forget(tombstones));
+    pub(crate) fn reset_overlays(&mut self, tombstones: Tombstones) {
+        self.overlays.iter_mut().for_each(|overlays| overlays.reset(tombstones));
         self.drop_blank_overlays();
     }
 
     /// Merges the state of another replica, including overlays.
-    pub fn merge_with_cells(&mut self, other: &Counter, tombstones: Tombstones) {
+    pub fn merge_with_overlays(&mut self, other: &Counter, tombstones: Tombstones) {
         self.merge(other);
         if let Some(theirs) = &other.overlays {
             self.overlays.get_or_insert_default().merge(theirs, tombstones);
@@ -132,7 +135,7 @@ impl Counter {
 
     /// Makes cells plain up to the GC epoch `upto` and, if the `whole` key is confirmed, drops what
     /// is forgotten. Sound only once nothing can bring it back.
-    pub fn collect_with_cells(&mut self, upto: GcEpoch, whole: bool) {
+    pub fn collect_with_overlays(&mut self, upto: GcEpoch, whole: bool) {
         self.overlays.iter_mut().for_each(|overlays| overlays.collect(upto, whole));
         self.drop_blank_overlays();
         if whole {
@@ -160,13 +163,13 @@ impl Counter {
         if self.is_counted() || (self.bits().is_some() && self.registers().is_some()) {
             return;
         }
-        let mut reading = Reading::default();
+        let mut reading = StringParts::default();
         reading.include(self);
-        let Some(Visible::Composed(text)) = reading.value() else { return };
+        let Some(Visible::Composed(string)) = reading.value() else { return };
         let overlays = self.overlays.take();
         let tag = overlays.map_or(self.base.tag(), |all| all.max_tag().max(self.base.tag()));
         *self = Counter { created: self.created, ..Counter::default() };
-        self.base.write(tag, text.into());
+        self.base.write(tag, string.into());
     }
 
     fn drop_blank_overlays(&mut self) {

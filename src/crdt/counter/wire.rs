@@ -2,7 +2,9 @@
 
 use super::Counter;
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{DeadlineRegister, FloatSlot, Overlays, Plain, PlainSlot, Register, ReplicaMap, Slot};
+use crate::{
+    CounterCell, DeadlineRegister, FloatSlot, Overlays, Plain, PlainSlot, Register, ReplicaMap,
+};
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
@@ -14,14 +16,14 @@ const BASE: u8 = 2;
 const NO_VALUE: u8 = 4;
 /// The base was written when the counter was created, so its stamp is left out.
 const BASE_AT_CREATION: u8 = 8;
-const SLOTS: u8 = 16;
+const CELLS: u8 = 16;
 const FLOATS: u8 = 32;
 const OVERLAYS: u8 = 64;
 /// The flags of a text that was written once.
 const WRITTEN: u8 = CREATED | BASE | BASE_AT_CREATION;
 
 // Flags next to the replica of a slot.
-const SLOT_BITS: u32 = 4;
+const CELL_BITS: u32 = 4;
 /// Another slot follows.
 const MORE: u8 = 1;
 /// The slot was opened when the counter was created, so its stamp is left out.
@@ -29,7 +31,7 @@ const OPENED_AT_CREATION: u8 = 2;
 /// The slot has subtractions.
 const SUBTRACTED: u8 = 4;
 /// Something in the slot is forgotten.
-const FORGOTTEN: u8 = 8;
+const RESET: u8 = 8;
 
 /// Upper bound of decoded sums: more than a replica can count at one request per nanosecond, and
 /// low enough that sums of such sums do not overflow.
@@ -49,7 +51,7 @@ impl Counter {
                 | flag_if(has_base, BASE)
                 | flag_if(has_base && !self.base.is_live(), NO_VALUE)
                 | flag_if(is_base_first, BASE_AT_CREATION)
-                | flag_if(!self.slots.is_empty(), SLOTS)
+                | flag_if(!self.cells.is_empty(), CELLS)
                 | flag_if(!self.floats.is_empty(), FLOATS)
                 | flag_if(self.overlays.is_some(), OVERLAYS),
         );
@@ -65,18 +67,18 @@ impl Counter {
         if let Some((_, value)) = self.base.get() {
             out.bytes(value);
         }
-        for (left, (replica, slot)) in (0..self.slots.len()).rev().zip(self.slots.iter()) {
-            encode_slot(out, replica, slot, self.created, flag_if(left > 0, MORE));
+        for (left, (replica, cell)) in (0..self.cells.len()).rev().zip(self.cells.iter()) {
+            encode_cell(out, replica, cell, self.created, flag_if(left > 0, MORE));
         }
-        for (left, (replica, slot)) in (0..self.floats.len()).rev().zip(self.floats.iter()) {
-            encode_float(out, replica, slot, self.created, flag_if(left > 0, MORE));
+        for (left, (replica, cell)) in (0..self.floats.len()).rev().zip(self.floats.iter()) {
+            encode_float(out, replica, cell, self.created, flag_if(left > 0, MORE));
         }
         self.overlays.iter().for_each(|overlays| overlays.encode(out));
     }
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Counter, Malformed> {
         let flags = from.byte()?;
-        if flags & !(CREATED | BASE | NO_VALUE | BASE_AT_CREATION | SLOTS | FLOATS | OVERLAYS) != 0
+        if flags & !(CREATED | BASE | NO_VALUE | BASE_AT_CREATION | CELLS | FLOATS | OVERLAYS) != 0
         {
             return Err(Malformed("an unknown kind of counter"));
         }
@@ -90,11 +92,11 @@ impl Counter {
             let value = if flags & NO_VALUE != 0 { None } else { Some(from.bytes()?.into()) };
             counter.base = Register::written(Tag::new(stamp, replica), value);
         }
-        if flags & SLOTS != 0 {
-            counter.slots = decode_slots(from, counter.created, decode_slot)?;
+        if flags & CELLS != 0 {
+            counter.cells = decode_cells(from, counter.created, decode_cell)?;
         }
         if flags & FLOATS != 0 {
-            counter.floats = decode_slots(from, counter.created, decode_float)?;
+            counter.floats = decode_cells(from, counter.created, decode_float)?;
         }
         if flags & OVERLAYS != 0 {
             counter.overlays = Some(Box::new(Overlays::decode(from)?));
@@ -137,21 +139,21 @@ impl Encoder {
         self.byte(
             flag_if(plain.created != Stamp::NEVER, CREATED)
                 | flag_if(has_base, BASE | BASE_AT_CREATION)
-                | flag_if(plain.counted.is_some(), SLOTS),
+                | flag_if(plain.counted.is_some(), CELLS),
         );
         if plain.created != Stamp::NEVER {
             self.stamp(plain.created);
         }
-        if let Some(text) = plain.base {
+        if let Some(string) = plain.base {
             self.replica(plain.replica);
-            self.bytes(text);
+            self.bytes(string);
         }
         if let Some(PlainSlot { opened, added, subtracted }) = plain.counted {
             let at_creation = flag_if(opened == plain.created, OPENED_AT_CREATION);
             self.replica_and(
                 plain.replica,
                 at_creation | flag_if(subtracted > 0, SUBTRACTED),
-                SLOT_BITS,
+                CELL_BITS,
             );
             if at_creation == 0 {
                 self.stamp(opened);
@@ -172,17 +174,17 @@ impl<'a> Decoder<'a> {
     ) -> Result<Option<Plain<'a>>, Malformed> {
         let flags = self.byte()?;
         let has_base = flags & BASE != 0;
-        if !matches!(flags & !SLOTS, CREATED | WRITTEN) || flags == CREATED {
+        if !matches!(flags & !CELLS, CREATED | WRITTEN) || flags == CREATED {
             return Ok(None);
         }
         let created = self.stamp()?;
         let writer = if has_base { Some(self.replica()?) } else { None };
         let base = if has_base { Some(self.bytes()?) } else { None };
         let (mut replica, mut counted) = (writer.unwrap_or(Replica::NOBODY), None);
-        if flags & SLOTS != 0 {
-            let (counter, flags) = self.replica_and(SLOT_BITS)?;
+        if flags & CELLS != 0 {
+            let (counter, flags) = self.replica_and(CELL_BITS)?;
             let at_creation = flags & OPENED_AT_CREATION != 0;
-            if flags & (MORE | FORGOTTEN) != 0
+            if flags & (MORE | RESET) != 0
                 || writer.is_some_and(|writer| writer != counter)
                 || !(has_base || at_creation)
             {
@@ -199,73 +201,73 @@ impl<'a> Decoder<'a> {
 
 /// Writes the replica with its flags, the stamp at which the slot was opened, the sums of additions
 /// and subtractions and, if something is forgotten, how much of each is not.
-fn encode_slot(out: &mut Encoder, replica: Replica, slot: &Slot, created: Stamp, more: u8) {
-    let [added, subtracted, added_forgotten, subtracted_forgotten] = slot.sums();
-    let at_creation = flag_if(slot.opened() == created, OPENED_AT_CREATION);
+fn encode_cell(out: &mut Encoder, replica: Replica, cell: &CounterCell, created: Stamp, more: u8) {
+    let [added, subtracted, added_reset, subtracted_reset] = cell.sums();
+    let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
     let has_subtracted = flag_if(subtracted > 0, SUBTRACTED);
-    let forgotten = flag_if(added_forgotten > 0 || subtracted_forgotten > 0, FORGOTTEN);
-    out.replica_and(replica, more | at_creation | has_subtracted | forgotten, SLOT_BITS);
+    let reset = flag_if(added_reset > 0 || subtracted_reset > 0, RESET);
+    out.replica_and(replica, more | at_creation | has_subtracted | reset, CELL_BITS);
     if at_creation == 0 {
-        out.stamp(slot.opened());
+        out.stamp(cell.opened());
     }
     put_varint_128(out.out(), added);
     if has_subtracted != 0 {
         put_varint_128(out.out(), subtracted);
     }
-    if forgotten != 0 {
-        put_varint_128(out.out(), added - added_forgotten);
+    if reset != 0 {
+        put_varint_128(out.out(), added - added_reset);
     }
-    if forgotten != 0 && has_subtracted != 0 {
-        put_varint_128(out.out(), subtracted - subtracted_forgotten);
+    if reset != 0 && has_subtracted != 0 {
+        put_varint_128(out.out(), subtracted - subtracted_reset);
     }
 }
 
-fn decode_slot(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Slot, Malformed> {
+fn decode_cell(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<CounterCell, Malformed> {
     let mut sum = |there: bool| match there {
         true => from.reader().varint_128(),
         false => Ok(0),
     };
-    let (has_subtracted, forgotten) = (flags & SUBTRACTED != 0, flags & FORGOTTEN != 0);
+    let (has_subtracted, reset) = (flags & SUBTRACTED != 0, flags & RESET != 0);
     let (added, subtracted) = (sum(true)?, sum(has_subtracted)?);
-    let left = if forgotten { (sum(true)?, sum(has_subtracted)?) } else { (added, subtracted) };
+    let left = if reset { (sum(true)?, sum(has_subtracted)?) } else { (added, subtracted) };
     if added.max(subtracted) > SUM_MAX || left.0 > added || left.1 > subtracted {
         return Err(Malformed("a sum out of range"));
     }
-    Ok(Slot::of(opened, [added, subtracted, added - left.0, subtracted - left.1]))
+    Ok(CounterCell::of(opened, [added, subtracted, added - left.0, subtracted - left.1]))
 }
 
 /// Writes the replica with its flags, the stamp at which the slot was opened, the number and sum of
 /// additions and, if something is forgotten, the number of those that are not, and the forgotten
 /// sum.
-fn encode_float(out: &mut Encoder, replica: Replica, slot: &FloatSlot, created: Stamp, more: u8) {
-    let [(seq, sum), (seq_forgotten, sum_forgotten)] = slot.sums();
-    let at_creation = flag_if(slot.opened() == created, OPENED_AT_CREATION);
-    let forgotten = flag_if(seq_forgotten > 0, FORGOTTEN);
-    out.replica_and(replica, more | at_creation | forgotten, SLOT_BITS);
+fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatSlot, created: Stamp, more: u8) {
+    let [(seq, sum), (seq_reset, sum_reset)] = cell.sums();
+    let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
+    let reset = flag_if(seq_reset > 0, RESET);
+    out.replica_and(replica, more | at_creation | reset, CELL_BITS);
     if at_creation == 0 {
-        out.stamp(slot.opened());
+        out.stamp(cell.opened());
     }
     out.varint(seq);
     out.bytes(&sum.to_bytes());
-    if forgotten != 0 {
-        out.varint(seq - seq_forgotten);
-        out.bytes(&sum_forgotten.to_bytes());
+    if reset != 0 {
+        out.varint(seq - seq_reset);
+        out.bytes(&sum_reset.to_bytes());
     }
 }
 
 fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<FloatSlot, Malformed> {
     let seq = from.varint()?;
     let sum = decode_decimal(from)?;
-    let (left, sum_forgotten) = match flags & FORGOTTEN {
+    let (left, sum_reset) = match flags & RESET {
         0 => (seq, Decimal::default()),
         _ => (from.varint()?, decode_decimal(from)?),
     };
     // A sum of no additions would be lost when the slot is encoded again.
-    let forgets_nothing = flags & FORGOTTEN != 0 && left == seq;
-    if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || forgets_nothing {
+    let resets_nothing = flags & RESET != 0 && left == seq;
+    if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || resets_nothing {
         return Err(Malformed("a sum out of range"));
     }
-    Ok(FloatSlot::of(opened, [(seq, sum), (seq - left, sum_forgotten)]))
+    Ok(FloatSlot::of(opened, [(seq, sum), (seq - left, sum_reset)]))
 }
 
 fn decode_decimal(from: &mut Decoder<'_>) -> Result<Decimal, Malformed> {
@@ -276,18 +278,18 @@ fn decode_decimal(from: &mut Decoder<'_>) -> Result<Decimal, Malformed> {
     }
 }
 
-fn decode_slots<T>(
+fn decode_cells<T>(
     from: &mut Decoder<'_>,
     counter_created: Stamp,
     decode: impl Fn(&mut Decoder<'_>, Stamp, u8) -> Result<T, Malformed>,
 ) -> Result<ReplicaMap<T>, Malformed> {
-    let mut slots = ReplicaMap::default();
+    let mut cells = ReplicaMap::default();
     loop {
-        let (replica, flags) = from.replica_and(SLOT_BITS)?;
+        let (replica, flags) = from.replica_and(CELL_BITS)?;
         let opened = if flags & OPENED_AT_CREATION != 0 { counter_created } else { from.stamp()? };
-        slots.push(replica, decode(from, opened, flags)?)?;
+        cells.push(replica, decode(from, opened, flags)?)?;
         if flags & MORE == 0 {
-            return Ok(slots);
+            return Ok(cells);
         }
     }
 }

@@ -16,8 +16,8 @@
 
 use super::Key;
 use crate::{
-    Collection, Counter, DeadlineRegister, Field, Incarnation, Item, Score, StreamPart, Taken,
-    Tombstones, Value, Write,
+    Collection, Counter, DeadlineRegister, Field, HeldAmounts, Incarnation, ListElement, Score,
+    StreamPart, Tombstones, Value, Write,
 };
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -48,18 +48,18 @@ impl Key {
     }
 
     /// Writes a text over what the guest has written or counted.
-    pub fn set_text_as_guest(&mut self, guest: &GuestWrite, text: &[u8]) {
-        let write = &guest.write;
+    pub fn set_text_as_guest(&mut self, external: &GuestWrite, string: &[u8]) {
+        let write = &external.write;
         let node = write.replica().node;
         if self.present(write.now_ms).any(|it| it.counter.has_cells_of_others(node)) {
-            return self.set_text(write, text, super::Deadline::Keep);
+            return self.set_text(write, string, super::Deadline::Keep);
         }
         self.edit_text_as_guest(write, |part| {
-            part.write(guest.tag_after(part.base().tag().stamp), text);
+            part.write(external.tag_after(part.base().tag().stamp), string);
         });
         let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
         for incarnation in present.filter(|it| it.is_overlaid()) {
-            incarnation.counter.forget_cells(write.tombstones);
+            incarnation.counter.reset_overlays(write.tombstones);
         }
     }
 
@@ -82,21 +82,21 @@ impl Key {
     /// Attributes to the guest a text that `me` has just written for it, in place.
     pub fn give_text_to_guest(&mut self, write: &Write, me: Replica) {
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms)) {
-            incarnation.counter.attribute_text(me, write.replica());
+            incarnation.counter.attribute_base(me, write.replica());
         }
     }
 
     /// Sets or removes the deadline, unless somebody else has done so later.
-    pub fn expire_as_guest(&mut self, guest: &GuestWrite, at_ms: Option<u64>) {
-        let now_ms = guest.write.now_ms;
+    pub fn expire_as_guest(&mut self, external: &GuestWrite, at_ms: Option<u64>) {
+        let now_ms = external.write.now_ms;
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
             // A deadline is later than the one that ended the incarnation before.
             let known = incarnation.deadline.tag();
-            let before = match known.replica.node == guest.write.replica().node {
+            let before = match known.replica.node == external.write.replica().node {
                 true => known.stamp.max(incarnation.id.stamp),
                 false => incarnation.id.stamp,
             };
-            let tag = guest.tag_after(before);
+            let tag = external.tag_after(before);
             incarnation.deadline.merge(&DeadlineRegister::written(tag, at_ms));
         }
     }
@@ -120,20 +120,20 @@ impl Key {
             return self.delete(write);
         }
         let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
-        present.for_each(|incarnation| incarnation.forget_guest(write, me));
+        present.for_each(|incarnation| incarnation.reset_external(write, me));
     }
 
     /// Whether the guest has written a field that has expired: one of `names`, or else any.
     pub fn has_expired_fields_of(&self, node: u32, names: Option<&[&[u8]]>, now_ms: u64) -> bool {
         let mut hashes = self.present(now_ms).filter_map(Incarnation::members::<Field>);
-        hashes.any(|hash| !hash.expired_of_guest(node, names).is_empty())
+        hashes.any(|hash| !hash.expired_written_by(node, names).is_empty())
     }
 
     /// Removes the fields that [`Key::has_expired_fields_of`] finds.
     pub fn remove_expired_fields(&mut self, write: &Write, me: Replica, names: Option<&[&[u8]]>) {
         let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
         for hash in present.filter_map(|it| it.collections.get_mut::<Field>()) {
-            for name in hash.expired_of_guest(write.replica().node, names) {
+            for name in hash.expired_written_by(write.replica().node, names) {
                 hash.remove_expired(write, me, &name);
             }
         }
@@ -164,9 +164,9 @@ impl Incarnation {
             || self.members::<()>().is_some_and(|set| set.has_other_writers(node))
             || self.members::<Field>().is_some_and(|hash| hash.has_other_writers(node))
             || self.members::<Score>().is_some_and(|set| set.has_other_writers(node))
-            || self.members::<Item>().is_some_and(|list| list.has_other_writers(node))
+            || self.members::<ListElement>().is_some_and(|list| list.has_other_writers(node))
             || self.members::<StreamPart>().is_some_and(|stream| stream.has_other_writers(node))
-            || self.members::<Taken>().is_some_and(|limit| limit.has_other_writers(node))
+            || self.members::<HeldAmounts>().is_some_and(|limit| limit.has_other_writers(node))
     }
 
     fn has_guest(&self, node: u32) -> bool {
@@ -178,28 +178,28 @@ impl Incarnation {
             || has::<()>(self, node)
             || has::<Field>(self, node)
             || has::<Score>(self, node)
-            || has::<Item>(self, node)
+            || has::<ListElement>(self, node)
             || has::<StreamPart>(self, node)
     }
 
-    fn forget_guest(&mut self, write: &Write, me: Replica) {
-        fn forget<V: Value>(incarnation: &mut Incarnation, write: &Write, me: Replica) {
+    fn reset_external(&mut self, write: &Write, me: Replica) {
+        fn reset<V: Value>(incarnation: &mut Incarnation, write: &Write, me: Replica) {
             if let Some(members) = incarnation.collections.get_mut::<V>() {
-                members.forget_guest(write, me);
+                members.reset_external(write, me);
             }
         }
         let node = write.replica().node;
         if !self.counter.has_cells_of_others(node) {
             let mut part = self.counter.written_by(node);
-            part.forget();
+            part.reset();
             merge_part(&mut self.counter, &part, write);
-            self.counter.forget_cells(write.tombstones);
+            self.counter.reset_overlays(write.tombstones);
         }
-        forget::<()>(self, write, me);
-        forget::<Field>(self, write, me);
-        forget::<Score>(self, write, me);
-        forget::<Item>(self, write, me);
-        forget::<StreamPart>(self, write, me);
+        reset::<()>(self, write, me);
+        reset::<Field>(self, write, me);
+        reset::<Score>(self, write, me);
+        reset::<ListElement>(self, write, me);
+        reset::<StreamPart>(self, write, me);
     }
 }
 
@@ -229,13 +229,13 @@ mod tests {
         key.add(&write(100, ME), 1);
         key.set_deadline(&write(101, ME), Some(200));
         key.add(&write(210, ME), 1);
-        let guest = GuestWrite { write: write(220, GUEST), as_of: Stamp::at_ms(90) };
-        key.expire_as_guest(&guest, Some(300));
+        let external = GuestWrite { write: write(220, GUEST), as_of: Stamp::at_ms(90) };
+        key.expire_as_guest(&external, Some(300));
         assert_eq!(key.deadline_ms(220), Some(300));
         for (now_ms, expected) in [(310, 1), (311, 2), (312, 3)] {
             key.add(&write(now_ms, ME), 1);
-            let text = key.text(now_ms).map(|text| format!("{text:?}"));
-            assert_eq!(text, Some(format!("Integer({expected})")));
+            let string = key.string(now_ms).map(|string| format!("{string:?}"));
+            assert_eq!(string, Some(format!("Integer({expected})")));
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use super::Key;
 use crate::canonical::CanonicalForm;
-use crate::{DeadlineRegister, Kind, Slot};
+use crate::{CounterCell, DeadlineRegister, Kind};
 use headcount_base::{Replica, Stamp, Tag};
 
 impl Key {
@@ -32,17 +32,17 @@ impl Key {
     }
 
     /// The fingerprint of a key with only its first incarnation, in which replicas have counted and
-    /// nothing else was written. `slots` are ordered by replica, and nothing of them is forgotten.
+    /// nothing else was written. `cells` are ordered by replica, and nothing of them is forgotten.
     pub fn fingerprint_of_count<'s>(
         name: &[u8],
-        ends: &DeadlineRegister,
+        deadline: &DeadlineRegister,
         created: Stamp,
-        slots: impl Iterator<Item = (Replica, &'s Slot)>,
+        cells: impl Iterator<Item = (Replica, &'s CounterCell)>,
     ) -> u64 {
         let mut form = CanonicalForm::new();
-        form.incarnation(Tag::NEVER, ends, Some(created));
+        form.incarnation(Tag::NEVER, deadline, Some(created));
         form.counter_created(created);
-        slots.for_each(|(replica, slot)| form.slot(replica, slot));
+        cells.for_each(|(replica, cell)| form.cell(replica, cell));
         form.fingerprint(name)
     }
 }

@@ -2,8 +2,8 @@
 
 use super::Key;
 use crate::{
-    Collection, Field, Hash, Item, MemberDeadline, Reading, StreamPart, Value, Visible, Write,
-    packed_field,
+    Collection, Field, Hash, ListElement, MemberDeadline, StreamPart, StringParts, Value, Visible,
+    Write, packed_field,
 };
 use either::{Left, Right};
 use headcount_base::decimal::Decimal;
@@ -88,7 +88,7 @@ impl Key {
 
     /// The visible value of a hash field.
     pub fn field(&self, now_ms: u64, name: &[u8]) -> Option<Visible<'_>> {
-        let mut reading = Reading::default();
+        let mut reading = StringParts::default();
         for field in self.members::<Field>(now_ms).filter_map(|hash| hash.unpacker(name)) {
             match field {
                 Left(packed) => packed_field::add_to(&packed, &mut reading),
@@ -104,7 +104,7 @@ impl Key {
         &mut self,
         write: &Write,
         name: &[u8],
-        text: &[u8],
+        string: &[u8],
         deadline: MemberDeadline,
     ) -> bool {
         // The field is removed from older incarnations, whose value would otherwise be added.
@@ -118,7 +118,7 @@ impl Key {
                 });
                 key.newest_members::<Field>(write)
             },
-            |field| field.write(write.tag, text),
+            |field| field.write(write.tag, string),
         )
     }
 
@@ -146,10 +146,11 @@ impl Key {
         write: &Write,
         name: &[u8],
         to: &Decimal,
-        to_text: &[u8],
+        to_formatted: &[u8],
     ) -> bool {
         let visible = self.field(write.now_ms, name);
-        let Some((by, is_shown)) = Reading::difference_to(visible.as_ref(), to, to_text) else {
+        let Some((by, is_shown)) = StringParts::difference_to(visible.as_ref(), to, to_formatted)
+        else {
             return false;
         };
         if !by.is_zero() || !is_shown {
@@ -167,9 +168,9 @@ impl Key {
     }
 
     /// Inserts an element into a list. No other element may have the fractional index `position`.
-    pub fn put_element(&mut self, write: &Write, position: &[u8], text: &[u8]) {
+    pub fn put_element(&mut self, write: &Write, position: &[u8], string: &[u8]) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.newest_members::<Item>(write).put_in(write, position, text);
+        self.newest_members::<ListElement>(write).put_in(write, position, string);
     }
 
     /// Applies `change` to a field in the hash that `hash_of` returns. Returns true if the field is

@@ -2,8 +2,8 @@
 
 mod collect;
 mod delta;
-mod fingerprint;
 mod external;
+mod fingerprint;
 mod members;
 mod overlays;
 mod repeats;
@@ -18,7 +18,7 @@ pub use wire::{Delta, KeyDelta};
 use super::{
     Collection, Collections, Counter, DeadlineRegister, Incarnation, Kind, MemberDeadline,
 };
-use super::{Reading, Set, Tombstones, Value, Visible, Write};
+use super::{Set, StringParts, Tombstones, Value, Visible, Write};
 use headcount_base::decimal::Decimal;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
@@ -97,16 +97,16 @@ impl Key {
     }
 
     /// The visible string, if the visible type is a string.
-    pub fn text(&self, now_ms: u64) -> Option<Visible<'_>> {
+    pub fn string(&self, now_ms: u64) -> Option<Visible<'_>> {
         self.reading(now_ms)?.value()
     }
 
     /// The parts of the visible string, not yet combined into a value.
-    pub fn reading(&self, now_ms: u64) -> Option<Reading<'_>> {
+    pub fn reading(&self, now_ms: u64) -> Option<StringParts<'_>> {
         if self.kind(now_ms)? != Kind::String {
             return None;
         }
-        let mut reading = Reading::default();
+        let mut reading = StringParts::default();
         self.present(now_ms).for_each(|incarnation| reading.include(&incarnation.counter));
         Some(reading)
     }
@@ -128,7 +128,9 @@ impl Key {
 
     /// The register of the visible deadline, or `None` if nothing is present.
     pub fn deadline(&self, now_ms: u64) -> Option<DeadlineRegister> {
-        self.present(now_ms).map(|incarnation| incarnation.deadline).max_by_key(|ends| ends.tag())
+        self.present(now_ms)
+            .map(|incarnation| incarnation.deadline)
+            .max_by_key(|deadline| deadline.tag())
     }
 
     /// The earliest time at which an incarnation or a member may expire.
@@ -167,9 +169,10 @@ impl Key {
 
     /// Adds the difference between the visible number and `to` (INCRBYFLOAT). Returns false if the
     /// value is not a number.
-    pub fn move_number_to(&mut self, write: &Write, to: &Decimal, to_text: &[u8]) -> bool {
-        let visible = self.text(write.now_ms);
-        let Some((by, is_shown)) = Reading::difference_to(visible.as_ref(), to, to_text) else {
+    pub fn move_number_to(&mut self, write: &Write, to: &Decimal, to_formatted: &[u8]) -> bool {
+        let visible = self.string(write.now_ms);
+        let Some((by, is_shown)) = StringParts::difference_to(visible.as_ref(), to, to_formatted)
+        else {
             return false;
         };
         if !by.is_zero() || !is_shown {
@@ -185,7 +188,7 @@ impl Key {
     /// Writes a text (SET, and commands that write a changed text, such as APPEND and SETRANGE).
     pub fn set_text(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.incarnations.iter_mut().for_each(|incarnation| incarnation.forget(write.tombstones));
+        self.incarnations.iter_mut().for_each(|incarnation| incarnation.reset(write.tombstones));
         self.writable(write).counter.write(write.tag, value);
         match deadline {
             Deadline::Keep => {}
@@ -224,10 +227,10 @@ impl Key {
         edit: impl FnOnce(&mut Key) -> R,
     ) -> R {
         let now_ms = write.now_ms;
-        let ends = self.kind(now_ms).and_then(|_| self.deadline_ms(now_ms));
+        let deadline = self.kind(now_ms).and_then(|_| self.deadline_ms(now_ms));
         let result = edit(self);
-        if ends.is_some() && self.deadline_ms(now_ms).is_none() && self.kind(now_ms).is_some() {
-            self.set_deadline(write, ends);
+        if deadline.is_some() && self.deadline_ms(now_ms).is_none() && self.kind(now_ms).is_some() {
+            self.set_deadline(write, deadline);
         }
         result
     }
@@ -237,7 +240,7 @@ impl Key {
     /// again forgets them, and so does [`Key::forget_unused_deadlines`].
     pub fn delete(&mut self, write: &Write) {
         for incarnation in &mut self.incarnations {
-            incarnation.forget(write.tombstones);
+            incarnation.reset(write.tombstones);
             #[cfg(debug_assertions)]
             if planted::is(Bug::DelWritesBase) {
                 incarnation.counter.write_nothing(write.tag);
@@ -252,7 +255,7 @@ impl Key {
     /// delta does not follow on what is known here: an earlier one was missed, and the key must be
     /// pulled whole.
     pub fn merge(&mut self, other: &Key, tombstones: Tombstones) -> bool {
-        let mut follows = true;
+        let mut is_contiguous = true;
         for theirs in &other.incarnations {
             let at = match self
                 .incarnations
@@ -266,9 +269,9 @@ impl Key {
                     at
                 }
             };
-            follows &= self.incarnations[at].merge(theirs, tombstones);
+            is_contiguous &= self.incarnations[at].merge(theirs, tombstones);
         }
-        follows
+        is_contiguous
     }
 
     pub fn max_stamp(&self) -> Stamp {
@@ -294,7 +297,7 @@ impl Key {
         if self.kind(now_ms).is_none() {
             let present =
                 self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(now_ms));
-            present.for_each(|incarnation| incarnation.deadline.forget());
+            present.for_each(|incarnation| incarnation.deadline.reset());
         }
     }
 
@@ -340,7 +343,7 @@ impl Key {
         let newest = self.incarnations.len() - 1;
         let incarnation = &mut self.incarnations[newest];
         if incarnation.is_past(write.now_ms) {
-            incarnation.forget(write.tombstones);
+            incarnation.reset(write.tombstones);
             incarnation.deadline.write(write.tag, None);
         }
         incarnation

@@ -33,12 +33,15 @@ impl Key {
         self.flatten_if(write, Incarnation::blocks_bits);
         self.writable(write);
         let Some((newest, older)) = self.incarnations.split_last_mut() else { return };
-        for (place, bit) in bits {
-            newest.counter.put_bit(write, place, bit);
+        for (position, bit) in bits {
+            newest.counter.put_bit(write, position, bit);
             let is_set = |old: &&mut Incarnation| {
-                !bit && !old.is_past(write.now_ms) && old.counter.shows_bit(place)
+                !bit && !old.is_past(write.now_ms) && old.counter.shows_bit(position)
             };
-            older.iter_mut().filter(is_set).for_each(|old| old.counter.put_bit(write, place, bit));
+            older
+                .iter_mut()
+                .filter(is_set)
+                .for_each(|old| old.counter.put_bit(write, position, bit));
         }
     }
 
@@ -58,8 +61,8 @@ impl Key {
         if !self.present(write.now_ms).any(blocks) {
             return;
         }
-        if let Some(text) = self.text(write.now_ms).map(|text| text.into_bytes()) {
-            self.set_text(write, &text, Deadline::Keep);
+        if let Some(string) = self.string(write.now_ms).map(|string| string.into_bytes()) {
+            self.set_text(write, &string, Deadline::Keep);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Cancels what a client has repeated on another node, in all incarnations of a key.
 
 use super::Key;
-use crate::{Cancel, Repeats, StreamPart, Tombstones, Write};
+use crate::{Cancel, RepeatedCounts, StreamPart, Tombstones, Write};
 
 impl Key {
     /// Cancels repeated counts of a string. Returns false if they were cancelled already.
-    pub fn cancel_counts(&mut self, now_ms: u64, repeats: &Repeats<i64>) -> bool {
+    pub fn cancel_counts(&mut self, now_ms: u64, repeats: &RepeatedCounts<i64>) -> bool {
         let mut has_changed = false;
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
             if let Some(cancellation) = incarnation.counter.cancellation(repeats) {
@@ -21,7 +21,7 @@ impl Key {
         &mut self,
         write: &Write,
         name: &[u8],
-        repeats: &Repeats<V::Amount>,
+        repeats: &RepeatedCounts<V::Amount>,
     ) {
         for members in self.present_members::<V>(write) {
             match members.get(name).and_then(|value| value.cancelled(repeats)) {

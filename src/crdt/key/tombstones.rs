@@ -31,7 +31,7 @@ impl Key {
         let mut members =
             self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());
         members.any(|(_, members)| members.has_member_tombstones())
-            || self.incarnations.iter().any(|incarnation| incarnation.counter.has_fresh_cells())
+            || self.incarnations.iter().any(|incarnation| incarnation.counter.has_unstable_cells())
     }
 
     pub fn drop_incarnations(&mut self, is_done: impl Fn(&Incarnation) -> bool) {

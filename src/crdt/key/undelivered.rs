@@ -1,16 +1,16 @@
 //! The part of a key that a removed node brings back when it rejoins.
 
 use super::Key;
-use crate::{DeadlineRegister, Delivery, Incarnation, Missing, Tombstones};
+use crate::{DeadlineRegister, DeliveredWrites, Incarnation, MissingWrites, Tombstones};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// The epoch in the tag of a deadline that a rejoining node has written again.
-const BROUGHT: u32 = u32::MAX;
+const REJOIN_EPOCH: u32 = u32::MAX;
 
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
     /// the members have now. The result is blank if there is nothing to bring back.
-    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: &Key, now_ms: u64) -> Key {
+    pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: &Key, now_ms: u64) -> Key {
         // The result must not depend on whether expired members have been removed yet.
         let mut theirs = theirs.clone();
         theirs.purge_expired(now_ms, Tombstones::KEEP);
@@ -19,7 +19,7 @@ impl Key {
             let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
             let blank = Incarnation::new(mine.id);
             let mut part = undelivered(mine, delivered, theirs.unwrap_or(&blank), now_ms)?;
-            if is_missing && delivered.missing == Missing::Deleted {
+            if is_missing && delivered.missing == MissingWrites::Deleted {
                 part.deadline = renewed(&part, delivered.writer, now_ms);
             }
             Some(part)
@@ -30,7 +30,7 @@ impl Key {
 
 fn undelivered(
     mine: &Incarnation,
-    delivered: &Delivery<'_>,
+    delivered: &DeliveredWrites<'_>,
     theirs: &Incarnation,
     now_ms: u64,
 ) -> Option<Incarnation> {
@@ -44,8 +44,8 @@ fn undelivered(
         return None;
     }
     part.deadline = match mine.deadline.at_ms() {
-        Some(at_ms) if delivered.missing == Missing::Deleted => {
-            if at_ms <= now_ms && has_ended(mine, delivered, theirs, at_ms) {
+        Some(at_ms) if delivered.missing == MissingWrites::Deleted => {
+            if at_ms <= now_ms && has_expired_for_cluster(mine, delivered, theirs, at_ms) {
                 return None;
             }
             deadline_of(&part, mine.deadline, delivered, theirs)
@@ -69,22 +69,22 @@ fn renewed(part: &Incarnation, writer: Replica, now_ms: u64) -> DeadlineRegister
 
 /// A deadline that wins over the one written at `tag`, and over no later write.
 fn written_after(Tag { stamp, replica }: Tag, at_ms: Option<u64>) -> DeadlineRegister {
-    DeadlineRegister::written(Tag::new(stamp, Replica { epoch: BROUGHT, ..replica }), at_ms)
+    DeadlineRegister::written(Tag::new(stamp, Replica { epoch: REJOIN_EPOCH, ..replica }), at_ms)
 }
 
 /// Whether the members may lack a deadline that the node has written, or has brought back at an
 /// earlier rejoin.
-fn lacks(delivered: &Delivery<'_>, deadline: DeadlineRegister) -> bool {
+fn lacks(delivered: &DeliveredWrites<'_>, deadline: DeadlineRegister) -> bool {
     let Tag { stamp, replica } = deadline.tag();
-    let is_brought = replica == Replica { epoch: BROUGHT, ..delivered.writer };
-    delivered.lacks(Tag::new(stamp, if is_brought { delivered.writer } else { replica }))
+    let is_from_rejoin = replica == Replica { epoch: REJOIN_EPOCH, ..delivered.writer };
+    delivered.lacks(Tag::new(stamp, if is_from_rejoin { delivered.writer } else { replica }))
 }
 
 /// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
 /// a key that they have dropped under the same id again, and the old deadline must not end it.
-fn has_ended(
+fn has_expired_for_cluster(
     mine: &Incarnation,
-    delivered: &Delivery<'_>,
+    delivered: &DeliveredWrites<'_>,
     theirs: &Incarnation,
     at_ms: u64,
 ) -> bool {
@@ -101,7 +101,7 @@ fn has_ended(
 /// Whether `theirs` has a live write that `mine` knows, so that deleting `mine` would remove it.
 fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
     let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
-    deleted.forget(Tombstones::KEEP);
+    deleted.reset(Tombstones::KEEP);
     rest.merge(&deleted, Tombstones::KEEP);
     let live = |incarnation: Incarnation| {
         let lasting = Incarnation { deadline: DeadlineRegister::default(), ..incarnation };
@@ -114,7 +114,7 @@ fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
 fn deadline_of(
     part: &Incarnation,
     mine: DeadlineRegister,
-    delivered: &Delivery<'_>,
+    delivered: &DeliveredWrites<'_>,
     theirs: &Incarnation,
 ) -> DeadlineRegister {
     let is_undelivered = lacks(delivered, mine);

@@ -42,11 +42,11 @@ impl Encoder {
     pub fn delta(&mut self, delta: &Delta<'_>) {
         match delta {
             Delta::Plain(plain) => self.plain(plain),
-            Delta::Members(ends, members) => self.members_alone(ends, *members),
+            Delta::Members(deadline, members) => self.members_alone(deadline, *members),
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
                 self.byte(PATCH);
-                self.text_patch(patch);
+                self.string_patch(patch);
             }
             Delta::Removed => self.byte(REMOVED),
             Delta::RemovedMember(name) => {
@@ -57,9 +57,9 @@ impl Encoder {
     }
 
     /// Writes a first incarnation that has only one collection.
-    fn members_alone(&mut self, ends: &DeadlineRegister, members: &dyn Members) {
-        self.flags(deadline_flags(ends), flag_of(members.kind()));
-        self.deadline(ends);
+    fn members_alone(&mut self, deadline: &DeadlineRegister, members: &dyn Members) {
+        self.flags(deadline_flags(deadline), flag_of(members.kind()));
+        self.deadline(deadline);
         members.encode_delta(self);
     }
 
@@ -69,12 +69,12 @@ impl Encoder {
         self.plain_counter(plain);
     }
 
-    fn deadline(&mut self, ends: &DeadlineRegister) {
-        if *ends != DeadlineRegister::default() {
-            self.tag(ends.tag());
+    fn deadline(&mut self, deadline: &DeadlineRegister) {
+        if *deadline != DeadlineRegister::default() {
+            self.tag(deadline.tag());
         }
-        if let Some(at_ms) = ends.at_ms() {
-            self.time(at_ms, ends.tag().stamp);
+        if let Some(at_ms) = deadline.at_ms() {
+            self.time(at_ms, deadline.tag().stamp);
         }
     }
 
@@ -115,8 +115,9 @@ fn flag_of(kind: Kind) -> u16 {
     }
 }
 
-fn deadline_flags(ends: &DeadlineRegister) -> u8 {
-    flag_if(*ends != DeadlineRegister::default(), DEADLINE) | flag_if(ends.at_ms().is_some(), AT)
+fn deadline_flags(deadline: &DeadlineRegister) -> u8 {
+    flag_if(*deadline != DeadlineRegister::default(), DEADLINE)
+        | flag_if(deadline.at_ms().is_some(), AT)
 }
 
 /// What changed in a key, in the form that takes the least work to encode.
@@ -169,7 +170,7 @@ impl<'a> Decoder<'a> {
         }
         self.roll_back(start.clone());
         match self.byte()? {
-            PATCH => return Ok(KeyDelta::Patch(self.text_patch()?)),
+            PATCH => return Ok(KeyDelta::Patch(self.string_patch()?)),
             REMOVED => return Ok(KeyDelta::Removed),
             REMOVED_MEMBER => return Ok(KeyDelta::RemovedMember(self.bytes()?)),
             _ => {}

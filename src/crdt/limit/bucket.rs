@@ -5,58 +5,58 @@ use headcount_base::limit::Portion;
 
 /// What a taker has taken until a time. DEL forgets as much of it as it has seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Bucket {
+pub(super) struct LimitBucket {
     pub ends_ms: u64,
     /// At most `i64::MAX`, as all amounts.
     pub taken: u64,
-    pub forgotten: u64,
+    pub reset: u64,
 }
 
-impl Bucket {
-    pub fn of(portion: Portion) -> Bucket {
-        Bucket { ends_ms: portion.ends_ms, taken: portion.amount, forgotten: 0 }
+impl LimitBucket {
+    pub fn of(reservation: Portion) -> LimitBucket {
+        LimitBucket { ends_ms: reservation.ends_ms, taken: reservation.amount, reset: 0 }
     }
 
-    pub fn portion(self) -> Portion {
-        let amount = self.taken.saturating_sub(self.forgotten);
+    pub fn reservation(self) -> Portion {
+        let amount = self.taken.saturating_sub(self.reset);
         Portion { ends_ms: self.ends_ms, amount }
     }
 
-    pub fn forget(&mut self, amount: u64) {
-        self.forgotten = self.forgotten.max(amount);
+    pub fn reset(&mut self, amount: u64) {
+        self.reset = self.reset.max(amount);
         self.taken = self.taken.max(amount);
     }
 
     /// Adds an amount, or what another bucket has.
-    pub fn add(&mut self, taken: u64, forgotten: u64) {
+    pub fn add(&mut self, taken: u64, reset: u64) {
         let sum = |one: u64, other: u64| one.saturating_add(other).min(i64::MAX as u64);
-        (self.taken, self.forgotten) = (sum(self.taken, taken), sum(self.forgotten, forgotten));
+        (self.taken, self.reset) = (sum(self.taken, taken), sum(self.reset, reset));
     }
 }
 
 /// Reads what [`put_buckets`] has written.
 #[derive(Clone)]
-pub(super) struct Buckets<'p> {
+pub(super) struct BucketReader<'p> {
     reader: Reader<'p>,
     last_ms: u64,
 }
 
-impl<'p> Buckets<'p> {
-    pub fn new(bytes: &'p [u8]) -> Buckets<'p> {
-        Buckets { reader: Reader::new(bytes), last_ms: 0 }
+impl<'p> BucketReader<'p> {
+    pub fn new(bytes: &'p [u8]) -> BucketReader<'p> {
+        BucketReader { reader: Reader::new(bytes), last_ms: 0 }
     }
 }
 
-impl Iterator for Buckets<'_> {
-    type Item = Bucket;
+impl Iterator for BucketReader<'_> {
+    type Item = LimitBucket;
 
     #[inline]
-    fn next(&mut self) -> Option<Bucket> {
+    fn next(&mut self) -> Option<LimitBucket> {
         let later_ms = self.reader.varint().ok()?;
         let taken = self.reader.varint().ok()?;
-        let forgotten = if taken & 1 == 0 { 0 } else { self.reader.varint().ok()? };
+        let reset = if taken & 1 == 0 { 0 } else { self.reader.varint().ok()? };
         self.last_ms = self.last_ms.saturating_add(later_ms);
-        Some(Bucket { ends_ms: self.last_ms, taken: taken >> 1, forgotten })
+        Some(LimitBucket { ends_ms: self.last_ms, taken: taken >> 1, reset })
     }
 }
 
@@ -67,7 +67,7 @@ impl Iterator for Buckets<'_> {
 /// | 1–10 | the end, as the difference from the one before |
 /// | 1–10 | twice what was taken, plus 1 if some of it is forgotten |
 /// | 0–10 | what is forgotten |
-pub(super) fn put_buckets(buckets: &[Bucket]) -> Vec<u8> {
+pub(super) fn put_buckets(buckets: &[LimitBucket]) -> Vec<u8> {
     let mut out = BucketWriter::new(6 + 4 * buckets.len());
     buckets.iter().for_each(|bucket| out.put(*bucket));
     out.bytes
@@ -86,11 +86,11 @@ impl BucketWriter {
     }
 
     #[inline]
-    pub fn put(&mut self, bucket: Bucket) {
+    pub fn put(&mut self, bucket: LimitBucket) {
         put_varint(&mut self.bytes, bucket.ends_ms.saturating_sub(self.last_ms));
-        put_varint(&mut self.bytes, bucket.taken << 1 | u64::from(bucket.forgotten > 0));
-        if bucket.forgotten > 0 {
-            put_varint(&mut self.bytes, bucket.forgotten);
+        put_varint(&mut self.bytes, bucket.taken << 1 | u64::from(bucket.reset > 0));
+        if bucket.reset > 0 {
+            put_varint(&mut self.bytes, bucket.reset);
         }
         self.last_ms = bucket.ends_ms;
     }
@@ -104,9 +104,9 @@ mod tests {
     fn buckets_are_read_as_they_were_written() {
         let buckets =
             [(5, 1, 0), (5, 7, 7), (1_800_000_000_000, i64::MAX as u64, 3), (u64::MAX, 0, 0)]
-                .map(|(ends_ms, taken, forgotten)| Bucket { ends_ms, taken, forgotten });
-        assert_eq!(Buckets::new(&put_buckets(&buckets)).collect::<Vec<_>>(), buckets);
-        assert_eq!(Buckets::new(b"").count(), 0);
-        assert_eq!(Buckets::new(b"\xff\xff").count(), 0);
+                .map(|(ends_ms, taken, reset)| LimitBucket { ends_ms, taken, reset });
+        assert_eq!(BucketReader::new(&put_buckets(&buckets)).collect::<Vec<_>>(), buckets);
+        assert_eq!(BucketReader::new(b"").count(), 0);
+        assert_eq!(BucketReader::new(b"\xff\xff").count(), 0);
     }
 }

@@ -29,9 +29,9 @@ impl<'n> Taker<'n> {
                 put_varint(&mut name, epoch.into());
                 name.extend(opened.0.to_le_bytes());
             }
-            Taker::Name(text) => {
+            Taker::Name(string) => {
                 name.push(NAME);
-                name.extend_from_slice(text);
+                name.extend_from_slice(string);
             }
         }
         Name::from_slice(&name)
@@ -70,8 +70,8 @@ mod tests {
             opened: Stamp(u64::MAX),
         };
         let all = [window(7, 0), window(u32::MAX, u32::MAX), Taker::Name(b""), Taker::Name(b"r")];
-        for taker in all {
-            assert_eq!(Taker::of(&taker.to_name()), Some(taker));
+        for holder in all {
+            assert_eq!(Taker::of(&holder.to_name()), Some(holder));
         }
         assert_eq!([b"".as_slice(), b"\0x", b"\xffx"].map(Taker::of), [None; 3]);
     }

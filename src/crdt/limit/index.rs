@@ -1,8 +1,8 @@
 //! What was taken from a limit by all takers together, so that a request need not read them all.
 
-use super::sum_tree::SumTree;
-use super::reservations::Taken;
+use super::held_amounts::HeldAmounts;
 use super::holder::Taker;
+use super::sum_tree::SumTree;
 use crate::Index;
 use headcount_base::limit::{Portion, Usage};
 use headcount_base::{Name, Replica};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The index of a limit. No operation takes more than logarithmic time in the number of takers.
 #[derive(Clone, Debug, Default)]
-pub struct Ends {
+pub struct LimitIndex {
     /// The amounts of all portions, by their ends.
     amounts: SumTree,
     /// Number of different ends in `amounts`.
@@ -20,7 +20,7 @@ pub struct Ends {
     windows: Vec<Name>,
 }
 
-impl Ends {
+impl LimitIndex {
     /// Visits the sum of the portions for each end.
     pub fn for_each_sum(&self, mut visit: impl FnMut(Portion)) {
         self.amounts.for_each(&mut |ends_ms, amount| {
@@ -71,9 +71,11 @@ impl Ends {
     }
 }
 
-impl Index<Taken> for Ends {
-    fn add_member(&mut self, name: &[u8], taken: &Taken) {
-        for Portion { ends_ms, amount } in taken.portions().filter(|portion| portion.amount > 0) {
+impl Index<HeldAmounts> for LimitIndex {
+    fn add_member(&mut self, name: &[u8], taken: &HeldAmounts) {
+        for Portion { ends_ms, amount } in
+            taken.portions().filter(|reservation| reservation.amount > 0)
+        {
             self.len += usize::from(self.amounts.add(ends_ms, amount.into()));
         }
         if matches!(Taker::of(name), Some(Taker::Window { .. })) {
@@ -81,8 +83,10 @@ impl Index<Taken> for Ends {
         }
     }
 
-    fn remove_member(&mut self, name: &[u8], taken: &Taken) {
-        for Portion { ends_ms, amount } in taken.portions().filter(|portion| portion.amount > 0) {
+    fn remove_member(&mut self, name: &[u8], taken: &HeldAmounts) {
+        for Portion { ends_ms, amount } in
+            taken.portions().filter(|reservation| reservation.amount > 0)
+        {
             self.len -= usize::from(self.amounts.subtract(ends_ms, amount.into()));
         }
         self.windows.retain(|known| **known != *name);
@@ -94,7 +98,7 @@ impl Index<Taken> for Ends {
 
     fn remove_deadline(&mut self, at_ms: u64) {
         match self.deadlines.get_mut(&at_ms) {
-            Some(takers) if *takers > 1 => *takers -= 1,
+            Some(holders) if *holders > 1 => *holders -= 1,
             _ => drop(self.deadlines.remove(&at_ms)),
         }
     }
@@ -116,7 +120,7 @@ mod tests {
     proptest! {
         /// The oracle is the scan of all portions that small limits and linearizable keys use.
         #[test]
-        fn the_index_answers_as_a_scan_of_all_portions_does(
+        fn the_index_answers_as_a_scan_of_all_reservations_does(
             last_ms in select(&[3, 63, (1 << 20) - 1, u64::MAX]),
             changes in prop::collection::vec(
                 (any::<u64>(), select(&[0, 1, 1, 7, i64::MAX as u64]), 0..40usize),
@@ -124,15 +128,15 @@ mod tests {
             ),
             requests in prop::collection::vec((any::<u64>(), 0..20usize, 0..9u64, 0..30u64), 60),
         ) {
-            let (mut ends, mut held) = (Ends::default(), Vec::<Portion>::new());
+            let (mut ends, mut held) = (LimitIndex::default(), Vec::<Portion>::new());
             for ((ends_ms, amount, removed), request) in changes.into_iter().zip(requests) {
                 if removed < held.len() {
-                    let portion = held.swap_remove(removed);
-                    ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
+                    let reservation = held.swap_remove(removed);
+                    ends.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
                 } else {
-                    let portion = Portion { ends_ms: ends_ms & last_ms, amount };
-                    ends.add_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
-                    held.push(portion);
+                    let reservation = Portion { ends_ms: ends_ms & last_ms, amount };
+                    ends.add_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
+                    held.push(reservation);
                 }
                 let (now_ms, own, amount, max) = request;
                 let (now_ms, own) = (now_ms & last_ms, held.get(own).copied().unwrap_or_default());
@@ -141,8 +145,8 @@ mod tests {
                 let wait_ms = usage.wait_ms(held.iter().copied(), amount, max, now_ms);
                 prop_assert_eq!(ends.wait_ms(&usage, amount, max, now_ms), wait_ms);
             }
-            for portion in held {
-                ends.remove_member(b"\x01", &Taken::by_name(Tag::NEVER, portion));
+            for reservation in held {
+                ends.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
             }
             prop_assert_eq!((ends.len, ends.amounts.total()), (0, 0));
         }

@@ -13,18 +13,18 @@
 //! until the earlier amount would have ended: a node that has missed the change would bring that
 //! amount back.
 
-mod index;
 mod bucket;
-mod sum_tree;
-mod reservations;
+mod held_amounts;
 mod holder;
+mod index;
+mod sum_tree;
 
-pub use index::Ends;
-pub use reservations::Taken;
+pub use held_amounts::HeldAmounts;
 pub use holder::Taker;
+pub use index::LimitIndex;
 
 use super::Collection;
 #[cfg(doc)]
 use super::Value;
 
-pub type Limit = Collection<Taken>;
+pub type Limit = Collection<HeldAmounts>;

@@ -1,7 +1,7 @@
 //! Bits that SETBIT has written over a string. They are stored in chunks, of which only those with
 //! written bits exist, so a single bit at a high offset takes little memory.
 
-use super::{Cells, Later};
+use super::{Later, OverlayCells};
 use crate::wire::{Decoder, Encoder};
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
@@ -11,36 +11,36 @@ const WORDS: usize = 64;
 const CHUNK_BYTES: usize = WORDS * 8;
 const CHUNK_BITS: u32 = CHUNK_BYTES as u32 * 8;
 
-type Words = [u64; WORDS];
+type ChunkWords = [u64; WORDS];
 
 /// The bits that were written over a text. A written 0 hides a 1 in the text below it. As in
 /// SETBIT, bit 0 is the highest bit of the first byte.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bitmap {
     /// The chunks with written bits, by number: chunk *n* begins at bit `n * CHUNK_BITS`.
-    chunks: BTreeMap<u32, Chunk>,
+    chunks: BTreeMap<u32, BitChunk>,
     digest: u64,
 }
 
 /// The written bits of one section of the text. `ones` marks those that are 1, and `zeros` those
 /// that are 0. Most chunks have no written zeros and save their memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Chunk {
-    ones: Box<Words>,
-    zeros: Option<Box<Words>>,
+struct BitChunk {
+    ones: Box<ChunkWords>,
+    zeros: Option<Box<ChunkWords>>,
 }
 
-impl Default for Chunk {
+impl Default for BitChunk {
     fn default() -> Self {
-        Chunk { ones: Box::new([0; WORDS]), zeros: None }
+        BitChunk { ones: Box::new([0; WORDS]), zeros: None }
     }
 }
 
 impl Bitmap {
-    /// The bit at `place`, or `None` if none was written over the text there.
-    pub fn get(&self, place: u32) -> Option<bool> {
-        let chunk = self.chunks.get(&(place / CHUNK_BITS))?;
-        let (word, mask) = word_and_mask(place);
+    /// The bit at `position`, or `None` if none was written over the text there.
+    pub fn get(&self, position: u32) -> Option<bool> {
+        let chunk = self.chunks.get(&(position / CHUNK_BITS))?;
+        let (word, mask) = word_and_mask(position);
         let is_zero = || chunk.zeros.as_ref().is_some_and(|zeros| zeros[word] & mask != 0);
         if chunk.ones[word] & mask != 0 { Some(true) } else { is_zero().then_some(false) }
     }
@@ -73,17 +73,17 @@ impl Bitmap {
 
     fn cells(&self) -> impl Iterator<Item = (u32, bool)> {
         self.chunks.iter().flat_map(|(number, chunk)| {
-            let places = (0..CHUNK_BITS).map(move |bit| number * CHUNK_BITS + bit);
-            places.filter_map(|place| {
-                let (word, mask) = word_and_mask(place);
+            let positions = (0..CHUNK_BITS).map(move |bit| number * CHUNK_BITS + bit);
+            positions.filter_map(|position| {
+                let (word, mask) = word_and_mask(position);
                 let is_one = chunk.ones[word] & mask != 0;
-                (chunk.written(word) & mask != 0).then_some((place, is_one))
+                (chunk.written(word) & mask != 0).then_some((position, is_one))
             })
         })
     }
 }
 
-impl Chunk {
+impl BitChunk {
     /// Returns a mask of the written bits in a word of the chunk, whatever their values.
     fn written(&self, at: usize) -> u64 {
         self.ones[at] | self.zeros.as_ref().map_or(0, |zeros| zeros[at])
@@ -105,30 +105,30 @@ impl Chunk {
     }
 }
 
-impl Cells for Bitmap {
+impl OverlayCells for Bitmap {
     type Key = u32;
-    const PLACE_MAX: u32 = u32::MAX;
+    const POSITION_MAX: u32 = u32::MAX;
     const VALUE_MAX: u8 = 1;
     const REPLACES: bool = true;
 
-    fn key(place: u32, _writer: Replica) -> u32 {
-        place
+    fn key(position: u32, _writer: Replica) -> u32 {
+        position
     }
 
-    fn place(key: u32) -> u32 {
+    fn position(key: u32) -> u32 {
         key
     }
 
-    fn put(&mut self, place: u32, value: u8) {
-        let before = self.get(place);
+    fn put(&mut self, position: u32, value: u8) {
+        let before = self.get(position);
         let is_one = value != 0;
         if before == Some(is_one) {
             return;
         }
-        self.digest = self.digest.wrapping_sub(before.map_or(0, |bit| hash(place, bit)));
-        self.digest = self.digest.wrapping_add(hash(place, is_one));
-        let chunk = self.chunks.entry(place / CHUNK_BITS).or_default();
-        let (word, mask) = word_and_mask(place);
+        self.digest = self.digest.wrapping_sub(before.map_or(0, |bit| hash(position, bit)));
+        self.digest = self.digest.wrapping_add(hash(position, is_one));
+        let chunk = self.chunks.entry(position / CHUNK_BITS).or_default();
+        let (word, mask) = word_and_mask(position);
         if is_one {
             chunk.ones[word] |= mask;
             chunk.clear_zero(word, mask);
@@ -138,20 +138,20 @@ impl Cells for Bitmap {
         }
     }
 
-    fn shows(&self, place: u32, _value: u8) -> bool {
-        self.get(place).is_some()
+    fn shows(&self, position: u32, _value: u8) -> bool {
+        self.get(position).is_some()
     }
 
     fn each(&self, mut see: impl FnMut(u32, u8)) {
-        self.cells().for_each(|(place, bit)| see(place, bit.into()));
+        self.cells().for_each(|(position, bit)| see(position, bit.into()));
     }
 
-    fn clear(&mut self, place: u32) {
-        let Some(before) = self.get(place) else { return };
-        let number = place / CHUNK_BITS;
+    fn clear(&mut self, position: u32) {
+        let Some(before) = self.get(position) else { return };
+        let number = position / CHUNK_BITS;
         let Some(chunk) = self.chunks.get_mut(&number) else { return };
-        self.digest = self.digest.wrapping_sub(hash(place, before));
-        let (word, mask) = word_and_mask(place);
+        self.digest = self.digest.wrapping_sub(hash(position, before));
+        let (word, mask) = word_and_mask(position);
         chunk.ones[word] &= !mask;
         chunk.clear_zero(word, mask);
         if chunk.is_empty() {
@@ -163,9 +163,9 @@ impl Cells for Bitmap {
     /// state wins then. If neither is later, 1 wins, so that all nodes agree.
     fn join(&mut self, other: &Bitmap, later: Option<Later>) {
         let theirs_win = |is_one| later.map_or(is_one, |later| later == Later::Theirs);
-        for (place, is_one) in other.cells() {
-            if theirs_win(is_one) || self.get(place).is_none() {
-                self.put(place, u8::from(is_one));
+        for (position, is_one) in other.cells() {
+            if theirs_win(is_one) || self.get(position).is_none() {
+                self.put(position, u8::from(is_one));
             }
         }
     }
@@ -179,9 +179,9 @@ impl Cells for Bitmap {
     }
 
     fn heap_bytes(&self) -> usize {
-        let entry = size_of::<(u32, Chunk)>();
-        let boxes = |chunk: &Chunk| 1 + usize::from(chunk.zeros.is_some());
-        self.chunks.values().map(|chunk| entry + boxes(chunk) * size_of::<Words>()).sum()
+        let entry = size_of::<(u32, BitChunk)>();
+        let boxes = |chunk: &BitChunk| 1 + usize::from(chunk.zeros.is_some());
+        self.chunks.values().map(|chunk| entry + boxes(chunk) * size_of::<ChunkWords>()).sum()
     }
 
     /// Writes the number of chunks, then for each chunk its distance from the previous one, whether
@@ -208,7 +208,7 @@ impl Cells for Bitmap {
             let number = number.ok_or(Malformed("a bit out of range"))?;
             next = u64::from(number) + 1;
             let ones = words(from)?;
-            let mut chunk = Chunk { ones: Box::new(ones), zeros: None };
+            let mut chunk = BitChunk { ones: Box::new(ones), zeros: None };
             if word & 1 != 0 {
                 let mut zeros = words(from)?;
                 zeros.iter_mut().zip(&ones).for_each(|(zero, one)| *zero &= !one);
@@ -218,13 +218,13 @@ impl Cells for Bitmap {
                 bits.chunks.insert(number, chunk);
             }
         }
-        let cells = bits.cells().map(|(place, is_one)| hash(place, is_one));
+        let cells = bits.cells().map(|(position, is_one)| hash(position, is_one));
         bits.digest = cells.fold(0, u64::wrapping_add);
         Ok(bits)
     }
 }
 
-fn words(from: &mut Decoder<'_>) -> Result<Words, Malformed> {
+fn words(from: &mut Decoder<'_>) -> Result<ChunkWords, Malformed> {
     let mut words = [0; WORDS];
     for word in &mut words {
         *word = u64::from_be_bytes(from.reader().array()?);
@@ -232,19 +232,19 @@ fn words(from: &mut Decoder<'_>) -> Result<Words, Malformed> {
     Ok(words)
 }
 
-/// Writes the written ones and zeros of one word over `bytes`, a section of the text. `place` is
+/// Writes the written ones and zeros of one word over `bytes`, a section of the text. `position` is
 /// the byte offset of the word in the text, and `offset` that of the section.
-fn write_word_over(one: u64, zero: u64, place: usize, offset: usize, bytes: &mut [u8]) {
+fn write_word_over(one: u64, zero: u64, position: usize, offset: usize, bytes: &mut [u8]) {
     if one | zero == 0 {
         return;
     }
-    let within = place.checked_sub(offset).and_then(|at| bytes.get_mut(at..));
+    let within = position.checked_sub(offset).and_then(|at| bytes.get_mut(at..));
     if let Some(word) = within.and_then(|rest| rest.first_chunk_mut::<8>()) {
         *word = (u64::from_be_bytes(*word) & !zero | one).to_be_bytes();
         return;
     }
     for (byte, (one, zero)) in one.to_be_bytes().iter().zip(zero.to_be_bytes()).enumerate() {
-        let at = (place + byte).checked_sub(offset);
+        let at = (position + byte).checked_sub(offset);
         if let Some(byte) = at.and_then(|at| bytes.get_mut(at)) {
             *byte = *byte & !zero | one;
         }
@@ -252,13 +252,14 @@ fn write_word_over(one: u64, zero: u64, place: usize, offset: usize, bytes: &mut
 }
 
 /// Returns the index of a bit's word within its chunk, and the bit's mask within that word.
-fn word_and_mask(place: u32) -> (usize, u64) {
-    ((place % CHUNK_BITS / 64) as usize, 1 << (63 - place % 64))
+fn word_and_mask(position: u32) -> (usize, u64) {
+    ((position % CHUNK_BITS / 64) as usize, 1 << (63 - position % 64))
 }
 
 /// Hashes a bit by the finalizer of splitmix64.
-fn hash(place: u32, is_one: bool) -> u64 {
-    let mut hash = (u64::from(place) << 1 | u64::from(is_one)).wrapping_add(0x9e37_79b9_7f4a_7c15);
+fn hash(position: u32, is_one: bool) -> u64 {
+    let mut hash =
+        (u64::from(position) << 1 | u64::from(is_one)).wrapping_add(0x9e37_79b9_7f4a_7c15);
     hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     hash ^ hash >> 31

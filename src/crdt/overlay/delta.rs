@@ -1,96 +1,99 @@
 //! Deltas: parts of an overlay, to be merged into what peers hold.
 
-use super::{Cells, Fresh, Overlay, is_within, raise};
-use crate::{Delivery, GcEpoch, ReplicaMap};
+use super::{Overlay, OverlayCells, UnstableCell, is_within, raise};
+use crate::{DeliveredWrites, GcEpoch, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// Changes of this node that it has not yet handed to its replication stream.
 #[derive(Clone, Debug)]
-pub(super) struct Pending<K> {
-    cells: PendingCells<K>,
+pub(super) struct UnsentChanges<K> {
+    cells: UnsentCells<K>,
     /// Whether anything was forgotten.
-    forgot: bool,
+    has_reset: bool,
 }
 
 #[derive(Clone, Debug)]
-enum PendingCells<K> {
+enum UnsentCells<K> {
     Some(Vec<K>),
     /// All fresh cells that this node wrote.
-    AllFresh,
+    AllUnstable,
     /// All cells of all writers.
     All,
 }
 
-impl<K> Default for Pending<K> {
+impl<K> Default for UnsentChanges<K> {
     fn default() -> Self {
-        Pending { cells: PendingCells::Some(Vec::new()), forgot: false }
+        UnsentChanges { cells: UnsentCells::Some(Vec::new()), has_reset: false }
     }
 }
 
-impl<K: Ord> Pending<K> {
-    /// Records that this node wrote a cell. `fresh` is the number of fresh cells in the overlay.
-    pub fn note(&mut self, key: K, fresh: usize) {
-        let PendingCells::Some(keys) = &mut self.cells else { return };
+impl<K: Ord> UnsentChanges<K> {
+    /// Records that this node wrote a cell. `unstable` is the number of fresh cells in the overlay.
+    pub fn note(&mut self, key: K, unstable: usize) {
+        let UnsentCells::Some(keys) = &mut self.cells else { return };
         if keys.last() == Some(&key) {
             return;
         }
-        if keys.len() >= fresh {
-            self.cells = PendingCells::AllFresh;
+        if keys.len() >= unstable {
+            self.cells = UnsentCells::AllUnstable;
         } else {
             keys.push(key);
         }
     }
 
-    pub fn note_forgotten(&mut self) {
-        self.forgot = true;
+    pub fn note_reset(&mut self) {
+        self.has_reset = true;
     }
 
     pub fn is_all(&self) -> bool {
-        matches!(self.cells, PendingCells::All)
+        matches!(self.cells, UnsentCells::All)
     }
 
     pub fn heap_bytes(&self) -> usize {
         match &self.cells {
-            PendingCells::Some(keys) => keys.capacity() * size_of::<K>(),
-            PendingCells::AllFresh | PendingCells::All => 0,
+            UnsentCells::Some(keys) => keys.capacity() * size_of::<K>(),
+            UnsentCells::AllUnstable | UnsentCells::All => 0,
         }
     }
 }
 
-impl<C: Cells> Overlay<C> {
+impl<C: OverlayCells> Overlay<C> {
     /// Takes the delta for the replication stream of `me`: the cells that it has written since the
     /// last call, also for guests, and what it has forgotten. Other nodes send what they have
     /// written.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Overlay<C> {
-        let pending = std::mem::take(&mut self.pending);
+        let unsent_changes = std::mem::take(&mut self.unsent_changes);
         let mut part = Overlay::default();
         for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
             // Without its tombstone, a forgotten stamp would look live to a peer that has already
             // collected both.
-            if pending.forgot || !is_within(&self.forgotten, Tag::new(*seen, replica)) {
+            if unsent_changes.has_reset || !is_within(&self.reset_vector, Tag::new(*seen, replica))
+            {
                 raise(&mut part.seen, replica, *seen);
             }
         }
-        if pending.forgot {
-            part.forgotten = self.forgotten.clone();
-            part.wiped = self.wiped.clone();
+        if unsent_changes.has_reset {
+            part.reset_vector = self.reset_vector.clone();
+            part.stable_reset = self.stable_reset.clone();
         }
-        let is_unsent = |fresh: &Fresh| {
-            me.reports(fresh.tag.replica) || (pending.forgot && fresh.value.is_none())
+        let is_unsent = |unstable: &UnstableCell| {
+            me.reports(unstable.tag.replica)
+                || (unsent_changes.has_reset && unstable.value.is_none())
         };
-        match pending.cells {
-            PendingCells::All => return self.clone(),
-            PendingCells::Some(mut keys) if !pending.forgot => {
+        match unsent_changes.cells {
+            UnsentCells::All => return self.clone(),
+            UnsentCells::Some(mut keys) if !unsent_changes.has_reset => {
                 keys.sort_unstable();
                 keys.dedup();
-                let unsent = keys.into_iter().filter_map(|key| Some((key, *self.fresh.get(&key)?)));
-                let unsent = unsent.filter(|(_, fresh)| is_unsent(fresh));
-                unsent.for_each(|(key, fresh)| part.add_fresh(key, fresh));
+                let unsent =
+                    keys.into_iter().filter_map(|key| Some((key, *self.unstable.get(&key)?)));
+                let unsent = unsent.filter(|(_, unstable)| is_unsent(unstable));
+                unsent.for_each(|(key, unstable)| part.add_unstable(key, unstable));
             }
-            PendingCells::Some(_) | PendingCells::AllFresh => {
-                let unsent = self.fresh.iter().filter(|(_, fresh)| is_unsent(fresh));
-                unsent.for_each(|(key, fresh)| part.add_fresh(*key, *fresh));
+            UnsentCells::Some(_) | UnsentCells::AllUnstable => {
+                let unsent = self.unstable.iter().filter(|(_, unstable)| is_unsent(unstable));
+                unsent.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
             }
         }
         part
@@ -100,43 +103,47 @@ impl<C: Cells> Overlay<C> {
     /// plain, so all members hold them.
     pub fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
         let mut part = Overlay::default();
-        let known = delta.fresh.keys().filter_map(|key| Some((key, self.fresh.get(key)?)));
-        known.for_each(|(key, fresh)| part.add_fresh(*key, *fresh));
+        let known = delta.unstable.keys().filter_map(|key| Some((key, self.unstable.get(key)?)));
+        known.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
         part
     }
 
     /// Whether the next delta is the whole overlay.
     pub fn is_all_unsent(&self) -> bool {
-        self.pending.is_all()
+        self.unsent_changes.is_all()
     }
 
     /// Makes the next delta the whole overlay, because no peer has received any of it.
     pub fn mark_all_unsent(&mut self) {
-        self.pending.cells = PendingCells::All;
+        self.unsent_changes.cells = UnsentCells::All;
     }
 
     /// The forgotten parts only.
     pub fn only_tombstones(&self) -> Overlay<C> {
-        let (forgotten, wiped) = (self.forgotten.clone(), self.wiped.clone());
-        let mut part = Overlay { forgotten, wiped, ..Overlay::default() };
-        let dead = self.fresh.iter().filter(|(_, fresh)| fresh.value.is_none());
-        dead.for_each(|(key, fresh)| part.add_fresh(*key, *fresh));
+        let (reset_vector, stable_reset) = (self.reset_vector.clone(), self.stable_reset.clone());
+        let mut part = Overlay { reset_vector, stable_reset, ..Overlay::default() };
+        let dead = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
+        dead.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
         part
     }
 
     /// The live cells that were not `delivered`, and that the members' state `theirs` lacks.
-    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlay<C>>) -> Overlay<C> {
+    pub fn undelivered(
+        &self,
+        delivered: &DeliveredWrites<'_>,
+        theirs: Option<&Overlay<C>>,
+    ) -> Overlay<C> {
         let mut part = Overlay::default();
         // An undelivered cell can be plain only if the node had no other members then. All plain
         // cells get the latest stamp, because they have none of their own.
-        let plain = self.plain.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
-        if let Some(tag) = plain.filter(|tag| delivered.lacks(*tag)) {
-            self.shown.each(|place, value| part.add_received(place, tag, Some(value)));
+        let stable = self.stable.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
+        if let Some(tag) = stable.filter(|tag| delivered.lacks(*tag)) {
+            self.visible.each(|position, value| part.add_received(position, tag, Some(value)));
         }
-        for (key, fresh) in &self.fresh {
-            let is_known = theirs.is_some_and(|theirs| theirs.has_seen(*key, fresh));
-            if delivered.lacks(fresh.tag) && fresh.value.is_some() && !is_known {
-                part.add_fresh(*key, *fresh);
+        for (key, unstable) in &self.unstable {
+            let is_known = theirs.is_some_and(|theirs| theirs.has_seen(*key, unstable));
+            if delivered.lacks(unstable.tag) && unstable.value.is_some() && !is_known {
+                part.add_unstable(*key, *unstable);
             }
         }
         part
@@ -145,29 +152,31 @@ impl<C: Cells> Overlay<C> {
     /// Whether a fresh cell of another state was seen here, if only as a forgotten one. A later
     /// cell of the same writer does not prove that, because its stream may have had a gap: if the
     /// cell is plain here, its place must also show a value.
-    fn has_seen(&self, key: C::Key, fresh: &Fresh) -> bool {
-        if let Some(known) = self.fresh.get(&key) {
-            return known.tag >= fresh.tag;
+    fn has_seen(&self, key: C::Key, unstable: &UnstableCell) -> bool {
+        if let Some(known) = self.unstable.get(&key) {
+            return known.tag >= unstable.tag;
         }
-        let is_shown = fresh.value.is_some_and(|value| self.shown.shows(C::place(key), value));
-        is_within(&self.wiped, fresh.tag) || (is_shown && is_within(&self.seen, fresh.tag))
+        let is_shown =
+            unstable.value.is_some_and(|value| self.visible.shows(C::position(key), value));
+        is_within(&self.stable_reset, unstable.tag)
+            || (is_shown && is_within(&self.seen, unstable.tag))
     }
 
     /// Adds a fresh cell of which nothing is known yet.
-    pub(super) fn add_fresh(&mut self, key: C::Key, fresh: Fresh) {
-        raise(&mut self.seen, fresh.tag.replica, fresh.tag.stamp);
-        if let Some(value) = fresh.value {
-            self.shown.put(C::place(key), value);
+    pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell) {
+        raise(&mut self.seen, unstable.tag.replica, unstable.tag.stamp);
+        if let Some(value) = unstable.value {
+            self.visible.put(C::position(key), value);
         }
-        self.fresh.insert(key, fresh);
+        self.unstable.insert(key, unstable);
     }
 
-    pub(super) fn add_received(&mut self, place: u32, tag: Tag, value: Option<u8>) {
+    pub(super) fn add_received(&mut self, position: u32, tag: Tag, value: Option<u8>) {
         let gc_epoch = GcEpoch::default();
-        self.add_fresh(C::key(place, tag.replica), Fresh { tag, value, gc_epoch });
+        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_epoch });
     }
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {
-        [&self.seen, &self.plain, &self.forgotten, &self.wiped]
+        [&self.seen, &self.stable, &self.reset_vector, &self.stable_reset]
     }
 }

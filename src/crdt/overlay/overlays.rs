@@ -1,8 +1,8 @@
 //! All overlays over one text.
 
-use super::{Bits, Registers};
+use super::{BitOverlay, RegisterOverlay};
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{Delivery, GcEpoch, Register, Tombstones};
+use crate::{DeliveredWrites, GcEpoch, Register, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -13,8 +13,8 @@ const REGISTERS: u8 = 2;
 /// Bits and registers. Most keys that have overlays have only one kind.
 #[derive(Clone, Debug, Default)]
 pub struct Overlays {
-    pub bits: Bits,
-    pub registers: Registers,
+    pub bits: BitOverlay,
+    pub registers: RegisterOverlay,
     /// Tag of the base below that this node's replication stream has received last. Local to this
     /// node, so it is not merged.
     sent_base: Tag,
@@ -29,13 +29,13 @@ impl Overlays {
         self.bits.is_blank() && self.registers.is_blank()
     }
 
-    pub fn has_fresh(&self) -> bool {
-        self.bits.has_fresh() || self.registers.has_fresh()
+    pub fn has_unstable(&self) -> bool {
+        self.bits.has_unstable() || self.registers.has_unstable()
     }
 
-    pub fn forget(&mut self, tombstones: Tombstones) {
-        self.bits.forget(tombstones);
-        self.registers.forget(tombstones);
+    pub fn reset(&mut self, tombstones: Tombstones) {
+        self.bits.reset(tombstones);
+        self.registers.reset(tombstones);
     }
 
     pub fn merge(&mut self, other: &Overlays, tombstones: Tombstones) {
@@ -54,11 +54,11 @@ impl Overlays {
     }
 
     pub fn tombstones_hash(&self) -> u64 {
-        let registers = match self.registers == Registers::default() {
+        let registers = match self.registers == RegisterOverlay::default() {
             true => 0,
             false => self.registers.tombstones_hash(),
         };
-        let bits = if self.bits == Bits::default() { 0 } else { self.bits.tombstones_hash() };
+        let bits = if self.bits == BitOverlay::default() { 0 } else { self.bits.tombstones_hash() };
         bits ^ registers.rotate_left(1)
     }
 
@@ -108,7 +108,11 @@ impl Overlays {
     }
 
     /// Applies [`Overlay::undelivered`](super::Overlay::undelivered) to bits and registers.
-    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Overlays>) -> Overlays {
+    pub fn undelivered(
+        &self,
+        delivered: &DeliveredWrites<'_>,
+        theirs: Option<&Overlays>,
+    ) -> Overlays {
         let bits = self.bits.undelivered(delivered, theirs.map(|theirs| &theirs.bits));
         let theirs = theirs.map(|theirs| &theirs.registers);
         let registers = self.registers.undelivered(delivered, theirs);
@@ -129,8 +133,8 @@ impl Overlays {
     }
 
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        let has_bits = self.bits != Bits::default();
-        let has_registers = self.registers != Registers::default();
+        let has_bits = self.bits != BitOverlay::default();
+        let has_registers = self.registers != RegisterOverlay::default();
         out.byte(flag_if(has_bits, BITS) | flag_if(has_registers, REGISTERS));
         if has_bits {
             self.bits.encode(out);
@@ -147,10 +151,10 @@ impl Overlays {
         }
         let mut overlays = Overlays::default();
         if flags & BITS != 0 {
-            overlays.bits = Bits::decode(from)?;
+            overlays.bits = BitOverlay::decode(from)?;
         }
         if flags & REGISTERS != 0 {
-            overlays.registers = Registers::decode(from)?;
+            overlays.registers = RegisterOverlay::decode(from)?;
         }
         Ok(overlays)
     }

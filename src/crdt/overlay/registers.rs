@@ -1,6 +1,6 @@
 //! Registers of a HyperLogLog, as an overlay.
 
-use super::{Cells, Later};
+use super::{Later, OverlayCells};
 use crate::hll;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::Replica;
@@ -13,46 +13,46 @@ const SPARSE_MAX: usize = 1_024;
 /// The ranks of the registers that were raised. An entry of rank 0 only marks that the HyperLogLog
 /// exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ranks {
-    storage: Storage,
+pub struct RegisterRanks {
+    storage: RankStorage,
     digest: u64,
 }
 
 /// The two forms in which ranks are stored, as in the sparse and dense encodings of Redis.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Storage {
+enum RankStorage {
     /// Registers with their ranks, ordered by register.
     Sparse(Vec<(u16, u8)>),
     Dense(Box<hll::Ranks>),
 }
 
-impl Default for Ranks {
+impl Default for RegisterRanks {
     fn default() -> Self {
-        Ranks { storage: Storage::Sparse(Vec::new()), digest: 0 }
+        RegisterRanks { storage: RankStorage::Sparse(Vec::new()), digest: 0 }
     }
 }
 
-impl Ranks {
+impl RegisterRanks {
     pub fn get(&self, register: u16) -> u8 {
         match &self.storage {
-            Storage::Sparse(raised) => {
+            RankStorage::Sparse(raised) => {
                 let at = raised.binary_search_by_key(&register, |(register, _)| *register);
                 at.map_or(0, |at| raised[at].1)
             }
-            Storage::Dense(ranks) => ranks[usize::from(register) % hll::REGISTERS],
+            RankStorage::Dense(ranks) => ranks[usize::from(register) % hll::REGISTERS],
         }
     }
 
     /// Raises each of `ranks` to at least the rank held here.
     pub fn raise(&self, ranks: &mut hll::Ranks) {
         match &self.storage {
-            Storage::Dense(mine) => {
+            RankStorage::Dense(mine) => {
                 ranks
                     .iter_mut()
                     .zip(mine.iter())
                     .for_each(|(rank, mine)| *rank = (*rank).max(*mine));
             }
-            Storage::Sparse(raised) => {
+            RankStorage::Sparse(raised) => {
                 for (register, mine) in raised {
                     let rank = &mut ranks[usize::from(*register) % hll::REGISTERS];
                     *rank = (*rank).max(*mine);
@@ -63,25 +63,25 @@ impl Ranks {
 
     fn cells(&self) -> Box<dyn Iterator<Item = (u16, u8)> + '_> {
         match &self.storage {
-            Storage::Sparse(raised) => Box::new(raised.iter().copied()),
-            Storage::Dense(ranks) => {
+            RankStorage::Sparse(raised) => Box::new(raised.iter().copied()),
+            RankStorage::Dense(ranks) => {
                 let all = (0..).zip(ranks.iter().copied());
                 Box::new(all.filter(|(_, rank)| *rank > 0))
             }
         }
     }
 
-    fn place(&mut self, register: u16) -> &mut u8 {
-        if let Storage::Sparse(raised) = &self.storage
+    fn rank_mut(&mut self, register: u16) -> &mut u8 {
+        if let RankStorage::Sparse(raised) = &self.storage
             && raised.len() > SPARSE_MAX
         {
             let mut ranks = Box::new([0; hll::REGISTERS]);
             self.raise(&mut ranks);
-            self.storage = Storage::Dense(ranks);
+            self.storage = RankStorage::Dense(ranks);
         }
         match &mut self.storage {
-            Storage::Dense(ranks) => &mut ranks[usize::from(register) % hll::REGISTERS],
-            Storage::Sparse(raised) => {
+            RankStorage::Dense(ranks) => &mut ranks[usize::from(register) % hll::REGISTERS],
+            RankStorage::Sparse(raised) => {
                 let found = raised.binary_search_by_key(&register, |(register, _)| *register);
                 let at = found.unwrap_or_else(|at| {
                     raised.insert(at, (register, 0));
@@ -93,57 +93,57 @@ impl Ranks {
     }
 }
 
-impl Cells for Ranks {
+impl OverlayCells for RegisterRanks {
     type Key = (u16, Replica);
-    const PLACE_MAX: u32 = hll::REGISTERS as u32 - 1;
+    const POSITION_MAX: u32 = hll::REGISTERS as u32 - 1;
     const VALUE_MAX: u8 = hll::RANK_LIMIT;
     const REPLACES: bool = false;
 
-    fn key(place: u32, writer: Replica) -> (u16, Replica) {
-        (place as u16, writer)
+    fn key(position: u32, writer: Replica) -> (u16, Replica) {
+        (position as u16, writer)
     }
 
-    fn place((register, _): (u16, Replica)) -> u32 {
+    fn position((register, _): (u16, Replica)) -> u32 {
         u32::from(register)
     }
 
-    fn put(&mut self, place: u32, value: u8) {
-        let register = place as u16;
-        let slot = self.place(register);
-        let before = *slot;
-        *slot = value.max(before);
+    fn put(&mut self, position: u32, value: u8) {
+        let register = position as u16;
+        let rank = self.rank_mut(register);
+        let before = *rank;
+        *rank = value.max(before);
         let digest = self.digest.wrapping_sub(hash(register, before));
         self.digest = digest.wrapping_add(hash(register, value.max(before)));
     }
 
-    fn shows(&self, place: u32, value: u8) -> bool {
-        !self.is_empty() && self.get(place as u16) >= value
+    fn shows(&self, position: u32, value: u8) -> bool {
+        !self.is_empty() && self.get(position as u16) >= value
     }
 
     fn each(&self, mut see: impl FnMut(u32, u8)) {
         self.cells().for_each(|(register, rank)| see(register.into(), rank));
     }
 
-    fn clear(&mut self, place: u32) {
-        let register = place as u16;
+    fn clear(&mut self, position: u32) {
+        let register = position as u16;
         self.digest = self.digest.wrapping_sub(hash(register, self.get(register)));
         match &mut self.storage {
-            Storage::Sparse(raised) => raised.retain(|(known, _)| *known != register),
-            Storage::Dense(ranks) => {
+            RankStorage::Sparse(raised) => raised.retain(|(known, _)| *known != register),
+            RankStorage::Dense(ranks) => {
                 ranks[usize::from(register) % hll::REGISTERS] = 0;
                 if ranks.iter().all(|rank| *rank == 0) {
-                    self.storage = Storage::Sparse(Vec::new());
+                    self.storage = RankStorage::Sparse(Vec::new());
                 }
             }
         }
     }
 
-    fn join(&mut self, other: &Ranks, _later: Option<Later>) {
+    fn join(&mut self, other: &RegisterRanks, _later: Option<Later>) {
         other.cells().for_each(|(register, rank)| self.put(register.into(), rank));
     }
 
     fn is_empty(&self) -> bool {
-        matches!(&self.storage, Storage::Sparse(raised) if raised.is_empty())
+        matches!(&self.storage, RankStorage::Sparse(raised) if raised.is_empty())
     }
 
     fn digest(&self) -> u64 {
@@ -152,8 +152,8 @@ impl Cells for Ranks {
 
     fn heap_bytes(&self) -> usize {
         match &self.storage {
-            Storage::Sparse(raised) => raised.capacity() * size_of::<(u16, u8)>(),
-            Storage::Dense(_) => size_of::<hll::Ranks>(),
+            RankStorage::Sparse(raised) => raised.capacity() * size_of::<(u16, u8)>(),
+            RankStorage::Dense(_) => size_of::<hll::Ranks>(),
         }
     }
 
@@ -169,13 +169,14 @@ impl Cells for Ranks {
         }
     }
 
-    fn decode(from: &mut Decoder<'_>) -> Result<Ranks, Malformed> {
-        let mut ranks = Ranks::default();
+    fn decode(from: &mut Decoder<'_>) -> Result<RegisterRanks, Malformed> {
+        let mut ranks = RegisterRanks::default();
         let mut next = 0_u64;
         for _ in 0..from.reader().count(2)? {
             let register = next.saturating_add(from.varint()?);
             let rank = from.byte()?;
-            if register > u64::from(Ranks::PLACE_MAX) || rank > Ranks::VALUE_MAX {
+            if register > u64::from(RegisterRanks::POSITION_MAX) || rank > RegisterRanks::VALUE_MAX
+            {
                 return Err(Malformed("a register out of range"));
             }
             ranks.put(register as u32, rank);

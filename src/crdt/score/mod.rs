@@ -9,13 +9,13 @@ mod sum;
 mod value;
 mod wire;
 
-use super::{Delivery, LocalScore, ReplicaMap};
+use super::{DeliveredWrites, LocalScore, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 pub use order::ScoreOrder;
-use share::{Base, ScoreSlot, Share};
+use share::{ScoreBase, ScoreCell, ScoreShare};
 use smallvec::SmallVec;
 use std::borrow::Cow;
-pub use sum::Sum;
+pub use sum::DoubleDouble;
 pub use value::SortedSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -30,11 +30,11 @@ const SHARE_BYTES: usize = 10 * size_of::<u64>();
 /// doubles bit by bit: a slot keeps its rounding error, and where that is not enough ZINCRBY writes
 /// a base.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Score(Form);
+pub struct Score(ScoreForm);
 
 /// Each score has the smallest form that can hold it, so equal scores compare equal.
 #[derive(Clone, Debug)]
-enum Form {
+enum ScoreForm {
     /// Only the base of one replica.
     Written {
         tag: Tag,
@@ -47,12 +47,12 @@ enum Form {
         sum: f64,
         seq: u32,
     },
-    Shared(ReplicaMap<Share>),
+    Shared(ReplicaMap<ScoreShare>),
 }
 
 impl Default for Score {
     fn default() -> Self {
-        Score(Form::Shared(ReplicaMap::default()))
+        Score(ScoreForm::Shared(ReplicaMap::default()))
     }
 }
 
@@ -60,45 +60,45 @@ impl Score {
     /// The visible score, or `None` if nothing is live.
     pub fn get(&self) -> Option<f64> {
         match &self.0 {
-            Form::Written { score, .. } => Some(*score),
-            Form::Counted { sum, .. } => Some(*sum),
-            Form::Shared(shares) => total(shares.iter()).map(Sum::round),
+            ScoreForm::Written { score, .. } => Some(*score),
+            ScoreForm::Counted { sum, .. } => Some(*sum),
+            ScoreForm::Shared(shares) => total(shares.iter()).map(DoubleDouble::round),
         }
     }
 
     /// The score of a member over several incarnations: their latest base, plus the counts of all
     /// of them.
     pub fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
-        let scores: SmallVec<[ReplicaMap<Share>; 1]> =
+        let scores: SmallVec<[ReplicaMap<ScoreShare>; 1]> =
             scores.map(|score| score.0.widened()).collect();
-        total(scores.iter().flat_map(|shares| shares.iter())).map(Sum::round)
+        total(scores.iter().flat_map(|shares| shares.iter())).map(DoubleDouble::round)
     }
 
     /// Whether nothing is known of the score, not even a tombstone.
     pub fn is_blank(&self) -> bool {
-        matches!(&self.0, Form::Shared(shares) if shares.is_empty())
+        matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
     }
 
     /// Writes a score and forgets what this node has seen of the old one (ZADD). `score` must not
     /// be NaN.
     pub fn write(&mut self, tag: Tag, score: f64) {
         if self.is_blank()
-            || matches!(&self.0, Form::Written { tag: before, .. } if before.replica == tag.replica)
+            || matches!(&self.0, ScoreForm::Written { tag: before, .. } if before.replica == tag.replica)
         {
-            self.0 = Form::Written { tag, score };
+            self.0 = ScoreForm::Written { tag, score };
             return;
         }
         self.change(|shares| {
-            shares.values_mut().for_each(Share::forget);
-            let share = shares.get_or_insert_with(tag.replica, Share::default);
-            share.base = Base { stamp: tag.stamp, score: Some(score) };
+            shares.values_mut().for_each(ScoreShare::reset);
+            let share = shares.get_or_insert_with(tag.replica, ScoreShare::default);
+            share.base = ScoreBase { stamp: tag.stamp, score: Some(score) };
         });
     }
 
     /// Adds whatever changes the score to exactly `to` (ZINCRBY), or writes `to` as a base if no
     /// sum gives exactly that. `to` must not be NaN.
     pub fn count_to(&mut self, tag: Tag, to: f64) {
-        if let Form::Counted { replica, sum, seq, .. } = &mut self.0
+        if let ScoreForm::Counted { replica, sum, seq, .. } = &mut self.0
             && *replica == tag.replica
             && *seq < u32::MAX
             && is_sum(to)
@@ -107,21 +107,22 @@ impl Score {
             return;
         }
         if self.is_blank() && is_sum(to) {
-            self.0 = Form::Counted { replica: tag.replica, opened: tag.stamp, sum: to, seq: 1 };
+            self.0 =
+                ScoreForm::Counted { replica: tag.replica, opened: tag.stamp, sum: to, seq: 1 };
             return;
         }
-        let counted = self.shares(|shares| slot_to(shares, tag, to));
+        let counted = self.shares(|shares| cell_to(shares, tag, to));
         match counted {
-            Some(slot) => self.change(|shares| {
-                shares.get_or_insert_with(tag.replica, Share::default).slot = slot;
+            Some(cell) => self.change(|shares| {
+                shares.get_or_insert_with(tag.replica, ScoreShare::default).cell = cell;
             }),
             None => self.write(tag, to),
         }
     }
 
     /// Forgets everything that this node has seen of the score (ZREM).
-    pub fn forget(&mut self) {
-        self.change(|shares| shares.values_mut().for_each(Share::forget));
+    pub fn reset(&mut self) {
+        self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
     }
 
     pub fn merge(&mut self, other: &Score) {
@@ -129,7 +130,7 @@ impl Score {
             return;
         }
         self.change(|mine| {
-            other.shares(|theirs| mine.merge_with(theirs, Share::merge));
+            other.shares(|theirs| mine.merge_with(theirs, ScoreShare::merge));
         });
     }
 
@@ -148,18 +149,18 @@ impl Score {
     /// Whether [`Score::collect`] could drop anything.
     pub fn has_tombstones(&self) -> bool {
         match &self.0 {
-            Form::Written { .. } | Form::Counted { .. } => false,
-            Form::Shared(shares) => shares.iter().any(|(_, share)| share.has_tombstones()),
+            ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,
+            ScoreForm::Shared(shares) => shares.iter().any(|(_, share)| share.has_tombstones()),
         }
     }
 
     /// The forgotten parts only.
     pub fn only_tombstones(&self) -> Score {
         let mut part = ReplicaMap::default();
-        if let Form::Shared(shares) = &self.0 {
+        if let ScoreForm::Shared(shares) = &self.0 {
             for (replica, share) in shares.iter() {
                 let dead = share.tombstone();
-                if dead != Share::default() {
+                if dead != ScoreShare::default() {
                     part.get_or_insert_with(replica, || dead);
                 }
             }
@@ -170,28 +171,28 @@ impl Score {
     /// What the replica `me` alone has counted.
     pub fn own(&self, me: Replica) -> Option<LocalScore> {
         let share = self.shares(|shares| shares.get(me).copied())?;
-        let ScoreSlot { opened, seq, sum, .. } = share.slot;
-        share.slot.exists().then(|| LocalScore { opened, seq, sum: sum.bits() })
+        let ScoreCell { opened, seq, sum, .. } = share.cell;
+        share.cell.exists().then(|| LocalScore { opened, seq, sum: sum.bits() })
     }
 
     /// Returns the writes that were not `delivered`, as
     /// [`Counter::undelivered`](super::Counter::undelivered) does, without tombstones.
-    pub fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Score>) -> Score {
+    pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
         let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
         let mut share = share_of(self).unwrap_or_default();
         if share.base.stamp <= delivered.upto {
-            share.base = Base::default();
+            share.base = ScoreBase::default();
         }
-        let (opened, theirs) = (share.slot.opened, theirs.and_then(share_of).unwrap_or_default());
-        let is_live = theirs.slot.opened == opened && !theirs.slot.is_forgotten();
+        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
+        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
         if delivered.is_deleted(opened, is_live) {
             match delivered.counts.and_then(|counts| counts.score.as_deref()) {
-                Some(had) if had.opened == opened => share.merge(&Share::forgetting(had)),
-                _ => share.slot = ScoreSlot::default(),
+                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
+                _ => share.cell = ScoreCell::default(),
             }
         }
         let mut part = ReplicaMap::default();
-        if share != Share::default() {
+        if share != ScoreShare::default() {
             part.get_or_insert_with(delivered.writer, || share);
         }
         Score::of(part)
@@ -209,24 +210,25 @@ impl Score {
     }
 
     pub fn max_stamp(&self) -> Stamp {
-        let stamps =
-            |shares: &ReplicaMap<Share>| shares.iter().map(|(_, share)| share.max_stamp()).max();
+        let stamps = |shares: &ReplicaMap<ScoreShare>| {
+            shares.iter().map(|(_, share)| share.max_stamp()).max()
+        };
         self.shares(stamps).unwrap_or_default()
     }
 
     /// Whether the score has counts of the replica `me` that `known` lacks.
     pub fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
-        let slot = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.slot));
-        let known = known.and_then(slot);
-        slot(self).is_some_and(|slot| match known {
-            None => !slot.is_forgotten(),
-            Some(known) => (slot.opened, slot.seq) > (known.opened, known.seq),
+        let cell = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.cell));
+        let known = known.and_then(cell);
+        cell(self).is_some_and(|cell| match known {
+            None => !cell.is_reset(),
+            Some(known) => (cell.opened, cell.seq) > (known.opened, known.seq),
         })
     }
 
     /// A seeded hash of the live parts, stable between processes.
     pub fn digest(&self, seed: u64) -> u64 {
-        let living = |share: &Share| {
+        let living = |share: &ScoreShare| {
             let mut share = *share;
             share.collect().then_some(share)
         };
@@ -244,28 +246,28 @@ impl Score {
 
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
-            Form::Written { .. } | Form::Counted { .. } => 0,
-            Form::Shared(shares) => shares.heap_bytes(),
+            ScoreForm::Written { .. } | ScoreForm::Counted { .. } => 0,
+            ScoreForm::Shared(shares) => shares.heap_bytes(),
         }
     }
 
-    fn digest_of(&self, seed: u64, part: impl Fn(&Share) -> Option<Share>) -> u64 {
+    fn digest_of(&self, seed: u64, part: impl Fn(&ScoreShare) -> Option<ScoreShare>) -> u64 {
         let mut bytes = SmallVec::<[u8; SHARE_BYTES]>::new();
-        let mut note = |replica: Replica, share: &Share| {
-            let Some(Share { base, slot }) = part(share) else { return };
-            let [[high, low], [high_forgotten, low_forgotten]] =
-                [slot.sum, slot.sum_forgotten].map(Sum::bits);
+        let mut note = |replica: Replica, share: &ScoreShare| {
+            let Some(ScoreShare { base, cell }) = part(share) else { return };
+            let [[high, low], [high_reset, low_reset]] =
+                [cell.sum, cell.sum_reset].map(DoubleDouble::bits);
             let numbers = [
                 u64::from(replica.node) << 32 | u64::from(replica.epoch),
                 base.stamp.0,
                 base.score.map_or(0, f64::to_bits),
-                slot.opened.0,
-                slot.seq,
-                slot.seq_forgotten,
+                cell.opened.0,
+                cell.seq,
+                cell.seq_reset,
                 high,
                 low,
-                high_forgotten,
-                low_forgotten,
+                high_reset,
+                low_reset,
             ];
             bytes.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
         };
@@ -279,74 +281,74 @@ impl Score {
     }
 
     /// Calls `read` with the score in its widest form.
-    fn shares<R>(&self, read: impl FnOnce(&ReplicaMap<Share>) -> R) -> R {
+    fn shares<R>(&self, read: impl FnOnce(&ReplicaMap<ScoreShare>) -> R) -> R {
         read(&self.widened())
     }
 
-    fn widened(&self) -> Cow<'_, ReplicaMap<Share>> {
+    fn widened(&self) -> Cow<'_, ReplicaMap<ScoreShare>> {
         match &self.0 {
-            Form::Shared(shares) => Cow::Borrowed(shares),
+            ScoreForm::Shared(shares) => Cow::Borrowed(shares),
             narrow => Cow::Owned(narrow.clone().widened()),
         }
     }
 
-    fn change(&mut self, change: impl FnOnce(&mut ReplicaMap<Share>)) {
+    fn change(&mut self, change: impl FnOnce(&mut ReplicaMap<ScoreShare>)) {
         let mut shares = std::mem::take(self).0.widened();
         change(&mut shares);
         *self = Score::of(shares);
     }
 
-    fn of(shares: ReplicaMap<Share>) -> Score {
+    fn of(shares: ReplicaMap<ScoreShare>) -> Score {
         if let (1, Some((replica, share))) = (shares.len(), shares.iter().next())
-            && let Some(form) = Form::narrow(replica, share)
+            && let Some(form) = ScoreForm::narrow(replica, share)
         {
             return Score(form);
         }
-        Score(Form::Shared(shares))
+        Score(ScoreForm::Shared(shares))
     }
 }
 
-impl Form {
-    fn narrow(replica: Replica, share: &Share) -> Option<Form> {
-        let Share { base, slot } = share;
-        if let (Some(score), false) = (base.score, slot.exists()) {
-            return Some(Form::Written { tag: Tag::new(base.stamp, replica), score });
+impl ScoreForm {
+    fn narrow(replica: Replica, share: &ScoreShare) -> Option<ScoreForm> {
+        let ScoreShare { base, cell } = share;
+        if let (Some(score), false) = (base.score, cell.exists()) {
+            return Some(ScoreForm::Written { tag: Tag::new(base.stamp, replica), score });
         }
-        let (sum, low) = slot.sum.parts();
-        let is_plain = *base == Base::default()
-            && slot.seq > 0
-            && slot.seq_forgotten == 0
-            && slot.sum_forgotten == Sum::default()
+        let (sum, low) = cell.sum.parts();
+        let is_plain = *base == ScoreBase::default()
+            && cell.seq > 0
+            && cell.seq_reset == 0
+            && cell.sum_reset == DoubleDouble::default()
             && is_sum(sum)
             && low.to_bits() == 0;
-        let seq = u32::try_from(slot.seq).ok().filter(|_| is_plain)?;
-        Some(Form::Counted { replica, opened: slot.opened, sum, seq })
+        let seq = u32::try_from(cell.seq).ok().filter(|_| is_plain)?;
+        Some(ScoreForm::Counted { replica, opened: cell.opened, sum, seq })
     }
 
     /// The share of the only replica, unless the score has the widest form.
-    fn only_share(&self) -> Option<(Replica, Share)> {
+    fn only_share(&self) -> Option<(Replica, ScoreShare)> {
         match self {
-            Form::Shared(_) => None,
-            Form::Written { tag, score } => {
-                let base = Base { stamp: tag.stamp, score: Some(*score) };
-                Some((tag.replica, Share { base, ..Share::default() }))
+            ScoreForm::Shared(_) => None,
+            ScoreForm::Written { tag, score } => {
+                let base = ScoreBase { stamp: tag.stamp, score: Some(*score) };
+                Some((tag.replica, ScoreShare { base, ..ScoreShare::default() }))
             }
-            Form::Counted { replica, opened, sum, seq } => {
-                let slot = ScoreSlot {
+            ScoreForm::Counted { replica, opened, sum, seq } => {
+                let cell = ScoreCell {
                     opened: *opened,
                     seq: u64::from(*seq),
-                    sum: Sum::of(*sum),
-                    ..ScoreSlot::default()
+                    sum: DoubleDouble::of(*sum),
+                    ..ScoreCell::default()
                 };
-                Some((*replica, Share { slot, ..Share::default() }))
+                Some((*replica, ScoreShare { cell, ..ScoreShare::default() }))
             }
         }
     }
 
-    fn widened(self) -> ReplicaMap<Share> {
+    fn widened(self) -> ReplicaMap<ScoreShare> {
         let mut shares = ReplicaMap::default();
         match (self.only_share(), self) {
-            (_, Form::Shared(shares)) => return shares,
+            (_, ScoreForm::Shared(shares)) => return shares,
             (Some((replica, share)), _) => _ = shares.get_or_insert_with(replica, || share),
             (None, _) => {}
         }
@@ -355,23 +357,24 @@ impl Form {
 }
 
 /// Compares scores by their bits, so 0 and -0 differ.
-impl PartialEq for Form {
-    fn eq(&self, other: &Form) -> bool {
+impl PartialEq for ScoreForm {
+    fn eq(&self, other: &ScoreForm) -> bool {
         match (self, other) {
-            (Form::Written { tag, score }, Form::Written { tag: their_tag, score: theirs }) => {
-                (tag, score.to_bits()) == (their_tag, theirs.to_bits())
-            }
             (
-                Form::Counted { replica, opened, sum, seq },
-                Form::Counted { replica: r, opened: b, sum: s, seq: q },
+                ScoreForm::Written { tag, score },
+                ScoreForm::Written { tag: their_tag, score: theirs },
+            ) => (tag, score.to_bits()) == (their_tag, theirs.to_bits()),
+            (
+                ScoreForm::Counted { replica, opened, sum, seq },
+                ScoreForm::Counted { replica: r, opened: b, sum: s, seq: q },
             ) => (replica, opened, sum.to_bits(), seq) == (r, b, s.to_bits(), q),
-            (Form::Shared(mine), Form::Shared(theirs)) => mine == theirs,
+            (ScoreForm::Shared(mine), ScoreForm::Shared(theirs)) => mine == theirs,
             _ => false,
         }
     }
 }
 
-impl Eq for Form {}
+impl Eq for ScoreForm {}
 
 /// Whether a sum can have this value. An infinity or -0 must be written as a base.
 fn is_sum(score: f64) -> bool {
@@ -379,30 +382,32 @@ fn is_sum(score: f64) -> bool {
 }
 
 /// The latest live base plus all live counts; `None` if nothing is live.
-fn total<'s>(shares: impl Iterator<Item = (Replica, &'s Share)> + Clone) -> Option<Sum> {
+fn total<'s>(
+    shares: impl Iterator<Item = (Replica, &'s ScoreShare)> + Clone,
+) -> Option<DoubleDouble> {
     let bases = shares.clone().filter_map(|(replica, share)| {
-        share.base.score.map(|score| ((share.base.stamp, replica), Sum::of(score)))
+        share.base.score.map(|score| ((share.base.stamp, replica), DoubleDouble::of(score)))
     });
     let base = bases.max_by_key(|(at, _)| *at).map(|(_, score)| score);
-    let mut slots = shares.filter(|(_, share)| !share.slot.is_forgotten()).peekable();
-    if slots.peek().is_none() {
+    let mut cells = shares.filter(|(_, share)| !share.cell.is_reset()).peekable();
+    if cells.peek().is_none() {
         return base;
     }
-    Some(slots.fold(base.unwrap_or_default(), |sum, (_, share)| sum.plus(share.slot.value())))
+    Some(cells.fold(base.unwrap_or_default(), |sum, (_, share)| sum.plus(share.cell.value())))
 }
 
 /// The slot with which the replica of `tag` makes the score exactly `to`, if there is one.
-fn slot_to(shares: &ReplicaMap<Share>, tag: Tag, to: f64) -> Option<ScoreSlot> {
+fn cell_to(shares: &ReplicaMap<ScoreShare>, tag: Tag, to: f64) -> Option<ScoreCell> {
     if !is_sum(to) {
         return None;
     }
-    let by = Sum::of(to).minus(total(shares.iter()).unwrap_or_default());
+    let by = DoubleDouble::of(to).minus(total(shares.iter()).unwrap_or_default());
     let own = shares.get(tag.replica).copied().unwrap_or_default();
-    let slot = own.slot.plus(by, tag.stamp)?;
+    let cell = own.cell.plus(by, tag.stamp)?;
     let mut after = shares.clone();
-    after.get_or_insert_with(tag.replica, Share::default).slot = slot;
-    let shown = total(after.iter()).map(Sum::round)?;
-    (shown.to_bits() == to.to_bits()).then_some(slot)
+    after.get_or_insert_with(tag.replica, ScoreShare::default).cell = cell;
+    let visible = total(after.iter()).map(DoubleDouble::round)?;
+    (visible.to_bits() == to.to_bits()).then_some(cell)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Scores as bytes in a packed sorted set.
 
-use super::share::{Base, ScoreSlot, Share};
-use super::{Form, Score, Sum, total};
+use super::share::{ScoreBase, ScoreCell, ScoreShare};
+use super::{DoubleDouble, Score, ScoreForm, total};
 use crate::wire::flag_if;
 use crate::{PackedValue, Packer, ReplicaMap, Unpacker};
 use either::Either;
@@ -19,50 +19,50 @@ const SHARED: u8 = 3;
 
 // Flags of a share: which parts follow.
 const BASE: u8 = 1;
-const SLOT: u8 = 2;
+const CELL: u8 = 2;
 /// The sum of the slot has a rounding error.
 const LOW: u8 = 4;
 
 impl Score {
     pub(super) fn pack_form(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
-            Form::Written { tag, score } if *tag == out.latest() => {
+            ScoreForm::Written { tag, score } if *tag == out.latest() => {
                 out.number(*score);
                 Some(WRITTEN)
             }
-            Form::Written { tag, score } => {
+            ScoreForm::Written { tag, score } => {
                 out.tag(*tag)?;
                 out.number(*score);
                 Some(TAGGED)
             }
-            Form::Counted { replica, opened, sum, seq } => {
+            ScoreForm::Counted { replica, opened, sum, seq } => {
                 out.tag(Tag::new(*opened, *replica))?;
                 out.varint((*seq).into());
                 out.number(*sum);
                 Some(COUNTED)
             }
-            Form::Shared(shares) => pack_shares(shares, out),
+            ScoreForm::Shared(shares) => pack_shares(shares, out),
         }
     }
 
     pub(super) fn unpack_form(from: &Unpacker<'_>) -> Score {
         let mut reader = from.reader();
         if from.kind() == WRITTEN {
-            return Score(Form::Written {
+            return Score(ScoreForm::Written {
                 tag: from.latest(),
                 score: PackedValue::read_number(reader),
             });
         }
         if from.kind() == SHARED {
-            return Score(Form::Shared(unpack_shares(from)));
+            return Score(ScoreForm::Shared(unpack_shares(from)));
         }
         let tag = from.tag(&mut reader);
         if from.kind() == TAGGED {
-            return Score(Form::Written { tag, score: PackedValue::read_number(reader) });
+            return Score(ScoreForm::Written { tag, score: PackedValue::read_number(reader) });
         }
         let seq = reader.varint().unwrap_or_default() as u32;
         let (replica, opened) = (tag.replica, tag.stamp);
-        Score(Form::Counted { replica, opened, sum: PackedValue::read_number(reader), seq })
+        Score(ScoreForm::Counted { replica, opened, sum: PackedValue::read_number(reader), seq })
     }
 
     /// The visible score in the form in which it is held; `None` if nothing is live.
@@ -88,24 +88,24 @@ impl Score {
 
 /// Writes the visible score, then for each replica its base and its slot, each with its tag.
 /// Returns `None` if anything in them is forgotten.
-fn pack_shares(shares: &ReplicaMap<Share>, out: &mut Packer<'_>) -> Option<u8> {
+fn pack_shares(shares: &ReplicaMap<ScoreShare>, out: &mut Packer<'_>) -> Option<u8> {
     out.number_with_len(total(shares.iter())?.round());
-    for (replica, Share { base, slot }) in shares.iter() {
-        if base.is_forgotten() || slot.seq_forgotten > 0 {
+    for (replica, ScoreShare { base, cell }) in shares.iter() {
+        if base.is_reset() || cell.seq_reset > 0 {
             return None;
         }
-        let (sum, low) = slot.sum.parts();
+        let (sum, low) = cell.sum.parts();
         let has_low = low.to_bits() != 0;
         out.bytes(&[flag_if(base.score.is_some(), BASE)
-            | flag_if(slot.exists(), SLOT)
+            | flag_if(cell.exists(), CELL)
             | flag_if(has_low, LOW)]);
         if let Some(score) = base.score {
             out.tag(Tag::new(base.stamp, replica))?;
             out.number_with_len(score);
         }
-        if slot.exists() {
-            out.tag(Tag::new(slot.opened, replica))?;
-            out.varint(slot.seq);
+        if cell.exists() {
+            out.tag(Tag::new(cell.opened, replica))?;
+            out.varint(cell.seq);
             out.number_with_len(sum);
         }
         if has_low {
@@ -116,24 +116,24 @@ fn pack_shares(shares: &ReplicaMap<Share>, out: &mut Packer<'_>) -> Option<u8> {
 }
 
 /// Reads what [`pack_shares`] wrote.
-fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<Share> {
+fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
     let mut reader = from.reader();
     read_part(&mut reader);
     let mut shares = ReplicaMap::default();
     while let Ok(flags) = reader.byte() {
-        let (mut share, mut replica) = (Share::default(), Replica::default());
+        let (mut share, mut replica) = (ScoreShare::default(), Replica::default());
         if flags & BASE != 0 {
             let tag = from.tag(&mut reader);
             replica = tag.replica;
-            share.base = Base { stamp: tag.stamp, score: Some(read_part(&mut reader)) };
+            share.base = ScoreBase { stamp: tag.stamp, score: Some(read_part(&mut reader)) };
         }
-        if flags & SLOT != 0 {
+        if flags & CELL != 0 {
             let tag = from.tag(&mut reader);
             replica = tag.replica;
             let (seq, sum) = (reader.varint().unwrap_or_default(), read_part(&mut reader));
             let low = if flags & LOW != 0 { read_part(&mut reader) } else { 0.0 };
-            let sum = Sum::of_parts(sum, low).unwrap_or_default();
-            share.slot = ScoreSlot { opened: tag.stamp, seq, sum, ..ScoreSlot::default() };
+            let sum = DoubleDouble::of_parts(sum, low).unwrap_or_default();
+            share.cell = ScoreCell { opened: tag.stamp, seq, sum, ..ScoreCell::default() };
         }
         shares.get_or_insert_with(replica, || share);
     }

@@ -51,7 +51,7 @@ fn increments_of_two_replicas_all_count() {
         Some(104.0),
         "a score that is written leaves what it had not seen"
     );
-    a.forget();
+    a.reset();
     assert_eq!(joined(&a, &b).get(), Some(4.0), "and so does a removal");
 }
 
@@ -59,16 +59,16 @@ fn increments_of_two_replicas_all_count() {
 fn of_two_scores_the_later_counts_and_the_other_is_what_its_removal_leaves() {
     let (a, mut b) = (written(1, A, 10.0), written(2, B, 20.0));
     assert_eq!(joined(&a, &b).get(), Some(20.0));
-    b.forget();
+    b.reset();
     assert_eq!(joined(&a, &b).get(), Some(10.0), "the removal had not seen it");
 }
 
 #[test]
-fn what_was_counted_anew_is_not_swallowed_by_what_was_before() {
+fn increments_after_a_reset_are_not_swallowed_by_earlier_ones() {
     let mut old = Score::default();
     count(&mut old, 1, A, 5.0);
     let mut new = old.clone();
-    new.forget();
+    new.reset();
     count(&mut new, 2, A, 3.0);
     assert_eq!(joined(&old, &new).get(), Some(3.0));
     new.collect();
@@ -124,7 +124,7 @@ proptest! {
             let tag = tag(at as u64, if other && !collects { B } else { A });
             match kind {
                 0 => {
-                    score.forget();
+                    score.reset();
                     plain = None;
                 }
                 1 => {
@@ -189,9 +189,9 @@ fn increments_that_were_delivered_and_deleted_do_not_come_back() {
     count(&mut score, 2, A, 1.0);
     let (had, theirs) = (crate::Value::own(&score, A), score.clone());
     count(&mut score, 5, A, 2.0);
-    let (upto, missing) = (tag(3, A).stamp, crate::Missing::Deleted);
-    let delivered = Delivery { writer: A, upto, counts: Some(&had), missing };
+    let (upto, missing) = (tag(3, A).stamp, crate::MissingWrites::Deleted);
+    let delivered = DeliveredWrites { writer: A, upto, counts: Some(&had), missing };
     assert_eq!(joined(&theirs, &score.undelivered(&delivered, Some(&theirs))).get(), Some(13.0));
     assert_eq!(score.undelivered(&delivered, None).get(), Some(2.0));
-    assert_eq!(score.undelivered(&Delivery { counts: None, ..delivered }, None).get(), None);
+    assert_eq!(score.undelivered(&DeliveredWrites { counts: None, ..delivered }, None).get(), None);
 }

@@ -3,8 +3,8 @@
 use super::{Score, ScoreOrder};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Collection, Delivery, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker, Value,
-    Write,
+    Collection, DeliveredWrites, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker,
+    Value, Write,
 };
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
@@ -39,8 +39,8 @@ impl Value for Score {
         Score::is_blank(self)
     }
 
-    fn forget(&mut self) {
-        Score::forget(self);
+    fn reset(&mut self) {
+        Score::reset(self);
     }
 
     fn merge(&mut self, other: &Score) {
@@ -74,7 +74,7 @@ impl Value for Score {
         }
     }
 
-    fn undelivered(&self, delivered: &Delivery<'_>, theirs: Option<&Score>) -> Score {
+    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
         Score::undelivered(self, delivered, theirs)
     }
 

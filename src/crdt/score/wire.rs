@@ -1,7 +1,7 @@
 //! Binary encoding of scores, for peers and for the disk.
 
-use super::share::{Base, ScoreSlot, Share};
-use super::{Score, Sum};
+use super::share::{ScoreBase, ScoreCell, ScoreShare};
+use super::{DoubleDouble, Score};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Stamp;
@@ -13,9 +13,9 @@ const SHARE_BITS: u32 = 5;
 const BASE: u8 = 1;
 /// The base is forgotten, so only its stamp follows.
 const NO_SCORE: u8 = 2;
-const SLOT: u8 = 4;
+const CELL: u8 = 4;
 /// Something in the slot is forgotten.
-const FORGOTTEN: u8 = 8;
+const RESET: u8 = 8;
 /// The sums have rounding errors, which follow them.
 const LOW: u8 = 16;
 
@@ -31,12 +31,12 @@ impl Score {
         self.shares(|shares| {
             out.varint(shares.len() as u64);
             for (replica, share) in shares.iter() {
-                let (base, slot) = (&share.base, &share.slot);
-                let sums = [slot.sum, slot.sum_forgotten].map(Sum::parts);
+                let (base, cell) = (&share.base, &share.cell);
+                let sums = [cell.sum, cell.sum_reset].map(DoubleDouble::parts);
                 let flags = flag_if(base.stamp != Stamp::NEVER || base.score.is_some(), BASE)
-                    | flag_if(base.is_forgotten(), NO_SCORE)
-                    | flag_if(slot.exists(), SLOT)
-                    | flag_if(slot.seq_forgotten > 0, FORGOTTEN)
+                    | flag_if(base.is_reset(), NO_SCORE)
+                    | flag_if(cell.exists(), CELL)
+                    | flag_if(cell.seq_reset > 0, RESET)
                     | flag_if(sums.iter().any(|(_, low)| low.to_bits() != 0), LOW);
                 out.replica_and(replica, flags, SHARE_BITS);
                 encode_share(out, share, flags);
@@ -54,49 +54,49 @@ impl Score {
     }
 }
 
-fn encode_share(out: &mut Encoder, share: &Share, flags: u8) {
-    let Share { base, slot } = share;
+fn encode_share(out: &mut Encoder, share: &ScoreShare, flags: u8) {
+    let ScoreShare { base, cell } = share;
     if flags & BASE != 0 {
         out.stamp(base.stamp);
     }
     if let Some(score) = base.score {
         encode_double(out, score);
     }
-    if flags & SLOT != 0 {
-        out.stamp(slot.opened);
-        out.varint(slot.seq);
-        encode_sum(out, slot.sum, flags);
+    if flags & CELL != 0 {
+        out.stamp(cell.opened);
+        out.varint(cell.seq);
+        encode_sum(out, cell.sum, flags);
     }
-    if flags & FORGOTTEN != 0 {
-        out.varint(slot.seq - slot.seq_forgotten);
-        encode_sum(out, slot.sum_forgotten, flags);
+    if flags & RESET != 0 {
+        out.varint(cell.seq - cell.seq_reset);
+        encode_sum(out, cell.sum_reset, flags);
     }
 }
 
-fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<Share, Malformed> {
-    let mut share = Share::default();
+fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malformed> {
+    let mut share = ScoreShare::default();
     if flags & BASE != 0 {
         let stamp = from.stamp()?;
         let score = if flags & NO_SCORE != 0 { None } else { Some(decode_double(from)?) };
-        share.base = Base { stamp, score };
+        share.base = ScoreBase { stamp, score };
     }
-    if flags & SLOT != 0 {
+    if flags & CELL != 0 {
         let (opened, seq) = (from.stamp()?, from.varint()?);
-        share.slot =
-            ScoreSlot { opened, seq, sum: decode_sum(from, flags)?, ..ScoreSlot::default() };
-        if !share.slot.exists() {
+        share.cell =
+            ScoreCell { opened, seq, sum: decode_sum(from, flags)?, ..ScoreCell::default() };
+        if !share.cell.exists() {
             return Err(OUT_OF_RANGE);
         }
     }
-    if flags & FORGOTTEN != 0 {
-        let seq = share.slot.seq.checked_sub(from.varint()?).ok_or(OUT_OF_RANGE)?;
+    if flags & RESET != 0 {
+        let seq = share.cell.seq.checked_sub(from.varint()?).ok_or(OUT_OF_RANGE)?;
         // A sum of no additions would be lost when the share is encoded again.
         if seq == 0 {
             return Err(OUT_OF_RANGE);
         }
-        (share.slot.seq_forgotten, share.slot.sum_forgotten) = (seq, decode_sum(from, flags)?);
+        (share.cell.seq_reset, share.cell.sum_reset) = (seq, decode_sum(from, flags)?);
     }
-    if share.slot.seq > SEQ_MAX {
+    if share.cell.seq > SEQ_MAX {
         return Err(OUT_OF_RANGE);
     }
     Ok(share)
@@ -107,7 +107,7 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<Share, Malformed> {
 const SEQ_MAX: u64 = 1 << 63;
 const OUT_OF_RANGE: Malformed = Malformed("a score out of range");
 
-fn encode_sum(out: &mut Encoder, sum: Sum, flags: u8) {
+fn encode_sum(out: &mut Encoder, sum: DoubleDouble, flags: u8) {
     let (high, low) = sum.parts();
     encode_double(out, high);
     if flags & LOW != 0 {
@@ -115,10 +115,10 @@ fn encode_sum(out: &mut Encoder, sum: Sum, flags: u8) {
     }
 }
 
-fn decode_sum(from: &mut Decoder<'_>, flags: u8) -> Result<Sum, Malformed> {
+fn decode_sum(from: &mut Decoder<'_>, flags: u8) -> Result<DoubleDouble, Malformed> {
     let high = decode_double(from)?;
     let low = if flags & LOW != 0 { decode_double(from)? } else { 0.0 };
-    Sum::of_parts(high, low).ok_or(OUT_OF_RANGE)
+    DoubleDouble::of_parts(high, low).ok_or(OUT_OF_RANGE)
 }
 
 /// Writes whole numbers as zigzag varints, which are short for small numbers of either sign.

@@ -5,7 +5,7 @@
 //! highest id that the stream had when it arrived. The order of arrival is that of the ids, with
 //! the late entries moved after that id. The notes exist only in memory.
 
-use super::{Entries, Entry, EntryId};
+use super::{EntryId, StreamEntries, StreamEntry};
 use crate::Series;
 use headcount_base::Replica;
 use std::collections::{BTreeMap, VecDeque};
@@ -16,7 +16,7 @@ const EMPTY_NOTES_KEPT: usize = 1_024;
 
 /// All entries of one writer within a range of ids, which have arrived late and together.
 #[derive(Clone, Copy, Debug)]
-struct Late {
+struct LateRange {
     /// Rises with the order of arrival.
     number: u64,
     /// The highest id that the stream had when the entries arrived.
@@ -32,15 +32,19 @@ struct Late {
 #[derive(Clone, Debug, Default)]
 pub struct Arrivals {
     /// Ordered by `number` and `first`, and therefore by `after`.
-    notes: VecDeque<Late>,
+    notes: VecDeque<LateRange>,
     /// The number of each note, by its writer and its first id.
     numbers: BTreeMap<(Replica, EntryId), u64>,
     /// The number of notes that the last search for empty ones has left.
     swept: usize,
 }
 
-impl Late {
-    fn entries<'s>(self, from: EntryId, all: &'s Entries) -> impl Iterator<Item = Entry<'s>> {
+impl LateRange {
+    fn entries<'s>(
+        self,
+        from: EntryId,
+        all: &'s StreamEntries,
+    ) -> impl Iterator<Item = StreamEntry<'s>> {
         all.range(from..=self.last).filter(move |entry| entry.tag().replica == self.writer)
     }
 }
@@ -66,8 +70,8 @@ impl Arrivals {
         &'s self,
         seen: EntryId,
         writers: impl Iterator<Item = Replica>,
-        entries: &'s Entries,
-    ) -> impl Iterator<Item = Entry<'s>> {
+        entries: &'s StreamEntries,
+    ) -> impl Iterator<Item = StreamEntry<'s>> {
         // A client that has seen a late entry has also seen all that were there when it arrived.
         let of_seen = self.index_of_seen(seen, writers, entries);
         let rest = of_seen.zip(seen.next()).map(|(at, from)| self.notes[at].entries(from, entries));
@@ -93,7 +97,7 @@ impl Arrivals {
         mut late: Vec<(Replica, EntryId)>,
         after: EntryId,
         deleted: impl Fn(Replica) -> EntryId,
-        entries: &Entries,
+        entries: &StreamEntries,
     ) {
         late.sort_unstable();
         let is_next = |(writer, id): &(Replica, EntryId), next: &(Replica, EntryId)| {
@@ -109,7 +113,7 @@ impl Arrivals {
         runs.sort_unstable();
         for (first, last, writer) in runs {
             let number = self.notes.back().map_or(0, |late| late.number + 1);
-            let late = Late { number, after, writer, first, last, are_entries: [true; 2] };
+            let late = LateRange { number, after, writer, first, last, are_entries: [true; 2] };
             self.make_room_for(&late);
             self.insert(self.notes.len(), late);
         }
@@ -117,11 +121,11 @@ impl Arrivals {
     }
 
     pub fn heap_bytes(&self) -> usize {
-        self.notes.capacity() * size_of::<Late>()
+        self.notes.capacity() * size_of::<LateRange>()
             + self.numbers.len() * size_of::<((Replica, EntryId), u64)>()
     }
 
-    fn is_late(&self, entry: &Entry<'_>) -> bool {
+    fn is_late(&self, entry: &StreamEntry<'_>) -> bool {
         !self.is_empty() && self.index_of(entry.tag().replica, entry.id()).is_some()
     }
 
@@ -142,7 +146,7 @@ impl Arrivals {
         &self,
         seen: EntryId,
         writers: impl Iterator<Item = Replica>,
-        entries: &Entries,
+        entries: &StreamEntries,
     ) -> Option<usize> {
         if self.is_empty() {
             return None;
@@ -152,30 +156,33 @@ impl Arrivals {
         }
         // Ranges of several writers may have the id. If a node has chosen it, it names the node.
         let was_entry_of = |at: &usize| {
-            let Late { writer, first, last, are_entries: [is_first, is_last], .. } =
+            let LateRange { writer, first, last, are_entries: [is_first, is_last], .. } =
                 self.notes[*at];
             is_first && seen == first || is_last && seen == last || seen.seq as u32 == writer.node
         };
         writers.filter_map(|writer| self.index_of(writer, seen)).filter(was_entry_of).min()
     }
 
-    fn insert(&mut self, at: usize, late: Late) {
+    fn insert(&mut self, at: usize, late: LateRange) {
         self.numbers.insert((late.writer, late.first), late.number);
         self.notes.insert(at, late);
     }
 
     /// Cuts the range of `new` out of the earlier notes of its writer. They overlap if `new` fills
     /// a gap in what the writer has sent.
-    fn make_room_for(&mut self, new: &Late) {
+    fn make_room_for(&mut self, new: &LateRange) {
         while let Some(at) = self.index_before(new.writer, new.last)
             && self.notes[at].last >= new.first
             && let Some(old) = self.notes.remove(at)
         {
             self.numbers.remove(&(old.writer, old.first));
             let [is_first, is_last] = old.are_entries;
-            let upper =
-                new.last.next().map(|first| Late { first, are_entries: [false, is_last], ..old });
-            let lower = new.first.previous().map(|last| Late {
+            let upper = new.last.next().map(|first| LateRange {
+                first,
+                are_entries: [false, is_last],
+                ..old
+            });
+            let lower = new.first.previous().map(|last| LateRange {
                 last,
                 are_entries: [is_first, false],
                 ..old
@@ -187,7 +194,7 @@ impl Arrivals {
     }
 
     /// Drops the notes before which no entry is left, and most of those whose entries are deleted.
-    fn drop_unused(&mut self, entries: &Entries) {
+    fn drop_unused(&mut self, entries: &StreamEntries) {
         let first = entries.range(EntryId::MIN..=EntryId::MAX).next().map(|entry| entry.id());
         while let Some(late) = self.notes.front().copied()
             && first.is_none_or(|first| late.after < first)

@@ -12,7 +12,7 @@ const BODY_BYTES: usize = 128;
 /// Writes the fields and values of an entry.
 pub fn put_fields<'f>(fields: impl Iterator<Item = &'f [u8]>) -> Vec<u8> {
     let mut body = Vec::with_capacity(BODY_BYTES);
-    fields.for_each(|text| put_bytes(&mut body, text));
+    fields.for_each(|string| put_bytes(&mut body, string));
     body
 }
 
@@ -101,7 +101,7 @@ impl Delivered {
 /// What a group has read. Its own part says where it begins, and that of each node what the node
 /// has delivered since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct GroupProgress {
     /// The stamp of XGROUP CREATE or SETID, to tell progress since then from earlier progress.
     pub since: u64,
     pub delivered: Delivered,
@@ -112,7 +112,7 @@ pub struct Progress {
     pub is_concurrent: bool,
 }
 
-impl Progress {
+impl GroupProgress {
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         put_varint(&mut body, self.since);
@@ -124,25 +124,25 @@ impl Progress {
 
     /// # Errors
     /// The bytes are no progress.
-    pub fn of_body(body: &[u8]) -> Result<Progress, Malformed> {
+    pub fn of_body(body: &[u8]) -> Result<GroupProgress, Malformed> {
         let mut reader = Reader::new(body);
         let since = reader.varint()?;
         let delivered = Delivered::read(&mut reader)?;
         let read = read_known(&mut reader)?;
-        Ok(Progress { since, delivered, read, is_concurrent: reader.byte() == Ok(1) })
+        Ok(GroupProgress { since, delivered, read, is_concurrent: reader.byte() == Ok(1) })
     }
 }
 
 /// When a consumer was last heard of, in Unix milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Activity {
+pub struct ConsumerActivity {
     /// When it last asked for entries, or claimed some.
     pub seen_ms: u64,
     /// When it last got any.
     pub active_ms: Option<u64>,
 }
 
-impl Activity {
+impl ConsumerActivity {
     pub fn to_body(&self) -> Vec<u8> {
         let mut body = Vec::new();
         put_varint(&mut body, self.seen_ms);
@@ -152,16 +152,16 @@ impl Activity {
 
     /// # Errors
     /// The bytes are no activity.
-    pub fn of_body(body: &[u8]) -> Result<Activity, Malformed> {
+    pub fn of_body(body: &[u8]) -> Result<ConsumerActivity, Malformed> {
         let mut reader = Reader::new(body);
-        Ok(Activity { seen_ms: reader.varint()?, active_ms: read_known(&mut reader)? })
+        Ok(ConsumerActivity { seen_ms: reader.varint()?, active_ms: read_known(&mut reader)? })
     }
 }
 
 /// An entry that was delivered but not acknowledged. If its consumer gave it back (XNACK), it has
 /// neither a consumer nor a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pending {
+pub struct PendingEntry {
     pub consumer: Name,
     /// When it was last delivered, in Unix milliseconds.
     pub delivered_ms: u64,
@@ -169,7 +169,7 @@ pub struct Pending {
     pub count: u64,
 }
 
-impl Pending {
+impl PendingEntry {
     /// The highest number of deliveries, where counting stops. XNACK FATAL sets it, to mark entries
     /// that no consumer can process.
     pub const COUNT_MAX: u64 = i64::MAX as u64;
@@ -180,9 +180,9 @@ impl Pending {
     }
 
     /// The state after another delivery.
-    pub fn redelivered(&self, consumer: &Name, delivered_ms: u64) -> Pending {
-        let count = self.count.saturating_add(1).min(Pending::COUNT_MAX);
-        Pending { consumer: consumer.clone(), delivered_ms, count }
+    pub fn redelivered(&self, consumer: &Name, delivered_ms: u64) -> PendingEntry {
+        let count = self.count.saturating_add(1).min(PendingEntry::COUNT_MAX);
+        PendingEntry { consumer: consumer.clone(), delivered_ms, count }
     }
 
     pub fn to_body(&self) -> Vec<u8> {
@@ -203,10 +203,10 @@ impl Pending {
 
     /// # Errors
     /// The bytes are no pending entry.
-    pub fn of_body(body: &[u8]) -> Result<Pending, Malformed> {
+    pub fn of_body(body: &[u8]) -> Result<PendingEntry, Malformed> {
         let mut reader = Reader::new(body);
         let consumer = Name::from_slice(reader.bytes()?);
-        Ok(Pending { consumer, delivered_ms: reader.varint()?, count: reader.varint()? })
+        Ok(PendingEntry { consumer, delivered_ms: reader.varint()?, count: reader.varint()? })
     }
 }
 

@@ -11,10 +11,10 @@
 //! |---|---|---|
 //! | entry | each entry | its fields |
 //! | ledger | each node | what it has added and deleted: [`NodeLedger`] |
-//! | group | each group | where it begins to read: [`Progress`] |
-//! | progress | each group and node | what the node has delivered: [`Progress`] |
-//! | consumer | each consumer | when it was last active: [`Activity`] |
-//! | pending | each entry that was delivered but not acknowledged | its deliveries: [`Pending`] |
+//! | group | each group | where it begins to read: [`GroupProgress`] |
+//! | progress | each group and node | what the node has delivered: [`GroupProgress`] |
+//! | consumer | each consumer | when it was last active: [`ConsumerActivity`] |
+//! | pending | each entry that was delivered but not acknowledged | its deliveries: [`PendingEntry`] |
 //! | settings | the stream | how long tokens are kept: [`TokenSettings`] |
 //! | token | each idempotent message | the id of its entry |
 
@@ -33,14 +33,16 @@ mod repeats;
 mod token_index;
 mod validate;
 
-pub use bodies::{Activity, Delivered, Pending, Progress, TokenSettings, fields, put_fields};
-pub use entries::{ChunkSize, Entries, Entry};
+pub use bodies::{
+    ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, fields, put_fields,
+};
+pub use entries::{ChunkSize, StreamEntries, StreamEntry};
 pub use ledger::{Ledger, NodeLedger};
 pub use name::{PartKind, PartName};
 pub use order::StreamOrder;
 pub use part::StreamPart;
 pub use plain::PlainPart;
-pub use reading::GroupView;
+pub use reading::ConsumerGroup;
 pub use token_index::TokenIndex;
 pub use validate::validate_part;
 

@@ -5,7 +5,7 @@ use super::arrivals::Arrivals;
 use super::ledger::Ledgers;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
-use super::{Entries, Entry, EntryId, PartKind, PartName, StreamPart, TokenIndex};
+use super::{EntryId, PartKind, PartName, StreamEntries, StreamEntry, StreamPart, TokenIndex};
 use crate::rank_tree::{RankTree, Ranks};
 use crate::{Index, ReplicaMap};
 use headcount_base::{Name, Replica};
@@ -13,7 +13,7 @@ use std::sync::OnceLock;
 
 /// The entries that one replica has added.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Added {
+pub struct WriterEntries {
     /// The highest id of any of them.
     pub top: EntryId,
     /// Number of those that are in the stream.
@@ -24,13 +24,13 @@ pub struct Added {
 
 /// A merge that is under way.
 #[derive(Clone, Debug)]
-struct Merge {
+struct OpenMerge {
     /// The highest id that the stream had before.
     top: EntryId,
     /// The new entries with lower ids.
     late: Vec<(Replica, EntryId)>,
     /// The entry that was removed last, which the merge adds again if it only changes it, and what
-    /// [`Added::deleted`] was before.
+    /// [`WriterEntries::deleted`] was before.
     removed: Option<(EntryId, EntryId)>,
 }
 
@@ -46,9 +46,9 @@ pub struct StreamOrder {
     read_by_all: OnceLock<ReadByAll>,
     /// See [`StreamOrder::ledgers`].
     ledgers: OnceLock<Ledgers>,
-    writers: ReplicaMap<Added>,
+    writers: ReplicaMap<WriterEntries>,
     arrivals: Arrivals,
-    merge: Option<Merge>,
+    merge: Option<OpenMerge>,
 }
 
 impl StreamOrder {
@@ -86,7 +86,7 @@ impl StreamOrder {
     }
 
     /// The writers of entries.
-    pub(super) fn writers(&self) -> &ReplicaMap<Added> {
+    pub(super) fn writers(&self) -> &ReplicaMap<WriterEntries> {
         &self.writers
     }
 
@@ -94,8 +94,8 @@ impl StreamOrder {
     pub(super) fn after<'s>(
         &'s self,
         seen: EntryId,
-        entries: &'s Entries,
-    ) -> impl Iterator<Item = Entry<'s>> {
+        entries: &'s StreamEntries,
+    ) -> impl Iterator<Item = StreamEntry<'s>> {
         self.arrivals.after(seen, self.writers.iter().map(|(writer, _)| writer), entries)
     }
 
@@ -112,12 +112,12 @@ impl StreamOrder {
     /// Begins a merge into a stream in which `highest` is the highest id that any entry has had.
     pub(super) fn begin_merge(&mut self, highest: EntryId) {
         let top = highest.max(self.arrivals.top());
-        self.merge = Some(Merge { top, late: Vec::new(), removed: None });
+        self.merge = Some(OpenMerge { top, late: Vec::new(), removed: None });
     }
 
     /// Notes which entries the merge has brought late.
-    pub(super) fn end_merge(&mut self, entries: &Entries) {
-        if let Some(Merge { top, late, .. }) = self.merge.take()
+    pub(super) fn end_merge(&mut self, entries: &StreamEntries) {
+        if let Some(OpenMerge { top, late, .. }) = self.merge.take()
             && (!late.is_empty() || self.has_late())
         {
             let deleted = |writer| self.writers.get(writer).map_or(EntryId::MIN, |it| it.deleted);
@@ -134,10 +134,10 @@ impl StreamOrder {
     }
 
     fn add_entry(&mut self, id: EntryId, writer: Replica) {
-        let added = self.writers.get_or_insert_with(writer, Added::default);
-        *added = Added { top: id.max(added.top), live: added.live + 1, ..*added };
+        let added = self.writers.get_or_insert_with(writer, WriterEntries::default);
+        *added = WriterEntries { top: id.max(added.top), live: added.live + 1, ..*added };
         match &mut self.merge {
-            Some(Merge { removed: Some((same, deleted)), .. }) if *same == id => {
+            Some(OpenMerge { removed: Some((same, deleted)), .. }) if *same == id => {
                 added.deleted = *deleted;
             }
             // The highest id can be known before its entry arrives.

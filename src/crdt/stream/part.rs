@@ -1,6 +1,6 @@
 //! The value of a stream's part: a register.
 
-use super::{Entries, PartKind, Stream, StreamOrder};
+use super::{PartKind, Stream, StreamEntries, StreamOrder};
 use crate::wire::{Decoder, Encoder};
 use crate::{Packer, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
@@ -15,18 +15,18 @@ use xxhash_rust::xxh3::Xxh3Default;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamPart {
     /// From the latest on.
-    writes: SmallVec<[Written; 1]>,
+    writes: SmallVec<[PartWrite; 1]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Written {
+struct PartWrite {
     tag: Tag,
     body: Box<[u8]>,
 }
 
 impl StreamPart {
     pub fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
-        StreamPart { writes: SmallVec::from_buf([Written { tag, body }]) }
+        StreamPart { writes: SmallVec::from_buf([PartWrite { tag, body }]) }
     }
 
     /// The write that the contents come from.
@@ -55,12 +55,12 @@ impl StreamPart {
         }
         // One command may write a part several times, all with one tag.
         self.writes.retain(|known| known.tag != write.tag);
-        self.include(Written { tag: write.tag, body: body.into() });
+        self.include(PartWrite { tag: write.tag, body: body.into() });
     }
 
     /// Adds a write, unless a later one of the same replica is known.
-    fn include(&mut self, written: Written) {
-        let is_of_same = |known: &Written| known.tag.replica == written.tag.replica;
+    fn include(&mut self, written: PartWrite) {
+        let is_of_same = |known: &PartWrite| known.tag.replica == written.tag.replica;
         if let Some(at) = self.writes.iter().position(is_of_same) {
             if self.writes[at].tag >= written.tag {
                 return;
@@ -85,14 +85,14 @@ impl Value for StreamPart {
     const PACKED_MAX: usize = 32;
 
     type Index = StreamOrder;
-    type Series = Entries;
+    type Series = StreamEntries;
 
     fn begin_merge(stream: &mut Stream) {
         let highest = stream.last_id();
         stream.index_mut().begin_merge(highest);
     }
 
-    fn end_merge(index: &mut StreamOrder, entries: &Entries) {
+    fn end_merge(index: &mut StreamOrder, entries: &StreamEntries) {
         index.end_merge(entries);
     }
 
@@ -110,14 +110,14 @@ impl Value for StreamPart {
         self.writes.retain(|written| is_kept(written.tag.replica));
     }
 
-    fn forget_value(&mut self) {
+    fn drop_value(&mut self) {
         *self = StreamPart::default();
     }
 
     fn digest(&self, seed: u64) -> u64 {
         let mut hash = Xxh3Default::new();
         hash.update(&seed.to_le_bytes());
-        for Written { tag, body } in &self.writes {
+        for PartWrite { tag, body } in &self.writes {
             hash.update(&tag.stamp.0.to_le_bytes());
             hash.update(&tag.replica.node.to_le_bytes());
             hash.update(&tag.replica.epoch.to_le_bytes());
@@ -139,12 +139,12 @@ impl Value for StreamPart {
     fn heap_bytes(&self) -> usize {
         let bodies: usize = self.writes.iter().map(|written| written.body.len()).sum();
         let spilled = if self.writes.spilled() { self.writes.capacity() } else { 0 };
-        bodies + spilled * size_of::<Written>()
+        bodies + spilled * size_of::<PartWrite>()
     }
 
     fn encode(&self, out: &mut Encoder) {
         out.varint(self.writes.len() as u64);
-        for Written { tag, body } in &self.writes {
+        for PartWrite { tag, body } in &self.writes {
             out.tag(*tag);
             out.bytes(body);
         }
@@ -153,7 +153,7 @@ impl Value for StreamPart {
     fn decode(from: &mut Decoder<'_>) -> Result<StreamPart, Malformed> {
         let mut part = StreamPart::default();
         for _ in 0..from.varint()? {
-            let written = Written { tag: from.tag()?, body: from.bytes()?.into() };
+            let written = PartWrite { tag: from.tag()?, body: from.bytes()?.into() };
             if part.writes.last().is_some_and(|later| later.tag <= written.tag) {
                 return Err(Malformed("writes of a stream's part in the wrong order"));
             }
@@ -163,7 +163,7 @@ impl Value for StreamPart {
     }
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
-        let [Written { tag, body }] = &self.writes[..] else { return None };
+        let [PartWrite { tag, body }] = &self.writes[..] else { return None };
         let kind = if *tag == out.latest() { WITH_LATEST_TAG } else { WITH_TAG };
         if kind == WITH_TAG {
             out.tag(*tag)?;

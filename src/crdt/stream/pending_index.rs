@@ -1,6 +1,6 @@
 //! The pending entries of all groups by consumer, by age and by id.
 
-use super::{EntryId, PartKind, PartName, Pending, StreamPart};
+use super::{EntryId, PartKind, PartName, PendingEntry, StreamPart};
 use headcount_base::{Name, Stamp};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::OnceLock;
@@ -94,12 +94,12 @@ impl PendingIndex {
 
 /// The name of the part of the consumer that has to acknowledge a pending entry.
 fn consumer_of(group: &[u8], part: &StreamPart) -> Option<Name> {
-    let consumer = Pending::consumer_in(part.body())?;
+    let consumer = PendingEntry::consumer_in(part.body())?;
     Some(PartName::Consumer { group, consumer }.to_name())
 }
 
 pub fn age_of(group: &[u8], id: EntryId, part: &StreamPart) -> Option<Age> {
-    let of = Pending::of_body(part.body()).ok()?;
+    let of = PendingEntry::of_body(part.body()).ok()?;
     let returned = if of.is_returned() { part.tag().stamp } else { Stamp::NEVER };
     Some((Name::from_slice(group), of.delivered_ms, returned, id))
 }

@@ -1,7 +1,7 @@
 //! The plain form of a stream: what a single server has of it, without the contributions of each
 //! node. It consists of the same parts, but there is one ledger, and no progress beside the groups.
 
-use super::{Delivered, EntryId, PartKind, PartName, Progress, Stream};
+use super::{Delivered, EntryId, GroupProgress, PartKind, PartName, Stream};
 
 /// A part: its name, its contents and its deadline.
 pub type PlainPart = (Vec<u8>, Vec<u8>, Option<u64>);
@@ -42,17 +42,17 @@ impl Stream {
                     group.undelivered().next().map(|entry| entry.id()).filter(|id| *id < last);
                 let floor = next.and_then(EntryId::previous);
                 let read = read.filter(|_| floor.is_none());
-                Some(Progress::behind(floor.unwrap_or(last), read).to_body())
+                Some(GroupProgress::after(floor.unwrap_or(last), read).to_body())
             }
             name => Some(self.find_part(name)?.body().to_vec()),
         }
     }
 }
 
-impl Progress {
+impl GroupProgress {
     /// The progress of a group that continues behind an entry.
-    pub fn behind(last: EntryId, read: Option<u64>) -> Progress {
+    pub fn after(last: EntryId, read: Option<u64>) -> GroupProgress {
         let delivered = Delivered { floor: last, ..Delivered::default() };
-        Progress { delivered, read, ..Progress::default() }
+        GroupProgress { delivered, read, ..GroupProgress::default() }
     }
 }

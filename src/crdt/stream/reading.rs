@@ -1,10 +1,10 @@
 //! Reading streams and their groups.
 
-use super::entries::Range;
+use super::entries::EntryRange;
 use super::pending_index::age_of;
 use super::{
-    Activity, Entry, EntryId, PartKind, PartName, Pending, Progress, Stream, StreamPart,
-    TokenSettings,
+    ConsumerActivity, EntryId, GroupProgress, PartKind, PartName, PendingEntry, Stream,
+    StreamEntry, StreamPart, TokenSettings,
 };
 use crate::rank_tree::Ranks;
 use crate::{GcEpoch, Series};
@@ -33,7 +33,7 @@ impl Stream {
     }
 
     /// The entries within a range of ids.
-    pub fn entries_in(&self, range: RangeInclusive<EntryId>) -> Range<'_> {
+    pub fn entries_in(&self, range: RangeInclusive<EntryId>) -> EntryRange<'_> {
         self.series().range(range)
     }
 
@@ -43,14 +43,14 @@ impl Stream {
     }
 
     /// The first entry and the last one.
-    pub fn ends(&self) -> Option<[Entry<'_>; 2]> {
+    pub fn first_and_last(&self) -> Option<[StreamEntry<'_>; 2]> {
         let mut all = self.entries_in(EntryId::MIN..=EntryId::MAX);
         let first = all.next()?;
         Some([first, all.next_back().unwrap_or(first)])
     }
 
     /// The entries that arrived after the one with the id `seen`, by order of arrival.
-    pub fn entries_after(&self, seen: EntryId) -> impl Iterator<Item = Entry<'_>> {
+    pub fn entries_after(&self, seen: EntryId) -> impl Iterator<Item = StreamEntry<'_>> {
         self.index().after(seen, self.series())
     }
 
@@ -74,7 +74,7 @@ impl Stream {
     }
 
     /// The groups, in the order of their names.
-    pub fn groups(&self) -> impl Iterator<Item = GroupView<'_>> {
+    pub fn groups(&self) -> impl Iterator<Item = ConsumerGroup<'_>> {
         self.parts(&[PartKind::Group as u8]).filter_map(|(name, _)| match name {
             PartName::Group { group } => self.group(group),
             _ => None,
@@ -91,8 +91,9 @@ impl Stream {
     }
 
     /// When a consumer was last active; `None` if there is no such consumer.
-    pub fn consumer(&self, group: &[u8], consumer: &[u8]) -> Option<Activity> {
-        Activity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body()).ok()
+    pub fn consumer(&self, group: &[u8], consumer: &[u8]) -> Option<ConsumerActivity> {
+        ConsumerActivity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body())
+            .ok()
     }
 
     /// Whether entries have arrived although earlier ones of their writer are missing.
@@ -100,14 +101,14 @@ impl Stream {
         self.gaps_since(GcEpoch(0)).next().is_some()
     }
 
-    pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<GroupView<'s>> {
+    pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<ConsumerGroup<'s>> {
         let mut progress =
-            Progress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
+            GroupProgress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
         // Each node writes all that it knows to be delivered. So unless nodes have delivered
         // concurrently, one part has it all.
         let mut has_all = true;
         for (_, part) in self.parts(&PartName::prefix(PartKind::Progress, Some(name))) {
-            let Ok(of_node) = Progress::of_body(part.body()) else { continue };
+            let Ok(of_node) = GroupProgress::of_body(part.body()) else { continue };
             if of_node.since == progress.since {
                 let is_included = progress.delivered.includes(&of_node.delivered);
                 let includes = of_node.delivered.includes(&progress.delivered);
@@ -123,7 +124,7 @@ impl Stream {
             }
         }
         progress.is_concurrent |= !has_all || self.has_concurrent_additions();
-        Some(GroupView { stream: self, name, progress })
+        Some(ConsumerGroup { stream: self, name, progress })
     }
 
     /// Whether an entry after `id` may have been deleted.
@@ -158,15 +159,15 @@ impl Stream {
 }
 
 /// A group of consumers.
-pub struct GroupView<'s> {
+pub struct ConsumerGroup<'s> {
     stream: &'s Stream,
     pub name: &'s [u8],
-    pub progress: Progress,
+    pub progress: GroupProgress,
 }
 
-impl<'s> GroupView<'s> {
+impl<'s> ConsumerGroup<'s> {
     /// The entries that were not delivered to any consumer yet, in the order of their ids.
-    pub fn undelivered(&self) -> impl Iterator<Item = Entry<'s>> + use<'s> {
+    pub fn undelivered(&self) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let (stream, last) = (self.stream, self.progress.delivered.last());
         let from = last.next().filter(|from| stream.series().top() >= Some(*from));
         let after_last = from.into_iter().flat_map(|from| stream.entries_in(from..=EntryId::MAX));
@@ -174,7 +175,7 @@ impl<'s> GroupView<'s> {
     }
 
     /// The undelivered entries before the last one that was delivered, in the order of their ids.
-    fn late(&self) -> impl Iterator<Item = Entry<'s>> + use<'s> {
+    fn late(&self) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let (stream, delivered) = (self.stream, &self.progress.delivered);
         let writers = stream.index().writers().iter().filter(|(_, added)| added.live > 0);
         let of_writers = writers.filter_map(|(writer, added)| {
@@ -190,7 +191,7 @@ impl<'s> GroupView<'s> {
 
     /// The undelivered entries that consumers may get in the GC epoch `now`. An entry waits for
     /// earlier ones of its writer that this node has missed, because the group would skip them.
-    pub fn deliverable(&self, now: GcEpoch) -> impl Iterator<Item = Entry<'s>> + use<'s> {
+    pub fn deliverable(&self, now: GcEpoch) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let since = GcEpoch(now.0.saturating_sub(GAP_EPOCHS));
         let gaps: Vec<Tag> = self.stream.gaps_since(since).collect();
         self.undelivered().filter(move |entry| {
@@ -257,17 +258,17 @@ impl<'s> GroupView<'s> {
     pub fn pending(
         &self,
         range: RangeInclusive<EntryId>,
-    ) -> impl DoubleEndedIterator<Item = (EntryId, Pending)> + use<'s> {
+    ) -> impl DoubleEndedIterator<Item = (EntryId, PendingEntry)> + use<'s> {
         let stream = self.stream;
         self.pending_names(range).filter_map(move |name| {
             let PartName::Pending { id, .. } = PartName::of(name)? else { return None };
-            Some((id, Pending::of_body(stream.get(name)?.body()).ok()?))
+            Some((id, PendingEntry::of_body(stream.get(name)?.body()).ok()?))
         })
     }
 
     /// The entries that wait for acknowledgement, by age: first those that were given back, in that
     /// order, and then those that were delivered longest ago.
-    pub fn pending_by_age(&self) -> impl Iterator<Item = (EntryId, Pending)> {
+    pub fn pending_by_age(&self) -> impl Iterator<Item = (EntryId, PendingEntry)> {
         let ages = self.stream.index().pending().ages(|| {
             let age = |(name, part)| match name {
                 PartName::Pending { group, id } => age_of(group, id, &part),
@@ -296,7 +297,7 @@ impl<'s> GroupView<'s> {
         &self,
         consumer: &[u8],
         range: RangeInclusive<EntryId>,
-    ) -> impl Iterator<Item = (EntryId, Pending)> {
+    ) -> impl Iterator<Item = (EntryId, PendingEntry)> {
         let ids = self.stream.index().pending().of_consumer(self.name, consumer);
         let ids = ids.filter(|_| !range.is_empty()).map(|ids| ids.range(range));
         ids.into_iter().flatten().filter_map(|id| Some((*id, self.pending_entry(*id)?)))
@@ -316,9 +317,9 @@ impl<'s> GroupView<'s> {
     }
 
     /// Who has an entry that waits for acknowledgement.
-    pub fn pending_entry(&self, id: EntryId) -> Option<Pending> {
+    pub fn pending_entry(&self, id: EntryId) -> Option<PendingEntry> {
         let name = PartName::Pending { group: self.name, id }.to_name();
-        Pending::of_body(self.stream.get(&name)?.body()).ok()
+        PendingEntry::of_body(self.stream.get(&name)?.body()).ok()
     }
 
     /// Number of consumers.
@@ -331,11 +332,11 @@ impl<'s> GroupView<'s> {
     }
 
     /// The consumers, in the order of their names.
-    pub fn consumers(&self) -> impl Iterator<Item = (&'s [u8], Activity)> {
+    pub fn consumers(&self) -> impl Iterator<Item = (&'s [u8], ConsumerActivity)> {
         let stream = self.stream;
         self.consumer_names().filter_map(move |name| {
             let PartName::Consumer { consumer, .. } = PartName::of(name)? else { return None };
-            Some((consumer, Activity::of_body(stream.get(name)?.body()).ok()?))
+            Some((consumer, ConsumerActivity::of_body(stream.get(name)?.body()).ok()?))
         })
     }
 }

@@ -5,12 +5,12 @@ use crate::rank_tree::RankTree;
 use headcount_base::Name;
 
 /// A token: its producer, the id of its entry, and its text.
-type Token = (Name, EntryId, Name);
+type IndexedToken = (Name, EntryId, Name);
 
 /// The tokens of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct TokenIndex {
-    tokens: RankTree<Token>,
+    tokens: RankTree<IndexedToken>,
     /// Number of producers that have tokens.
     producers: usize,
 }

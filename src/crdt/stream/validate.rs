@@ -2,7 +2,8 @@
 //! mere bytes.
 
 use super::{
-    Activity, EntryId, NodeLedger, PartKind, PartName, Pending, Progress, Stream, TokenSettings,
+    ConsumerActivity, EntryId, GroupProgress, NodeLedger, PartKind, PartName, PendingEntry, Stream,
+    TokenSettings,
 };
 use headcount_base::codec::{Malformed, Reader};
 
@@ -37,9 +38,11 @@ pub fn validate_part(name: &[u8], body: &[u8]) -> Result<(), Malformed> {
         PartName::Entry(EntryId::MIN) => Err(Malformed("an entry with the id 0-0")),
         PartName::Entry(_) => validate_fields(body),
         PartName::Ledger { .. } => NodeLedger::of_body(body).map(drop),
-        PartName::Group { .. } | PartName::Progress { .. } => Progress::of_body(body).map(drop),
-        PartName::Consumer { .. } => Activity::of_body(body).map(drop),
-        PartName::Pending { .. } => Pending::of_body(body).map(drop),
+        PartName::Group { .. } | PartName::Progress { .. } => {
+            GroupProgress::of_body(body).map(drop)
+        }
+        PartName::Consumer { .. } => ConsumerActivity::of_body(body).map(drop),
+        PartName::Pending { .. } => PendingEntry::of_body(body).map(drop),
         PartName::Settings => TokenSettings::of_body(body).map(drop),
         PartName::Token { .. } => Reader::new(body).array::<{ EntryId::BYTES }>().map(drop),
     }

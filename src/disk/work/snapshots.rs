@@ -7,7 +7,7 @@
 use super::{LogWriterLoop, SCRIPT, SECOND};
 use crate::snapshot::{self, SnapshotPlan};
 use headcount_config::SavePoint;
-use headcount_log::Fault;
+use headcount_log::WriteFault;
 use headcount_node::clock::unix_ms;
 use headcount_replication::without_states;
 use headcount_store::ScriptsBlocked;
@@ -148,7 +148,7 @@ impl LogWriterLoop {
             return Err("too many writes are waiting for the disk".to_owned());
         }
         let rotated = self.writer.rotate();
-        let failure = rotated.as_ref().err().map(Fault::to_string);
+        let failure = rotated.as_ref().err().map(WriteFault::to_string);
         self.report_write(rotated, Instant::now());
         if let Some(failure) = failure {
             return Err(failure);

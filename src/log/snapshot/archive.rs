@@ -1,11 +1,11 @@
 //! Archives: snapshot blocks in a file that is written and read sequentially. Backups use them,
 //! because a backup may go through a pipe.
 
-use super::block::{Block, HEAD_BYTES, Head};
-use super::footer::{Footer, Totals};
-use crate::error::Problem;
+use super::block::{Block, BlockOrFooter, HEAD_BYTES};
+use super::footer::{Footer, SnapshotTotals};
+use crate::error::DamageKind;
 use crate::frame::Salted;
-use crate::header::{HEADER_BYTES, Header, Magic};
+use crate::header::{FileHeader, HEADER_BYTES, Magic};
 use std::io::{self, Read, Write};
 use thiserror::Error;
 
@@ -15,7 +15,7 @@ const MAGIC: &Magic = b"HCBACKUP";
 #[derive(Debug, Error)]
 pub enum ArchiveError {
     #[error("byte {offset}: {problem}")]
-    Damaged { offset: u64, problem: Problem },
+    Damaged { offset: u64, problem: DamageKind },
     #[error("cannot read the file: {0}")]
     Io(#[from] io::Error),
 }
@@ -34,7 +34,7 @@ impl<W: Write> ArchiveWriter<W> {
     ///
     /// # Errors
     /// Returns the error of the output.
-    pub fn begin(out: W, header: &Header) -> io::Result<ArchiveWriter<W>> {
+    pub fn begin(out: W, header: &FileHeader) -> io::Result<ArchiveWriter<W>> {
         let salted = Salted::new(header.salt);
         let mut writer = ArchiveWriter { out, salted, bytes: 0, footer: Footer::default() };
         writer.write(&header.encode_as(MAGIC))?;
@@ -46,7 +46,7 @@ impl<W: Write> ArchiveWriter<W> {
     /// # Errors
     /// Returns the error of the output.
     pub fn add(&mut self, block: &Block) -> io::Result<()> {
-        let head = Head::Block(block.head).encode(self.salted, self.bytes);
+        let head = BlockOrFooter::Block(block.head).encode(self.salted, self.bytes);
         self.write(&head)?;
         self.write(&block.stored)?;
         self.footer.add(&block.head);
@@ -62,8 +62,8 @@ impl<W: Write> ArchiveWriter<W> {
     ///
     /// # Errors
     /// Returns the error of the output.
-    pub fn finish(mut self) -> io::Result<Totals> {
-        let footer = Head::Footer(self.footer).encode(self.salted, self.bytes);
+    pub fn finish(mut self) -> io::Result<SnapshotTotals> {
+        let footer = BlockOrFooter::Footer(self.footer).encode(self.salted, self.bytes);
         self.write(&footer)?;
         self.out.flush()?;
         Ok(self.footer.totals)
@@ -79,7 +79,7 @@ impl<W: Write> ArchiveWriter<W> {
 /// An archive that is being read.
 pub struct ArchiveReader<R> {
     input: R,
-    header: Header,
+    header: FileHeader,
     salted: Salted,
     offset: u64,
     read: Footer,
@@ -93,7 +93,7 @@ impl<R: Read> ArchiveReader<R> {
     /// Fails if the input cannot be read or is not an archive.
     pub fn open(mut input: R) -> Result<ArchiveReader<R>, ArchiveError> {
         let begin = read_up_to(&mut input, HEADER_BYTES)?;
-        let header = Header::read_as(MAGIC, &begin)
+        let header = FileHeader::read_as(MAGIC, &begin)
             .map_err(|problem| ArchiveError::Damaged { offset: 0, problem })?;
         Ok(ArchiveReader {
             input,
@@ -105,7 +105,7 @@ impl<R: Read> ArchiveReader<R> {
         })
     }
 
-    pub fn header(&self) -> Header {
+    pub fn header(&self) -> FileHeader {
         self.header
     }
 
@@ -115,7 +115,7 @@ impl<R: Read> ArchiveReader<R> {
     }
 
     /// Returns how many blocks and entries were read so far.
-    pub fn totals(&self) -> Totals {
+    pub fn totals(&self) -> SnapshotTotals {
         self.read.totals
     }
 
@@ -130,14 +130,14 @@ impl<R: Read> ArchiveReader<R> {
         }
         let offset = self.offset;
         let damaged = |problem| ArchiveError::Damaged { offset, problem };
-        let head = self.take(HEAD_BYTES)?.ok_or(damaged(Problem::CutShort))?;
-        let head = match Head::read(&head, self.salted, offset).map_err(damaged)? {
-            Head::Block(head) => head,
-            Head::Footer(footer) => {
+        let head = self.take(HEAD_BYTES)?.ok_or(damaged(DamageKind::CutShort))?;
+        let head = match BlockOrFooter::read(&head, self.salted, offset).map_err(damaged)? {
+            BlockOrFooter::Block(head) => head,
+            BlockOrFooter::Footer(footer) => {
                 let end = self.take(1)?;
                 return match (footer == self.read, end) {
-                    (false, _) => Err(damaged(Problem::Invalid)),
-                    (true, Some(_)) => Err(damaged(Problem::Trailing)),
+                    (false, _) => Err(damaged(DamageKind::Invalid)),
+                    (true, Some(_)) => Err(damaged(DamageKind::Trailing)),
                     (true, None) => {
                         self.is_done = true;
                         Ok(None)
@@ -145,7 +145,7 @@ impl<R: Read> ArchiveReader<R> {
                 };
             }
         };
-        let stored = self.take(head.stored_bytes as usize)?.ok_or(damaged(Problem::CutShort))?;
+        let stored = self.take(head.stored_bytes as usize)?.ok_or(damaged(DamageKind::CutShort))?;
         let raw = Block { head, stored }.open().map_err(damaged)?;
         self.read.add(&head);
         Ok(Some((head.kind, head.entries, raw)))
@@ -170,18 +170,19 @@ fn read_up_to(input: &mut impl Read, bytes: usize) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::header::Identity;
+    use crate::header::LogIdentity;
     use crate::snapshot::Compression;
 
     fn written() -> Vec<u8> {
-        let header = Header { identity: Identity { node: 7, incarnation: 0 }, number: 9, salt: 3 };
+        let header =
+            FileHeader { identity: LogIdentity { node: 7, incarnation: 0 }, number: 9, salt: 3 };
         let mut out = Vec::new();
         let mut writer = ArchiveWriter::begin(&mut out, &header).expect("memory");
         for (entries, raw) in [(2, vec![1; 1_000]), (1, vec![5, 6]), (0, Vec::new())] {
-            let block = Block::seal(0, entries, raw, Compression::Lz4).expect("a short one");
+            let block = Block::encode(0, entries, raw, Compression::Lz4).expect("a short one");
             writer.add(&block).expect("memory");
         }
-        assert_eq!(writer.finish().expect("memory"), Totals { blocks: 3, entries: 3 });
+        assert_eq!(writer.finish().expect("memory"), SnapshotTotals { blocks: 3, entries: 3 });
         out
     }
 
@@ -206,7 +207,7 @@ mod tests {
         for len in 0..whole.len() {
             let error = read(&whole[..len]).expect_err("it is incomplete");
             let is_short =
-                matches!(error, ArchiveError::Damaged { problem: Problem::CutShort, .. });
+                matches!(error, ArchiveError::Damaged { problem: DamageKind::CutShort, .. });
             assert!(is_short, "{len} bytes: {error}");
         }
         for bit in 0..whole.len() * 8 {
@@ -216,6 +217,6 @@ mod tests {
         }
         let longer = [&whole[..], &[0]].concat();
         let error = read(&longer).expect_err("it is longer");
-        assert!(matches!(error, ArchiveError::Damaged { problem: Problem::Trailing, .. }));
+        assert!(matches!(error, ArchiveError::Damaged { problem: DamageKind::Trailing, .. }));
     }
 }

@@ -1,8 +1,8 @@
 //! Blocks of a snapshot. A block holds a number of entries, which are opaque here, preceded by a
 //! head.
 
-use super::footer::{Footer, Totals};
-use crate::error::Problem;
+use super::footer::{Footer, SnapshotTotals};
+use crate::error::DamageKind;
 use crate::frame::Salted;
 use headcount_base::codec::Reader;
 
@@ -45,7 +45,7 @@ pub(super) struct BlockHead {
 
 /// Head of a block, or the footer after the last block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Head {
+pub(super) enum BlockOrFooter {
     Block(BlockHead),
     Footer(Footer),
 }
@@ -53,7 +53,7 @@ pub(super) enum Head {
 impl Block {
     /// Encodes entries as a block. The block is stored uncompressed if compression does not make it
     /// smaller. Returns `None` if `raw` is longer than [`BLOCK_BYTES_MAX`] or `kind` is 255.
-    pub fn seal(kind: u8, entries: u32, raw: Vec<u8>, compression: Compression) -> Option<Block> {
+    pub fn encode(kind: u8, entries: u32, raw: Vec<u8>, compression: Compression) -> Option<Block> {
         if raw.len() > BLOCK_BYTES_MAX || kind == FOOTER {
             return None;
         }
@@ -76,62 +76,69 @@ impl Block {
     ///
     /// # Errors
     /// Fails if the block is damaged.
-    pub fn open(&self) -> Result<Vec<u8>, Problem> {
+    pub fn open(&self) -> Result<Vec<u8>, DamageKind> {
         if crc32c::crc32c(&self.stored) != self.head.checksum {
-            return Err(Problem::Checksum);
+            return Err(DamageKind::Checksum);
         }
         let raw_bytes = self.head.raw_bytes as usize;
         let raw = match self.head.compression {
             Compression::None => self.stored.clone(),
             Compression::Lz4 if raw_bytes > self.stored.len().saturating_mul(LZ4_RATIO_MAX) => {
-                return Err(Problem::Invalid);
+                return Err(DamageKind::Invalid);
             }
             Compression::Lz4 => lz4_flex::block::decompress(&self.stored, raw_bytes)
-                .map_err(|_| Problem::Invalid)?,
+                .map_err(|_| DamageKind::Invalid)?,
         };
-        if raw.len() == raw_bytes { Ok(raw) } else { Err(Problem::Invalid) }
+        if raw.len() == raw_bytes { Ok(raw) } else { Err(DamageKind::Invalid) }
     }
 }
 
-impl Head {
+impl BlockOrFooter {
     pub(super) fn encode(&self, salted: Salted, position: u64) -> Vec<u8> {
         let mut bytes = vec![0; 4];
         match self {
-            Head::Block(head) => {
+            BlockOrFooter::Block(head) => {
                 bytes.extend([head.kind, head.compression as u8, 0, 0]);
                 bytes.extend(head.entries.to_le_bytes());
                 bytes.extend(head.stored_bytes.to_le_bytes());
                 bytes.extend(head.raw_bytes.to_le_bytes());
                 bytes.extend(head.checksum.to_le_bytes());
             }
-            Head::Footer(Footer { totals: Totals { blocks, entries }, checksum }) => {
+            BlockOrFooter::Footer(Footer {
+                totals: SnapshotTotals { blocks, entries },
+                checksum,
+            }) => {
                 bytes.extend([FOOTER, 0, 0, 0]);
                 bytes.extend(blocks.to_le_bytes());
                 bytes.extend(entries.to_le_bytes());
                 bytes.extend(checksum.to_le_bytes());
             }
         }
-        salted.seal(position, &mut bytes);
+        salted.put_checksum(position, &mut bytes);
         bytes
     }
 
-    pub(super) fn read(bytes: &[u8], salted: Salted, position: u64) -> Result<Head, Problem> {
+    pub(super) fn read(
+        bytes: &[u8],
+        salted: Salted,
+        position: u64,
+    ) -> Result<BlockOrFooter, DamageKind> {
         // This test is cheap and rarely true for other bytes. It comes first because the search for
         // the next intact block tries every position.
         if !matches!(bytes, [_, _, _, _, _, 0 | 1, 0, 0, ..]) || !salted.verifies(position, bytes) {
-            return Err(Problem::Checksum);
+            return Err(DamageKind::Checksum);
         }
-        Head::fields(Reader::new(bytes)).ok_or(Problem::Invalid)
+        BlockOrFooter::fields(Reader::new(bytes)).ok_or(DamageKind::Invalid)
     }
 
-    fn fields(mut reader: Reader<'_>) -> Option<Head> {
+    fn fields(mut reader: Reader<'_>) -> Option<BlockOrFooter> {
         let [_, _, _, _, kind, compression, _, _] = reader.array().ok()?;
         let first = u32::from_le_bytes(reader.array().ok()?);
         if kind == FOOTER {
             let entries = u64::from_le_bytes(reader.array().ok()?);
             let checksum = u32::from_le_bytes(reader.array().ok()?);
-            let totals = Totals { blocks: first, entries };
-            return Some(Head::Footer(Footer { totals, checksum }));
+            let totals = SnapshotTotals { blocks: first, entries };
+            return Some(BlockOrFooter::Footer(Footer { totals, checksum }));
         }
         let compression = match compression {
             0 => Compression::None,
@@ -142,7 +149,7 @@ impl Head {
         let checksum = u32::from_le_bytes(reader.array().ok()?);
         let entries = first;
         let head = BlockHead { kind, compression, entries, stored_bytes, raw_bytes, checksum };
-        Some(Head::Block(head))
+        Some(BlockOrFooter::Block(head))
     }
 }
 
@@ -157,31 +164,31 @@ mod tests {
             ((0..200u8).collect(), Compression::None),
             (Vec::new(), Compression::None),
         ] {
-            let block = Block::seal(3, 1, raw.clone(), Compression::Lz4).expect("a short one");
+            let block = Block::encode(3, 1, raw.clone(), Compression::Lz4).expect("a short one");
             assert_eq!(block.head.compression, compression);
             assert_eq!(block.open(), Ok(raw));
         }
-        assert_eq!(Block::seal(FOOTER, 1, Vec::new(), Compression::None), None);
+        assert_eq!(Block::encode(FOOTER, 1, Vec::new(), Compression::None), None);
     }
 
     #[test]
     fn a_head_verifies_in_its_place_only() {
         let salted = Salted::new(7);
-        let block = Block::seal(3, 9, vec![1; 100], Compression::Lz4).expect("a short one");
-        let footer = Footer { totals: Totals { blocks: 1, entries: 2 }, checksum: 3 };
-        for head in [Head::Block(block.head), Head::Footer(footer)] {
+        let block = Block::encode(3, 9, vec![1; 100], Compression::Lz4).expect("a short one");
+        let footer = Footer { totals: SnapshotTotals { blocks: 1, entries: 2 }, checksum: 3 };
+        for head in [BlockOrFooter::Block(block.head), BlockOrFooter::Footer(footer)] {
             let bytes = head.encode(salted, 44);
             assert_eq!(bytes.len(), HEAD_BYTES);
-            assert_eq!(Head::read(&bytes, salted, 44), Ok(head));
-            assert_eq!(Head::read(&bytes, salted, 45), Err(Problem::Checksum));
-            assert_eq!(Head::read(&bytes, Salted::new(8), 44), Err(Problem::Checksum));
+            assert_eq!(BlockOrFooter::read(&bytes, salted, 44), Ok(head));
+            assert_eq!(BlockOrFooter::read(&bytes, salted, 45), Err(DamageKind::Checksum));
+            assert_eq!(BlockOrFooter::read(&bytes, Salted::new(8), 44), Err(DamageKind::Checksum));
         }
     }
 
     #[test]
     fn a_length_that_cannot_be_is_refused_before_room_is_made() {
-        let mut block = Block::seal(0, 1, vec![1; 1_000], Compression::Lz4).expect("a short one");
+        let mut block = Block::encode(0, 1, vec![1; 1_000], Compression::Lz4).expect("a short one");
         block.head.raw_bytes = u32::MAX;
-        assert_eq!(block.open(), Err(Problem::Invalid));
+        assert_eq!(block.open(), Err(DamageKind::Invalid));
     }
 }

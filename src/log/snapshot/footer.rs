@@ -5,7 +5,7 @@ use super::block::BlockHead;
 
 /// Number of blocks and entries in a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Totals {
+pub struct SnapshotTotals {
     pub blocks: u32,
     pub entries: u64,
 }
@@ -13,7 +13,7 @@ pub struct Totals {
 /// Sums over all blocks that were written or read so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Footer {
-    pub totals: Totals,
+    pub totals: SnapshotTotals,
     /// Checksum over the checksums of all blocks, in file order.
     pub checksum: u32,
 }

@@ -8,6 +8,6 @@ mod writer;
 
 pub use archive::{ArchiveError, ArchiveReader, ArchiveWriter};
 pub use block::{BLOCK_BYTES_MAX, Block, Compression};
-pub use footer::Totals;
+pub use footer::SnapshotTotals;
 pub use reader::{SnapshotReader, StoredBlock};
 pub use writer::{SnapshotError, SnapshotWriter};

@@ -1,20 +1,20 @@
 //! Reads a snapshot block by block.
 
-use super::block::{Block, HEAD_BYTES, Head};
-use super::footer::{Footer, Totals};
-use crate::error::{Problem, ReadError};
+use super::block::{Block, BlockOrFooter, HEAD_BYTES};
+use super::footer::{Footer, SnapshotTotals};
+use crate::error::{DamageKind, ReadError};
 use crate::frame::Salted;
-use crate::header::{FileKind, Header};
+use crate::header::{FileHeader, FileKind};
 use crate::segment_reader;
 use crate::storage::{ReadAt, Storage};
-use crate::window::Window;
+use crate::window::ReadWindow;
 use std::sync::Arc;
 
 #[derive(Debug)]
 pub struct SnapshotReader<R> {
     file: Arc<str>,
-    window: Window<R>,
-    header: Header,
+    window: ReadWindow<R>,
+    header: FileHeader,
     salted: Salted,
     read: Footer,
     is_done: bool,
@@ -41,7 +41,7 @@ impl StoredBlock {
     }
 
     /// Returns the block as it is stored, to be copied to another file.
-    pub fn sealed(&self) -> &Block {
+    pub fn encoded(&self) -> &Block {
         &self.block
     }
 
@@ -71,7 +71,7 @@ impl<R: ReadAt> SnapshotReader<R> {
         })
     }
 
-    pub fn header(&self) -> Header {
+    pub fn header(&self) -> FileHeader {
         self.header
     }
 
@@ -86,7 +86,7 @@ impl<R: ReadAt> SnapshotReader<R> {
     }
 
     /// Returns how many blocks and entries were read so far.
-    pub fn totals(&self) -> Totals {
+    pub fn totals(&self) -> SnapshotTotals {
         self.read.totals
     }
 
@@ -111,7 +111,7 @@ impl<R: ReadAt> SnapshotReader<R> {
     ///
     /// # Errors
     /// Fails if the file cannot be read or any block is damaged.
-    pub fn read_through(mut self) -> Result<Totals, ReadError> {
+    pub fn read_through(mut self) -> Result<SnapshotTotals, ReadError> {
         while let Some(block) = self.next_block()? {
             block.open()?;
         }
@@ -129,10 +129,10 @@ impl<R: ReadAt> SnapshotReader<R> {
         loop {
             let (position, salted) = (self.offset(), self.salted);
             let head = self.window.peek(HEAD_BYTES).map_err(ReadError::io(&self.file))?;
-            let Some(head) = head.map(|head| Head::read(head, salted, position)) else {
+            let Some(head) = head.map(|head| BlockOrFooter::read(head, salted, position)) else {
                 return Ok(false);
             };
-            if matches!(head, Ok(Head::Block(_))) {
+            if matches!(head, Ok(BlockOrFooter::Block(_))) {
                 return Ok(true);
             }
             self.window.skip(1);
@@ -142,21 +142,21 @@ impl<R: ReadAt> SnapshotReader<R> {
     fn read_block(
         &mut self,
         offset: u64,
-    ) -> Result<Result<Option<StoredBlock>, Problem>, ReadError> {
+    ) -> Result<Result<Option<StoredBlock>, DamageKind>, ReadError> {
         let salted = self.salted;
         let head = self.window.peek(HEAD_BYTES).map_err(ReadError::io(&self.file))?;
         let Some(head) = head else {
-            return Ok(Err(Problem::CutShort));
+            return Ok(Err(DamageKind::CutShort));
         };
-        let head = match Head::read(head, salted, offset) {
-            Ok(Head::Block(head)) => head,
-            Ok(Head::Footer(footer)) => return Ok(self.end(footer == self.read)),
+        let head = match BlockOrFooter::read(head, salted, offset) {
+            Ok(BlockOrFooter::Block(head)) => head,
+            Ok(BlockOrFooter::Footer(footer)) => return Ok(self.end(footer == self.read)),
             Err(problem) => return Ok(Err(problem)),
         };
         let bytes = HEAD_BYTES + head.stored_bytes as usize;
         let block = self.window.take(bytes).map_err(ReadError::io(&self.file))?;
         let Some(block) = block else {
-            return Ok(Err(Problem::CutShort));
+            return Ok(Err(DamageKind::CutShort));
         };
         let stored = block.get(HEAD_BYTES..).unwrap_or_default().to_vec();
         self.read.add(&head);
@@ -165,12 +165,12 @@ impl<R: ReadAt> SnapshotReader<R> {
         Ok(Ok(Some(StoredBlock { file, offset, kind, entries, block })))
     }
 
-    fn end(&mut self, is_right: bool) -> Result<Option<StoredBlock>, Problem> {
+    fn end(&mut self, is_right: bool) -> Result<Option<StoredBlock>, DamageKind> {
         if !is_right {
-            return Err(Problem::Invalid);
+            return Err(DamageKind::Invalid);
         }
         if self.rest() > HEAD_BYTES as u64 {
-            return Err(Problem::Trailing);
+            return Err(DamageKind::Trailing);
         }
         self.is_done = true;
         Ok(None)

@@ -1,27 +1,27 @@
 //! Writes a snapshot. The file gets its final name only after it was synced and read back.
 
-use super::block::{Block, Head};
-use super::footer::{Footer, Totals};
+use super::block::{Block, BlockOrFooter};
+use super::footer::{Footer, SnapshotTotals};
 use super::reader::SnapshotReader;
 use crate::error::ReadError;
 use crate::frame::Salted;
-use crate::header::{FileKind, Header};
+use crate::header::{FileHeader, FileKind};
 use crate::names::{file_name, unfinished};
 use crate::storage::{Append, Storage};
-use crate::writer::Fault;
+use crate::writer::WriteFault;
 use thiserror::Error;
 
 /// Reason why a snapshot could not be written.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
     #[error(transparent)]
-    Fault(#[from] Fault),
+    Fault(#[from] WriteFault),
     #[error("the snapshot that was written cannot be read back: {0}")]
     Unreadable(#[from] ReadError),
     #[error(
         "only {} of {} entries of the snapshot can be read back", .read.entries, .written.entries
     )]
-    Incomplete { written: Totals, read: Totals },
+    Incomplete { written: SnapshotTotals, read: SnapshotTotals },
 }
 
 /// A snapshot that is being written. Dropping an unfinished one removes its file.
@@ -42,10 +42,10 @@ impl<S: Storage> SnapshotWriter<S> {
     ///
     /// # Errors
     /// Returns the error of the file system.
-    pub fn create(storage: S, header: Header) -> Result<SnapshotWriter<S>, Fault> {
+    pub fn create(storage: S, header: FileHeader) -> Result<SnapshotWriter<S>, WriteFault> {
         let name = file_name(FileKind::Snapshot, header.number);
         let unfinished = unfinished(&name);
-        let file = storage.create(&unfinished).map_err(Fault::at(&unfinished, "created"))?;
+        let file = storage.create(&unfinished).map_err(WriteFault::at(&unfinished, "created"))?;
         let mut writer = SnapshotWriter {
             storage,
             name,
@@ -63,8 +63,8 @@ impl<S: Storage> SnapshotWriter<S> {
     ///
     /// # Errors
     /// Returns the error of the file system. The snapshot cannot be finished after that.
-    pub fn add(&mut self, block: &Block) -> Result<(), Fault> {
-        let head = Head::Block(block.head).encode(self.salted, self.bytes);
+    pub fn add(&mut self, block: &Block) -> Result<(), WriteFault> {
+        let head = BlockOrFooter::Block(block.head).encode(self.salted, self.bytes);
         self.append(&head)?;
         self.append(&block.stored)?;
         self.footer.add(&block.head);
@@ -82,23 +82,25 @@ impl<S: Storage> SnapshotWriter<S> {
     /// # Errors
     /// Fails if the snapshot is not usable. The exception is a failure to sync the directory: the
     /// file then has its final name, but may lose it in a crash.
-    pub fn finish(mut self) -> Result<Totals, SnapshotError> {
-        let footer = Head::Footer(self.footer).encode(self.salted, self.bytes);
+    pub fn finish(mut self) -> Result<SnapshotTotals, SnapshotError> {
+        let footer = BlockOrFooter::Footer(self.footer).encode(self.salted, self.bytes);
         self.append(&footer)?;
         let unfinished = unfinished(&self.name);
-        self.file.sync().map_err(Fault::at(&unfinished, "synced"))?;
+        self.file.sync().map_err(WriteFault::at(&unfinished, "synced"))?;
         let read = SnapshotReader::open(&self.storage, &unfinished)?.read_through()?;
         if read != self.footer.totals {
             return Err(SnapshotError::Incomplete { written: self.footer.totals, read });
         }
-        self.storage.rename(&unfinished, &self.name).map_err(Fault::at(&unfinished, "renamed"))?;
+        self.storage
+            .rename(&unfinished, &self.name)
+            .map_err(WriteFault::at(&unfinished, "renamed"))?;
         self.has_name = true;
-        self.storage.sync_directory().map_err(Fault::at("The directory", "synced"))?;
+        self.storage.sync_directory().map_err(WriteFault::at("The directory", "synced"))?;
         Ok(self.footer.totals)
     }
 
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        self.file.append(bytes).map_err(Fault::at(&self.name, "written"))?;
+    fn append(&mut self, bytes: &[u8]) -> Result<(), WriteFault> {
+        self.file.append(bytes).map_err(WriteFault::at(&self.name, "written"))?;
         self.bytes += bytes.len() as u64;
         Ok(())
     }

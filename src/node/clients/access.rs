@@ -1,6 +1,6 @@
 //! The users of this node (ACL), and the log of requests that were denied.
 
-use headcount_acl::{DEFAULT_USER, Denial, Log, LogEntry, Reason, User, Users};
+use headcount_acl::{AclLog, DEFAULT_USER, Denial, LogEntry, Reason, User, Users};
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub struct Access {
     default: Arc<Account>,
     /// Whether new connections are authenticated at once, as the default user.
     open: AtomicBool,
-    log: Mutex<Log>,
+    log: Mutex<AclLog>,
     /// Number of denied requests by reason, in the order of [`Reason::ALL`].
     denied: [AtomicU64; Reason::ALL.len()],
 }

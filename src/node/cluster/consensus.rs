@@ -6,7 +6,7 @@ use headcount_base::Name;
 use headcount_base::clock::{CheckedClock, MedianClock};
 use headcount_paxos::operation::Request;
 use headcount_paxos::router::{MembershipChange, MembershipChangeError, PeerId, Voter};
-use headcount_paxos::{Counts, Outcome, Times};
+use headcount_paxos::{EngineCounts, Outcome, Times};
 use parking_lot::{Condvar, Mutex};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -81,7 +81,7 @@ pub struct ConsensusStats {
     pub forwarded: u64,
     pub forwarded_here: u64,
     pub forwards_lost: u64,
-    pub counts: Counts,
+    pub counts: EngineCounts,
     pub times: Times,
     pub leases_held: usize,
     pub leases_granted: usize,

@@ -3,13 +3,13 @@
 use super::Proposer;
 use super::lease_detour::LeaseDetour;
 use super::proposal_chain::ProposalChain;
-use super::queue::{Queue, Register};
-use super::reading::Progress;
+use super::queue::{KeyQueue, RegisterKnowledge};
+use super::reading::ReadStep;
 use crate::lease::Lease;
-use crate::message::{Held, Part, RequestId, Verdict};
+use crate::message::{Part, RequestId, StoredState, Verdict};
 use crate::register::State;
 use crate::settings::Now;
-use crate::shared::{Outcome, Shared};
+use crate::shared::{Outcome, SharedState};
 use crate::times;
 use crate::{Ballot, NodeId, Version};
 use headcount_base::Name;
@@ -22,7 +22,7 @@ pub(crate) struct Promise {
     /// Highest version among the tombstones that the voter has collected in the range.
     pub(crate) floor: Version,
     /// The states that the voter stores for the requested keys.
-    pub(crate) held: Vec<(Name, Held)>,
+    pub(crate) held: Vec<(Name, StoredState)>,
 }
 
 impl Proposer {
@@ -31,7 +31,7 @@ impl Proposer {
         &mut self,
         from: NodeId,
         promise: Promise,
-        shared: &mut Shared,
+        shared: &mut SharedState,
         now: Now,
     ) {
         let Promise { ballot, request, floor, held } = promise;
@@ -40,7 +40,7 @@ impl Proposer {
         }
         for (key, held) in held {
             let Some(queue) = self.queues.get_mut(&key) else { continue };
-            let Register::Recovering(recovery) = &mut queue.register else { continue };
+            let RegisterKnowledge::Recovering(recovery) = &mut queue.register else { continue };
             if !recovery.is_answered_by(request) {
                 continue;
             }
@@ -51,7 +51,7 @@ impl Proposer {
                 queue.swept &= held.is_some();
                 let mut chain = ProposalChain::new(held, floor);
                 chain.resolve_attempts(&mut queue.waiting, shared);
-                queue.register = Register::Known(chain);
+                queue.register = RegisterKnowledge::Known(chain);
                 self.lease_detour = LeaseDetour::default();
                 self.ready.insert(key);
             }
@@ -65,7 +65,7 @@ impl Proposer {
         from: NodeId,
         ballot: Ballot,
         verdicts: Vec<(Name, u64, Verdict)>,
-        shared: &mut Shared,
+        shared: &mut SharedState,
         now: Now,
     ) {
         let mut whole = Vec::new();
@@ -78,7 +78,7 @@ impl Proposer {
                     self.ready.insert(key.clone());
                 }
             }
-            let Register::Known(chain) = &mut queue.register else { continue };
+            let RegisterKnowledge::Known(chain) = &mut queue.register else { continue };
             if self.ballot != Some(ballot) {
                 continue;
             }
@@ -102,7 +102,13 @@ impl Proposer {
     }
 
     /// Handles a voter's grant of the lease requested at `sent_ms`.
-    pub(crate) fn leased(&mut self, from: NodeId, ballot: Ballot, sent_ms: u64, shared: &Shared) {
+    pub(crate) fn leased(
+        &mut self,
+        from: NodeId,
+        ballot: Ballot,
+        sent_ms: u64,
+        shared: &SharedState,
+    ) {
         if self.ballot == Some(ballot) {
             self.lease.granted(from, sent_ms, &shared.settings);
         }
@@ -113,8 +119,8 @@ impl Proposer {
         &mut self,
         from: NodeId,
         request: RequestId,
-        held: Vec<(Name, Held)>,
-        shared: &mut Shared,
+        held: Vec<(Name, StoredState)>,
+        shared: &mut SharedState,
         now: Now,
     ) {
         for (key, held) in held {
@@ -138,7 +144,7 @@ impl Proposer {
         ballot: Ballot,
         promise: Ballot,
         wait_ms: u64,
-        shared: &mut Shared,
+        shared: &mut SharedState,
         now: Now,
     ) {
         // A refusal by this node's own acceptor, or in favour of its own ballot, shows no detour.
@@ -156,7 +162,7 @@ impl Proposer {
 
     /// Gives up the ballot (rule 7): discards everything known about the range, and backs off
     /// before the next ballot.
-    fn depose(&mut self, shared: &mut Shared, now: Now) {
+    fn depose(&mut self, shared: &mut SharedState, now: Now) {
         shared.counts.conflicts += 1;
         self.ballot = None;
         self.lease = Lease::default();
@@ -164,7 +170,7 @@ impl Proposer {
         self.not_before_ms = now.elapsed_ms + shared.backoff_ms(self.refusals);
         self.refusals = self.refusals.saturating_add(1);
         self.queues.retain(|_, queue| {
-            queue.forget();
+            queue.discard_state();
             queue.is_pending()
         });
         self.ready = self.busy.clone();
@@ -183,7 +189,7 @@ impl Proposer {
     }
 
     /// Repeats the reads whose write-back was refused because of a higher ballot.
-    fn read_again(&mut self, ballot: Ballot, shared: &mut Shared, now: Now) {
+    fn read_again(&mut self, ballot: Ballot, shared: &mut SharedState, now: Now) {
         let mut keys = Vec::new();
         let request = shared.next_request();
         for key in &self.busy {
@@ -206,21 +212,27 @@ impl Proposer {
     }
 }
 
-impl Queue {
+impl KeyQueue {
     /// Continues a read. Returns true when it has ended and the key's other operations can proceed.
-    fn read_on(&mut self, progress: Progress, key: &Name, shared: &mut Shared, now: Now) -> bool {
+    fn read_on(
+        &mut self,
+        progress: ReadStep,
+        key: &Name,
+        shared: &mut SharedState,
+        now: Now,
+    ) -> bool {
         match progress {
-            Progress::Waiting => false,
-            Progress::Answer(state) => {
+            ReadStep::Waiting => false,
+            ReadStep::Answer(state) => {
                 self.answer_reads(&state, shared, now);
                 true
             }
-            Progress::WriteBack => {
+            ReadStep::WriteBack => {
                 shared.counts.write_backs += 1;
                 self.write_back(key, shared);
                 false
             }
-            Progress::NeedsBallot => {
+            ReadStep::NeedsBallot => {
                 shared.counts.write_backs_refused += 1;
                 self.read_with_ballot();
                 true
@@ -230,7 +242,7 @@ impl Queue {
 
     /// Answers the waiting reads from a chosen state. If its value has expired, a tombstone must be
     /// chosen before any client is told.
-    fn answer_reads(&mut self, state: &State, shared: &mut Shared, now: Now) {
+    fn answer_reads(&mut self, state: &State, shared: &mut SharedState, now: Now) {
         if state.is_overdue(now.unix_ms) {
             return self.read_with_ballot();
         }
@@ -245,8 +257,8 @@ impl Queue {
 
     /// Under a lease, answers operations that change nothing from the last proposed state, provided
     /// that it is chosen.
-    pub(super) fn answer_leased(&mut self, shared: &mut Shared, now: Now) {
-        let Register::Known(chain) = &self.register else { return };
+    pub(super) fn answer_leased(&mut self, shared: &mut SharedState, now: Now) {
+        let RegisterKnowledge::Known(chain) = &self.register else { return };
         let Some(chosen) = chain.chosen().filter(|_| self.reading.is_none()) else { return };
         let limits = shared.settings.tokens;
         let is_overdue = chosen.is_overdue(now.unix_ms);
@@ -274,7 +286,7 @@ impl Queue {
 
     /// Writes the state that a read found back to all voters that are not known to store it. The
     /// accept is repeated verbatim, so it deposes no proposer.
-    pub(super) fn write_back(&self, key: &Name, shared: &mut Shared) {
+    pub(super) fn write_back(&self, key: &Name, shared: &mut SharedState) {
         let Some(round) = &self.reading else { return };
         let Some((ballot, entry, voters)) = round.write_back(key, &shared.configuration) else {
             return;

@@ -14,16 +14,16 @@ mod tombstones;
 use super::collection::Collecting;
 use super::configuration::Configuration;
 use super::lease::Lease;
-use super::message::{Entry, Part, RequestId};
+use super::message::{AcceptEntry, Part, RequestId};
 use super::operation::Request;
 use super::settings::Now;
-use super::shared::{OperationId, Shared};
+use super::shared::{OperationId, SharedState};
 use super::{Ballot, RANGES, Range, Version};
 pub(super) use answers::Promise;
 use headcount_base::Name;
 use lease_detour::LeaseDetour;
-pub(super) use queue::Pending;
-use queue::{Queue, Register, Step};
+pub(super) use queue::PendingOperation;
+use queue::{KeyQueue, KeyStep, RegisterKnowledge};
 use reading::ReadRound;
 use recovery::Recovery;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ pub(super) struct Proposer {
     ballot: Option<Ballot>,
     /// `seq` of the last state proposed with the ballot, across all keys.
     seq: u64,
-    queues: BTreeMap<Name, Queue>,
+    queues: BTreeMap<Name, KeyQueue>,
     /// Keys for which the next flush may make progress.
     ready: BTreeSet<Name>,
     /// Keys with unfinished operations.
@@ -60,12 +60,12 @@ pub(super) struct Proposer {
 
 /// The requests of one flush to all voters, with one part of each kind for all keys together.
 #[derive(Default)]
-struct Turn {
+struct FlushRequests {
     read: Option<RequestId>,
     read_keys: Vec<Name>,
     recover: Option<RequestId>,
     recover_keys: Vec<Name>,
-    entries: Vec<Entry>,
+    entries: Vec<AcceptEntry>,
 }
 
 impl Proposer {
@@ -112,7 +112,7 @@ impl Proposer {
         self.busy.is_empty() && self.collecting.is_empty()
     }
 
-    pub(super) fn submit(&mut self, key: Name, pending: Pending) {
+    pub(super) fn submit(&mut self, key: Name, pending: PendingOperation) {
         self.queues.entry(key.clone()).or_default().waiting.push_back(pending);
         self.ready.insert(key.clone());
         self.busy.insert(key);
@@ -130,22 +130,22 @@ impl Proposer {
         let mut withdrawn = Vec::new();
         for key in &self.busy {
             let operations = self.queues.get_mut(key).map(|queue| queue.withdraw(&may_go));
-            let named = |pending: Pending| (pending.id, key.clone(), pending.request);
+            let named = |pending: PendingOperation| (pending.id, key.clone(), pending.request);
             withdrawn.extend(operations.into_iter().flatten().map(named));
         }
         withdrawn
     }
 
     /// Makes progress on all ready keys, with one message to each voter.
-    pub(super) fn advance(&mut self, shared: &mut Shared, now: Now) {
-        let mut turn = Turn::default();
+    pub(super) fn advance(&mut self, shared: &mut SharedState, now: Now) {
+        let mut turn = FlushRequests::default();
         if !self.ready.is_empty() {
             self.used_ms = now.elapsed_ms;
         }
         for key in std::mem::take(&mut self.ready) {
             self.step(key, &mut turn, shared, now);
         }
-        let Turn { read, read_keys, recover, recover_keys, entries } = turn;
+        let FlushRequests { read, read_keys, recover, recover_keys, entries } = turn;
         let range = self.range;
         if let Some(request) = read {
             shared.send_to_voters(&Part::Read { range, request, keys: read_keys });
@@ -160,34 +160,35 @@ impl Proposer {
             shared.send_to_voters(&Part::Accept { range, ballot, entries });
         }
         self.renew(shared, now);
-        self.forget_idle(shared);
+        self.evict_idle(shared);
     }
 
-    fn step(&mut self, key: Name, turn: &mut Turn, shared: &mut Shared, now: Now) {
+    fn step(&mut self, key: Name, turn: &mut FlushRequests, shared: &mut SharedState, now: Now) {
         let Some(queue) = self.queues.get_mut(&key) else { return };
         let is_leased = self.lease.is_held(&shared.configuration, now.elapsed_ms);
         if is_leased {
             queue.answer_leased(shared, now);
         }
         match queue.next_step(shared.settings.pipeline_max, is_leased) {
-            Step::Nothing => {}
-            Step::Read => {
+            KeyStep::Nothing => {}
+            KeyStep::Read => {
                 let request = *turn.read.get_or_insert_with(|| shared.next_request());
                 let operations = std::mem::take(&mut queue.waiting).into();
                 queue.reading = Some(ReadRound::new(request, operations, now.elapsed_ms));
                 turn.read_keys.push(key);
             }
-            Step::Recover => {
+            KeyStep::Recover => {
                 if !take_ballot(&mut self.ballot, &mut self.seq, self.not_before_ms, shared, now) {
                     self.ready.insert(key);
                     return;
                 }
                 let request = *turn.recover.get_or_insert_with(|| shared.next_request());
-                queue.register = Register::Recovering(Recovery::new(request, now));
+                queue.register = RegisterKnowledge::Recovering(Recovery::new(request, now));
                 turn.recover_keys.push(key);
             }
-            Step::Propose => {
-                let (Some(ballot), Register::Known(chain)) = (self.ballot, &mut queue.register)
+            KeyStep::Propose => {
+                let (Some(ballot), RegisterKnowledge::Known(chain)) =
+                    (self.ballot, &mut queue.register)
                 else {
                     return;
                 };
@@ -204,7 +205,7 @@ impl Proposer {
     }
 
     /// Requests the lease, or its renewal, while the range is in use and the ballot is prepared.
-    pub(super) fn renew(&mut self, shared: &mut Shared, now: Now) {
+    pub(super) fn renew(&mut self, shared: &mut SharedState, now: Now) {
         let (settings, elapsed_ms) = (shared.settings, now.elapsed_ms);
         let Some(ballot) = self.ballot.filter(|_| self.seq > 0 && settings.lease_ms > 0) else {
             return;
@@ -218,7 +219,7 @@ impl Proposer {
     }
 
     /// Limits the number of idle registers whose last state is cached.
-    fn forget_idle(&mut self, shared: &Shared) {
+    fn evict_idle(&mut self, shared: &SharedState) {
         let needed = self.busy.len() + self.collecting.len();
         if self.queues.len() > shared.settings.cached_keys_max / RANGES + needed {
             let collecting = &self.collecting;
@@ -232,7 +233,7 @@ fn take_ballot(
     ballot: &mut Option<Ballot>,
     seq: &mut u64,
     not_before_ms: u64,
-    shared: &mut Shared,
+    shared: &mut SharedState,
     now: Now,
 ) -> bool {
     if ballot.is_none() && now.elapsed_ms >= not_before_ms {

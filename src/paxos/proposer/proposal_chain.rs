@@ -1,13 +1,13 @@
 //! The states of one key that a proposer has proposed with its current ballot, each built on the
 //! one before (rules 6 and 7 in docs/design/paxos.md).
 
-use super::queue::Pending;
+use super::queue::PendingOperation;
 use crate::configuration::Configuration;
-use crate::message::Entry;
+use crate::message::AcceptEntry;
 use crate::operation::Reply;
-use crate::register::{Change, Delta, Fate, Lineage, State};
+use crate::register::{Change, Fate, Lineage, State, StateDelta};
 use crate::settings::{Now, Settings};
-use crate::shared::{Outcome, Shared};
+use crate::shared::{Outcome, SharedState};
 use crate::{NodeId, Version, times};
 use headcount_base::Name;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +19,7 @@ struct Proposal {
     seq: u64,
     begun_us: u64,
     /// Operations to answer once the state is chosen, with their replies.
-    operations: Vec<(Pending, Reply)>,
+    operations: Vec<(PendingOperation, Reply)>,
     #[cfg(debug_assertions)]
     state: Arc<State>,
 }
@@ -38,7 +38,7 @@ pub(super) struct ProposalChain {
     sent_whole: BTreeMap<NodeId, u64>,
     /// Operations proposed with earlier ballots that the recovered state already includes. They are
     /// answered once a state built on it is chosen.
-    recovered: Vec<(Pending, Reply)>,
+    recovered: Vec<(PendingOperation, Reply)>,
     /// Whether a voter called the last state stale, so that it must be proposed again with a new
     /// `seq`.
     must_repeat: bool,
@@ -95,8 +95,8 @@ impl ProposalChain {
     /// attempt can have taken effect, the operation is tried again.
     pub(super) fn resolve_attempts(
         &mut self,
-        waiting: &mut VecDeque<Pending>,
-        shared: &mut Shared,
+        waiting: &mut VecDeque<PendingOperation>,
+        shared: &mut SharedState,
     ) {
         for pending in std::mem::take(waiting) {
             let fate = |attempt| match self.state.lineage.fate(self.version, attempt) {
@@ -106,7 +106,7 @@ impl ProposalChain {
                     if pending.voters_changed
                         && !self.state.lineage.began_before(self.version, attempt) =>
                 {
-                    Fate::Forgotten
+                    Fate::Unknown
                 }
                 fate => fate,
             };
@@ -115,7 +115,7 @@ impl ProposalChain {
             if let Some((_, reply)) = included {
                 let reply = reply.clone();
                 self.recovered.push((pending, reply));
-            } else if fates.any(|(fate, _)| fate == Fate::Forgotten) {
+            } else if fates.any(|(fate, _)| fate == Fate::Unknown) {
                 shared.end(pending.id, Outcome::Unknown);
             } else {
                 shared.counts.retries += u64::from(!pending.attempts.is_empty());
@@ -129,10 +129,10 @@ impl ProposalChain {
         &mut self,
         key: &Name,
         version: Version,
-        waiting: &mut VecDeque<Pending>,
-        shared: &mut Shared,
+        waiting: &mut VecDeque<PendingOperation>,
+        shared: &mut SharedState,
         now: Now,
-    ) -> Entry {
+    ) -> AcceptEntry {
         let Settings { batch_max, tokens, .. } = shared.settings;
         let mut state = self.basis().clone();
         let mut operations = std::mem::take(&mut self.recovered);
@@ -161,7 +161,7 @@ impl ProposalChain {
         });
         (self.version, self.state, self.must_repeat) = (version, state, false);
         self.sent_ms = now.elapsed_ms;
-        Entry { key: key.clone(), seq: version.seq, change }
+        AcceptEntry { key: key.clone(), seq: version.seq, change }
     }
 
     /// The state to build on. With the last *chosen* state, the proposals in flight would be lost.
@@ -177,7 +177,7 @@ impl ProposalChain {
     /// lineage. Later ones are sent as deltas.
     fn change_to(&self, state: &mut State, version: Version) -> Change {
         if self.version.ballot == version.ballot {
-            let delta = Arc::new(Delta::between(&self.state, state));
+            let delta = Arc::new(StateDelta::between(&self.state, state));
             return Change::Since { base: self.version, delta };
         }
         if self.version != Version::NONE {
@@ -188,7 +188,13 @@ impl ProposalChain {
 
     /// Notes that a voter stores the state `seq` or a later one of this ballot, and answers the
     /// operations of every state that is chosen now. Returns true if there was one.
-    pub(super) fn ack(&mut self, from: NodeId, seq: u64, shared: &mut Shared, now: Now) -> bool {
+    pub(super) fn ack(
+        &mut self,
+        from: NodeId,
+        seq: u64,
+        shared: &mut SharedState,
+        now: Now,
+    ) -> bool {
         let acked = self.acked.entry(from).or_default();
         *acked = seq.max(*acked);
         let mut any = false;
@@ -221,7 +227,7 @@ impl ProposalChain {
 
     /// The whole last state, for a voter that lacks the base of a delta. Returns `None` if it was
     /// sent before; the timer resends it if it was lost.
-    pub(super) fn whole_for(&mut self, voter: NodeId, key: &Name) -> Option<Entry> {
+    pub(super) fn whole_for(&mut self, voter: NodeId, key: &Name) -> Option<AcceptEntry> {
         let sent = self.sent_whole.entry(voter).or_default();
         if self.version.seq <= *sent {
             return None;
@@ -230,9 +236,9 @@ impl ProposalChain {
         Some(self.whole(key))
     }
 
-    pub(super) fn whole(&self, key: &Name) -> Entry {
+    pub(super) fn whole(&self, key: &Name) -> AcceptEntry {
         let change = Change::Whole(self.state.clone());
-        Entry { key: key.clone(), seq: self.version.seq, change }
+        AcceptEntry { key: key.clone(), seq: self.version.seq, change }
     }
 
     pub(super) fn version(&self) -> Version {
@@ -249,7 +255,7 @@ impl ProposalChain {
         self.must_repeat |= seq == self.version.seq && !self.proposals.is_empty();
     }
 
-    pub(super) fn retain(&mut self, is_live: &mut impl FnMut(&Pending) -> bool) {
+    pub(super) fn retain(&mut self, is_live: &mut impl FnMut(&PendingOperation) -> bool) {
         self.recovered.retain(|(pending, _)| is_live(pending));
         for proposal in &mut self.proposals {
             proposal.operations.retain(|(pending, _)| is_live(pending));
@@ -257,7 +263,7 @@ impl ProposalChain {
     }
 
     /// The operations without a reply, in order of arrival.
-    pub(super) fn into_pending(self) -> Vec<Pending> {
+    pub(super) fn into_pending(self) -> Vec<PendingOperation> {
         let proposed = self.proposals.into_iter().flat_map(|proposal| proposal.operations);
         proposed.chain(self.recovered).map(|(pending, _)| pending).collect()
     }

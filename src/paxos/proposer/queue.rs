@@ -5,7 +5,7 @@ use super::reading::ReadRound;
 use super::recovery::Recovery;
 use crate::Version;
 use crate::operation::{Reply, Request};
-use crate::shared::{OperationId, Outcome, Shared};
+use crate::shared::{OperationId, Outcome, SharedState};
 use std::collections::VecDeque;
 
 /// An operation that was proposed this many times without being chosen ends as
@@ -14,7 +14,7 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// An unfinished operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Pending {
+pub(crate) struct PendingOperation {
     pub(crate) id: OperationId,
     pub(crate) request: Request,
     /// Deadline in terms of [`Now::elapsed_ms`](crate::settings::Now).
@@ -26,9 +26,9 @@ pub(crate) struct Pending {
     pub(crate) voters_changed: bool,
 }
 
-impl Pending {
-    pub(crate) fn new(id: OperationId, request: Request, deadline_ms: u64) -> Pending {
-        Pending { id, request, deadline_ms, attempts: Vec::new(), voters_changed: false }
+impl PendingOperation {
+    pub(crate) fn new(id: OperationId, request: Request, deadline_ms: u64) -> PendingOperation {
+        PendingOperation { id, request, deadline_ms, attempts: Vec::new(), voters_changed: false }
     }
 
     /// The outcome at the deadline. `NoQuorum` promises that the operation will never take effect,
@@ -44,7 +44,7 @@ impl Pending {
 
 /// What the proposer knows about a register at its current ballot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) enum Register {
+pub(super) enum RegisterKnowledge {
     #[default]
     Unknown,
     Recovering(Recovery),
@@ -53,7 +53,7 @@ pub(super) enum Register {
 
 /// The next step for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum KeyStep {
     Nothing,
     /// Ask the voters for the state without a ballot.
     Read,
@@ -64,9 +64,9 @@ pub(super) enum Step {
 
 /// The operations on one key, which are answered in order of arrival.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Queue {
-    pub(super) waiting: VecDeque<Pending>,
-    pub(super) register: Register,
+pub(super) struct KeyQueue {
+    pub(super) waiting: VecDeque<PendingOperation>,
+    pub(super) register: RegisterKnowledge,
     pub(super) reading: Option<ReadRound>,
     /// Whether a read without a ballot has failed, so that a new state must be chosen.
     pub(super) reads_need_ballot: bool,
@@ -74,37 +74,43 @@ pub(super) struct Queue {
     pub(super) swept: bool,
 }
 
-impl Queue {
+impl KeyQueue {
     pub(super) fn is_pending(&self) -> bool {
         !self.waiting.is_empty()
             || self.reading.is_some()
             || self.swept
-            || matches!(&self.register, Register::Known(chain) if chain.is_busy())
+            || matches!(&self.register, RegisterKnowledge::Known(chain) if chain.is_busy())
     }
 
-    pub(super) fn next_step(&self, pipeline_max: usize, is_leased: bool) -> Step {
+    pub(super) fn next_step(&self, pipeline_max: usize, is_leased: bool) -> KeyStep {
         if self.reading.is_some() {
-            return Step::Nothing;
+            return KeyStep::Nothing;
         }
         match &self.register {
-            Register::Recovering(_) => Step::Nothing,
-            Register::Known(chain) if chain.must_propose() => Step::Propose,
-            Register::Unknown if self.swept => Step::Recover,
-            Register::Known(chain) if self.swept && chain.in_flight() == 0 => Step::Propose,
-            _ if self.waiting.is_empty() => Step::Nothing,
-            Register::Known(chain) if chain.in_flight() >= pipeline_max => Step::Nothing,
+            RegisterKnowledge::Recovering(_) => KeyStep::Nothing,
+            RegisterKnowledge::Known(chain) if chain.must_propose() => KeyStep::Propose,
+            RegisterKnowledge::Unknown if self.swept => KeyStep::Recover,
+            RegisterKnowledge::Known(chain) if self.swept && chain.in_flight() == 0 => {
+                KeyStep::Propose
+            }
+            _ if self.waiting.is_empty() => KeyStep::Nothing,
+            RegisterKnowledge::Known(chain) if chain.in_flight() >= pipeline_max => {
+                KeyStep::Nothing
+            }
             // Reads under a lease wait for the proposals in flight and need no proposal of their
             // own.
-            Register::Known(chain) if chain.in_flight() > 0 && is_leased && self.only_reads() => {
-                Step::Nothing
+            RegisterKnowledge::Known(chain)
+                if chain.in_flight() > 0 && is_leased && self.only_reads() =>
+            {
+                KeyStep::Nothing
             }
-            Register::Known(chain) if chain.in_flight() > 0 => Step::Propose,
+            RegisterKnowledge::Known(chain) if chain.in_flight() > 0 => KeyStep::Propose,
             // The first proposal of a ballot makes a state chosen, from which later reads are
             // answered.
-            Register::Known(_) if is_leased => Step::Propose,
-            _ if self.can_read() => Step::Read,
-            Register::Known(_) => Step::Propose,
-            Register::Unknown => Step::Recover,
+            RegisterKnowledge::Known(_) if is_leased => KeyStep::Propose,
+            _ if self.can_read() => KeyStep::Read,
+            RegisterKnowledge::Known(_) => KeyStep::Propose,
+            RegisterKnowledge::Unknown => KeyStep::Recover,
         }
     }
 
@@ -119,9 +125,13 @@ impl Queue {
 
     /// Takes back the waiting operations if the register is neither known nor being read and none
     /// of them was ever proposed. Otherwise all of them stay, to keep their order.
-    pub(super) fn withdraw(&mut self, may_go: &impl Fn(OperationId) -> bool) -> VecDeque<Pending> {
-        let is_untouched = self.reading.is_none() && !matches!(self.register, Register::Known(_));
-        let may_go = |pending: &Pending| pending.attempts.is_empty() && may_go(pending.id);
+    pub(super) fn withdraw(
+        &mut self,
+        may_go: &impl Fn(OperationId) -> bool,
+    ) -> VecDeque<PendingOperation> {
+        let is_untouched =
+            self.reading.is_none() && !matches!(self.register, RegisterKnowledge::Known(_));
+        let may_go = |pending: &PendingOperation| pending.attempts.is_empty() && may_go(pending.id);
         if is_untouched && self.waiting.iter().all(may_go) {
             std::mem::take(&mut self.waiting)
         } else {
@@ -130,21 +140,21 @@ impl Queue {
     }
 
     /// Puts the operations of an unfinished read back at the front of the queue.
-    pub(super) fn requeue(&mut self, operations: Vec<Pending>) {
+    pub(super) fn requeue(&mut self, operations: Vec<PendingOperation>) {
         operations.into_iter().rev().for_each(|pending| self.waiting.push_front(pending));
     }
 
     /// Discards what was known at a lost ballot. The operations in flight wait again.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn discard_state(&mut self) {
         self.swept = false;
-        if let Register::Known(chain) = std::mem::take(&mut self.register) {
+        if let RegisterKnowledge::Known(chain) = std::mem::take(&mut self.register) {
             self.requeue(chain.into_pending());
         }
     }
 
     /// Starts over after a change of voters: their earlier replies no longer count.
     pub(super) fn reset(&mut self) {
-        self.forget();
+        self.discard_state();
         if let Some(round) = self.reading.take() {
             self.requeue(round.operations);
         }
@@ -153,8 +163,8 @@ impl Queue {
 
     /// Ends the operations whose deadline has passed. Returns true if that ended the read in
     /// progress, so that operations behind it can proceed.
-    pub(super) fn expire(&mut self, elapsed_ms: u64, shared: &mut Shared) -> bool {
-        let mut is_live = |pending: &Pending| {
+    pub(super) fn expire(&mut self, elapsed_ms: u64, shared: &mut SharedState) -> bool {
+        let mut is_live = |pending: &PendingOperation| {
             let is_live = elapsed_ms < pending.deadline_ms;
             if !is_live {
                 shared.end(pending.id, pending.give_up());
@@ -165,7 +175,7 @@ impl Queue {
         if let Some(round) = &mut self.reading {
             round.operations.retain(&mut is_live);
         }
-        if let Register::Known(chain) = &mut self.register {
+        if let RegisterKnowledge::Known(chain) = &mut self.register {
             chain.retain(&mut is_live);
         }
         self.reading.take_if(|round| round.operations.is_empty()).is_some()

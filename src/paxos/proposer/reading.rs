@@ -1,8 +1,8 @@
 //! Reads without a ballot, which depose no proposer (rule 8 of docs/design/paxos.md).
 
-use super::queue::Pending;
+use super::queue::PendingOperation;
 use crate::configuration::Configuration;
-use crate::message::{Entry, Held, RequestId, Verdict};
+use crate::message::{AcceptEntry, RequestId, StoredState, Verdict};
 use crate::register::{Change, State};
 use crate::{Ballot, NodeId, Version};
 use headcount_base::Name;
@@ -19,9 +19,9 @@ const REFUSALS_MAX: u32 = 2;
 pub(super) struct ReadRound {
     /// The first request of the round. Replies to earlier requests may predate these reads.
     pub(super) since: RequestId,
-    pub(super) operations: Vec<Pending>,
+    pub(super) operations: Vec<PendingOperation>,
     pub(super) sent_ms: u64,
-    answers: BTreeMap<NodeId, Held>,
+    answers: BTreeMap<NodeId, StoredState>,
     seen: Option<Seen>,
     refusals: u32,
 }
@@ -36,7 +36,7 @@ struct Seen {
 
 /// The result of a step of a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum ReadStep {
     Waiting,
     /// A write quorum stores this state.
     Answer(Arc<State>),
@@ -48,7 +48,11 @@ pub(super) enum Progress {
 }
 
 impl ReadRound {
-    pub(super) fn new(since: RequestId, operations: Vec<Pending>, sent_ms: u64) -> ReadRound {
+    pub(super) fn new(
+        since: RequestId,
+        operations: Vec<PendingOperation>,
+        sent_ms: u64,
+    ) -> ReadRound {
         ReadRound { since, operations, sent_ms, answers: BTreeMap::new(), seen: None, refusals: 0 }
     }
 
@@ -60,9 +64,9 @@ impl ReadRound {
     pub(super) fn answer(
         &mut self,
         from: NodeId,
-        held: Held,
+        held: StoredState,
         configuration: &Configuration,
-    ) -> Progress {
+    ) -> ReadStep {
         if let Some(seen) = &mut self.seen {
             // A later state of the same ballot was built on this one, so its voter counts as a
             // holder too.
@@ -72,21 +76,21 @@ impl ReadRound {
             {
                 seen.holders.insert(from);
             }
-            return self.progress(configuration, Progress::Waiting);
+            return self.progress(configuration, ReadStep::Waiting);
         }
         self.answers.insert(from, held);
         if !configuration.can_read(|voter| self.answers.contains_key(&voter)) {
-            return Progress::Waiting;
+            return ReadStep::Waiting;
         }
         let held = self.answers.values().flatten();
         let Some((version, state)) = held.max_by_key(|(version, _)| *version).cloned() else {
-            return Progress::Answer(Arc::default());
+            return ReadStep::Answer(Arc::default());
         };
-        let holds = |held: &Held| held.as_ref().is_some_and(|(held, _)| *held == version);
+        let holds = |held: &StoredState| held.as_ref().is_some_and(|(held, _)| *held == version);
         let holders = self.answers.iter().filter(|(_, held)| holds(held));
         let holders = holders.map(|(node, _)| *node).collect();
         self.seen = Some(Seen { version, state, holders });
-        self.progress(configuration, Progress::WriteBack)
+        self.progress(configuration, ReadStep::WriteBack)
     }
 
     /// Handles a voter's verdict on the write-back.
@@ -96,24 +100,24 @@ impl ReadRound {
         version: Version,
         verdict: Verdict,
         configuration: &Configuration,
-    ) -> Progress {
+    ) -> ReadStep {
         let Some(seen) = self.seen.as_mut().filter(|seen| seen.version == version) else {
-            return Progress::Waiting;
+            return ReadStep::Waiting;
         };
         match verdict {
             Verdict::Ack => {
                 seen.holders.insert(from);
-                self.progress(configuration, Progress::Waiting)
+                self.progress(configuration, ReadStep::Waiting)
             }
-            Verdict::Stale => Progress::NeedsBallot,
-            Verdict::NeedFull => Progress::Waiting,
+            Verdict::Stale => ReadStep::NeedsBallot,
+            Verdict::NeedFull => ReadStep::Waiting,
         }
     }
 
-    fn progress(&self, configuration: &Configuration, otherwise: Progress) -> Progress {
-        let Some(seen) = &self.seen else { return Progress::Waiting };
+    fn progress(&self, configuration: &Configuration, otherwise: ReadStep) -> ReadStep {
+        let Some(seen) = &self.seen else { return ReadStep::Waiting };
         if configuration.can_write(|voter| seen.holders.contains(&voter)) || !writes_back() {
-            Progress::Answer(seen.state.clone())
+            ReadStep::Answer(seen.state.clone())
         } else {
             otherwise
         }
@@ -125,10 +129,10 @@ impl ReadRound {
         &self,
         key: &Name,
         configuration: &Configuration,
-    ) -> Option<(Ballot, Entry, Vec<NodeId>)> {
+    ) -> Option<(Ballot, AcceptEntry, Vec<NodeId>)> {
         let seen = self.seen.as_ref()?;
         let change = Change::Whole(seen.state.clone());
-        let entry = Entry { key: key.clone(), seq: seen.version.seq, change };
+        let entry = AcceptEntry { key: key.clone(), seq: seen.version.seq, change };
         let mut missing = configuration.voters();
         missing.retain(|voter| !seen.holders.contains(voter));
         Some((seen.version.ballot, entry, missing.into_iter().collect()))

@@ -1,7 +1,7 @@
 //! Recovers the state of a register at the start of a ballot (rule 6).
 
 use crate::configuration::Configuration;
-use crate::message::{Held, RequestId};
+use crate::message::{RequestId, StoredState};
 use crate::settings::Now;
 use crate::{NodeId, Version};
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ pub(super) struct Recovery {
     pub(super) since: RequestId,
     pub(super) sent_ms: u64,
     pub(super) begun_us: u64,
-    answers: BTreeMap<NodeId, (Version, Held)>,
+    answers: BTreeMap<NodeId, (Version, StoredState)>,
 }
 
 impl Recovery {
@@ -33,9 +33,9 @@ impl Recovery {
         &mut self,
         from: NodeId,
         floor: Version,
-        held: Held,
+        held: StoredState,
         configuration: &Configuration,
-    ) -> Option<(Held, Version)> {
+    ) -> Option<(StoredState, Version)> {
         self.answers.insert(from, (floor, held));
         if !configuration.can_read(|voter| self.answers.contains_key(&voter)) {
             return None;

@@ -2,11 +2,11 @@
 
 use super::Proposer;
 use super::proposal_chain::ProposalChain;
-use super::queue::Register;
+use super::queue::RegisterKnowledge;
 use crate::NodeId;
-use crate::message::{Entry, Part};
+use crate::message::{AcceptEntry, Part};
 use crate::settings::Now;
-use crate::shared::Shared;
+use crate::shared::SharedState;
 use headcount_base::Name;
 use std::collections::BTreeMap;
 
@@ -16,11 +16,11 @@ struct Resent {
     read: Vec<Name>,
     recover: Vec<Name>,
     /// For each voter, the states that it has not acknowledged.
-    entries: BTreeMap<NodeId, Vec<Entry>>,
+    entries: BTreeMap<NodeId, Vec<AcceptEntry>>,
 }
 
 impl Resent {
-    fn add_chain(&mut self, key: &Name, chain: &ProposalChain, shared: &Shared) {
+    fn add_chain(&mut self, key: &Name, chain: &ProposalChain, shared: &SharedState) {
         let mut missing = shared.configuration.voters();
         missing.retain(|voter| !chain.has_acked(*voter, chain.last_seq()));
         for voter in missing {
@@ -30,7 +30,7 @@ impl Resent {
 }
 
 impl Proposer {
-    pub(crate) fn tick(&mut self, shared: &mut Shared, now: Now) {
+    pub(crate) fn tick(&mut self, shared: &mut SharedState, now: Now) {
         // At almost any moment, nearly all of the 256 proposers are idle.
         if !self.is_idle() {
             self.check_busy(shared, now);
@@ -39,7 +39,7 @@ impl Proposer {
         self.renew(shared, now);
     }
 
-    fn check_busy(&mut self, shared: &mut Shared, now: Now) {
+    fn check_busy(&mut self, shared: &mut SharedState, now: Now) {
         let mut resent = Resent::default();
         for key in std::mem::take(&mut self.busy) {
             let Some(queue) = self.queues.get_mut(&key) else { continue };
@@ -55,7 +55,7 @@ impl Proposer {
         self.sweeping.retain(|key| self.busy.contains(key));
     }
 
-    fn resend(&mut self, key: &Name, resent: &mut Resent, shared: &mut Shared, now: Now) {
+    fn resend(&mut self, key: &Name, resent: &mut Resent, shared: &mut SharedState, now: Now) {
         let Some(queue) = self.queues.get_mut(key) else { return };
         let resend_ms = shared.settings.resend_ms;
         let is_due = |sent_ms: &mut u64| {
@@ -66,15 +66,15 @@ impl Proposer {
             is_due
         };
         match &mut queue.register {
-            Register::Recovering(recovery) => {
+            RegisterKnowledge::Recovering(recovery) => {
                 resent.recover.extend(is_due(&mut recovery.sent_ms).then(|| key.clone()));
             }
-            Register::Known(chain) => {
+            RegisterKnowledge::Known(chain) => {
                 if chain.in_flight() > 0 && is_due(&mut chain.sent_ms) {
                     resent.add_chain(key, chain, shared);
                 }
             }
-            Register::Unknown => {}
+            RegisterKnowledge::Unknown => {}
         }
         let read_is_due = queue.reading.as_mut().is_some_and(|round| is_due(&mut round.sent_ms));
         if read_is_due {
@@ -84,7 +84,7 @@ impl Proposer {
         }
     }
 
-    fn send(&mut self, resent: Resent, shared: &mut Shared) {
+    fn send(&mut self, resent: Resent, shared: &mut SharedState) {
         let range = self.range;
         if !resent.read.is_empty() {
             let request = shared.next_request();

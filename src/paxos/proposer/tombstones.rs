@@ -1,11 +1,11 @@
 //! The proposer's part in the collection of tombstones (rule 10).
 
-use super::queue::Register;
-use super::{Proposer, Queue};
-use crate::collection::{self, Collecting, Step};
-use crate::message::{Entry, Part};
+use super::queue::RegisterKnowledge;
+use super::{KeyQueue, Proposer};
+use crate::collection::{self, Collecting, CollectionStep};
+use crate::message::{AcceptEntry, Part};
 use crate::settings::Now;
-use crate::shared::Shared;
+use crate::shared::SharedState;
 use crate::{NodeId, Version};
 use headcount_base::Name;
 use std::collections::BTreeMap;
@@ -16,9 +16,9 @@ const COLLECTING_MAX: usize = 256;
 
 /// Messages that the collection sends to voters.
 #[derive(Default)]
-struct Notices {
+struct CollectionMessages {
     /// For each voter, the tombstones that it does not store yet.
-    entries: BTreeMap<NodeId, Vec<Entry>>,
+    entries: BTreeMap<NodeId, Vec<AcceptEntry>>,
     /// For each voter and step, the tombstones to mark (`false`) or to drop (`true`).
     steps: BTreeMap<(NodeId, bool), Vec<(Name, Version)>>,
 }
@@ -26,7 +26,9 @@ struct Notices {
 impl Proposer {
     /// Starts to collect the key's tombstone, if its last state is one.
     pub(super) fn note_tombstone(&mut self, key: &Name) {
-        let Some(Register::Known(chain)) = self.queues.get(key).map(|queue| &queue.register) else {
+        let Some(RegisterKnowledge::Known(chain)) =
+            self.queues.get(key).map(|queue| &queue.register)
+        else {
             return;
         };
         let is_tombstone = chain.chosen().is_some_and(|state| state.value.is_none());
@@ -51,9 +53,9 @@ impl Proposer {
     }
 
     /// Continues the collection of all noted tombstones.
-    pub(super) fn collect(&mut self, shared: &mut Shared, now: Now) {
+    pub(super) fn collect(&mut self, shared: &mut SharedState, now: Now) {
         let Some(ballot) = self.ballot else { return };
-        let mut notices = Notices::default();
+        let mut notices = CollectionMessages::default();
         let mut collecting = std::mem::take(&mut self.collecting);
         collecting.retain(|key, state| {
             let Some(queue) = self.queues.get(key) else { return false };
@@ -65,7 +67,7 @@ impl Proposer {
             shared.outbox.send(voter, Part::Accept { range, ballot, entries });
         }
         for ((voter, drops), keys) in notices.steps {
-            let step = if drops { Step::Drop } else { Step::Mark };
+            let step = if drops { CollectionStep::Drop } else { CollectionStep::Mark };
             shared.outbox.send(voter, Part::Collect { range, step, keys });
         }
     }
@@ -74,9 +76,9 @@ impl Proposer {
     pub(crate) fn collected(
         &mut self,
         from: NodeId,
-        step: Step,
+        step: CollectionStep,
         keys: Vec<(Name, Version)>,
-        shared: &mut Shared,
+        shared: &mut SharedState,
     ) {
         for (key, version) in keys {
             let Some(collecting) = self.collecting.get_mut(&key) else { continue };
@@ -95,17 +97,17 @@ impl Proposer {
     }
 }
 
-impl Notices {
+impl CollectionMessages {
     /// Adds the messages for one tombstone. Returns false if there is nothing left to collect.
     fn add(
         &mut self,
         key: &Name,
         collecting: &mut Collecting,
-        queue: &Queue,
-        shared: &Shared,
+        queue: &KeyQueue,
+        shared: &SharedState,
         now: Now,
     ) -> bool {
-        let Register::Known(chain) = &queue.register else { return false };
+        let RegisterKnowledge::Known(chain) = &queue.register else { return false };
         let (limits, configuration) = (&shared.settings.tokens, &shared.configuration);
         let Some(state) = chain.chosen().filter(|_| chain.version() == collecting.version) else {
             return false;
@@ -124,7 +126,7 @@ impl Notices {
             collecting.next_recipients(configuration, shared.settings.resend_ms, now.elapsed_ms)
         {
             if is_held {
-                let step = (voter, collecting.step == Step::Drop);
+                let step = (voter, collecting.step == CollectionStep::Drop);
                 self.steps.entry(step).or_default().push((key.clone(), collecting.version));
             } else if !holds(voter) {
                 self.entries.entry(voter).or_default().push(chain.whole(key));

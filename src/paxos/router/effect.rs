@@ -3,7 +3,7 @@
 use super::{BatchId, PeerId};
 use crate::envelope::Envelope;
 use crate::message::Record;
-use crate::{Outcome, Position};
+use crate::{Outcome, RecordBatch};
 
 /// An instruction to the runtime. The effects of one call may be executed in any order or
 /// concurrently, but batches of records must be written in order.
@@ -14,7 +14,7 @@ pub enum Effect {
     Send { to: Option<PeerId>, envelope: Envelope },
     /// Write these records, make them durable, then call
     /// [`Router::persisted`](super::Router::persisted).
-    Persist { position: Position, records: Vec<Record> },
+    Persist { position: RecordBatch, records: Vec<Record> },
     /// Report the outcomes of a batch, all of whose operations have ended.
     Reply { batch: BatchId, outcomes: Vec<Outcome> },
 }

@@ -1,7 +1,7 @@
 //! Forwards operations that this node had kept for itself because, when they arrived, it knew no
 //! reachable proposer of their range.
 
-use super::{HOPS_MAX, Place, PlacedRequest, Router};
+use super::{BatchPosition, BatchedRequest, HOPS_MAX, Router};
 use crate::Engine;
 use crate::settings::Now;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// An operation that this node's engine executes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LocalOperation {
-    pub place: Place,
+    pub position: BatchPosition,
     /// Number of times the operation was forwarded before it arrived here.
     pub hops: u64,
     /// When this node submitted the operation to its engine.
@@ -41,10 +41,13 @@ impl Router {
             let (Some(engine), local) = (&mut self.engine, &self.local) else { return };
             let may_be_forwarded =
                 |id| local.get(&id).is_some_and(|here| here.may_be_forwarded(now));
-            let mut by_hops: BTreeMap<u64, Vec<PlacedRequest>> = BTreeMap::new();
+            let mut by_hops: BTreeMap<u64, Vec<BatchedRequest>> = BTreeMap::new();
             for (id, key, request) in engine.withdraw(range, may_be_forwarded) {
-                if let Some(LocalOperation { place, hops, .. }) = self.local.remove(&id) {
-                    by_hops.entry(hops.min(HOPS_MAX - 1)).or_default().push((place, key, request));
+                if let Some(LocalOperation { position, hops, .. }) = self.local.remove(&id) {
+                    by_hops
+                        .entry(hops.min(HOPS_MAX - 1))
+                        .or_default()
+                        .push((position, key, request));
                 }
             }
             by_hops.into_iter().for_each(|(hops, requests)| self.route(requests, hops, now));

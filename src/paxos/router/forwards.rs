@@ -2,25 +2,25 @@
 //! it has executed them, so only reads and operations with a token are forwarded again.
 
 use super::peers::PeerId;
-use super::request_batches::Place;
+use super::request_batches::BatchPosition;
 use crate::operation::Request;
 use headcount_base::Name;
 use std::collections::BTreeMap;
 
 /// Operations that were forwarded in one message.
 #[derive(Clone, Debug)]
-pub(super) struct Forwarded {
+pub(super) struct ForwardedBatch {
     pub to: PeerId,
     /// How often the operations have been forwarded, this time included.
     pub hops: u64,
-    pub requests: Vec<(Place, Name, Request)>,
+    pub requests: Vec<(BatchPosition, Name, Request)>,
     pub deadline_ms: u64,
 }
 
 /// The forwarded operations that have not been answered, by the id of their message.
 #[derive(Clone, Debug)]
 pub(super) struct Forwards {
-    unanswered: BTreeMap<u64, Forwarded>,
+    unanswered: BTreeMap<u64, ForwardedBatch>,
     last_id: u64,
 }
 
@@ -31,14 +31,14 @@ impl Forwards {
         Forwards { unanswered: BTreeMap::new(), last_id: start }
     }
 
-    pub(super) fn add(&mut self, forwarded: Forwarded) -> u64 {
+    pub(super) fn add(&mut self, forwarded: ForwardedBatch) -> u64 {
         self.last_id = self.last_id.wrapping_add(1);
         self.unanswered.insert(self.last_id, forwarded);
         self.last_id
     }
 
     /// Removes and returns the operations that `from` has answered.
-    pub(super) fn take_answered(&mut self, id: u64, from: PeerId) -> Option<Forwarded> {
+    pub(super) fn take_answered(&mut self, id: u64, from: PeerId) -> Option<ForwardedBatch> {
         self.unanswered.get(&id).filter(|it| it.to == from)?;
         self.unanswered.remove(&id)
     }
@@ -48,8 +48,8 @@ impl Forwards {
         &mut self,
         now_ms: u64,
         is_alive: impl Fn(PeerId) -> bool,
-    ) -> Vec<Forwarded> {
-        let is_lost = |it: &Forwarded| it.deadline_ms <= now_ms || !is_alive(it.to);
+    ) -> Vec<ForwardedBatch> {
+        let is_lost = |it: &ForwardedBatch| it.deadline_ms <= now_ms || !is_alive(it.to);
         let lost: Vec<u64> =
             self.unanswered.iter().filter(|(_, it)| is_lost(it)).map(|(id, _)| *id).collect();
         lost.into_iter().filter_map(|id| self.unanswered.remove(&id)).collect()

@@ -5,14 +5,14 @@ use crate::configuration::Configuration;
 use crate::envelope::{Envelope, Hello};
 use crate::message::Record;
 use crate::settings::Now;
-use crate::{Engine, NodeId, Position};
+use crate::{Engine, NodeId, RecordBatch};
 use headcount_base::Name;
 
 impl Router {
     pub(super) fn hello(&mut self, from: PeerId, hello: Hello, now: Now) {
         if !self.is_compatible(&hello) {
             self.foreign_peers.insert(from, hello.address);
-            return self.peers.forget(from);
+            return self.peers.remove(from);
         }
         self.foreign_peers.remove(&from);
         if self.peers.hello(from, &hello, now.elapsed_ms) {
@@ -47,7 +47,7 @@ impl Router {
     pub(super) fn meet(&mut self, address: &Name, node: NodeId, now: Now) {
         if let Some(promise) = self.bootstrap.meet(address, node) {
             let records = vec![Record::Configuration(promise)];
-            self.effects.push(Effect::Persist { position: Position(0), records });
+            self.effects.push(Effect::Persist { position: RecordBatch(0), records });
         }
         if let Some(configuration) = self.bootstrap.first_configuration() {
             self.adopt_first(configuration, now);

@@ -20,20 +20,20 @@ pub use effect::Effect;
 pub use peers::PeerId;
 pub use proposers::{ProposerLocation, RangeProposer};
 pub use request_batches::BatchId;
-pub use voters::{MembershipChange, MembershipChangeError, Role, Voter};
+pub use voters::{MembershipChange, MembershipChangeError, Voter, VoterRole};
 
 use super::configuration::Configuration;
 use super::envelope::Envelope;
 use super::message::Record;
 use super::operation::Request;
 use super::settings::{Now, Settings};
-use super::{Ballot, Engine, NodeId, OperationId, Outcome, Position, ProcessId, Range};
+use super::{Ballot, Engine, NodeId, OperationId, Outcome, ProcessId, Range, RecordBatch};
 use bootstrap::Bootstrap;
 use forwarding::LocalOperation;
-use forwards::{Forwarded, Forwards};
+use forwards::{ForwardedBatch, Forwards};
 use headcount_base::Name;
 use peers::{HELLO_MS, Peers, choose_proposer};
-use request_batches::{Place, RequestBatches, Submitter};
+use request_batches::{BatchPosition, RequestBatches, Submitter};
 use std::collections::BTreeMap;
 use voters::PendingChange;
 
@@ -44,11 +44,11 @@ const HOPS_MAX: u64 = 2;
 const TICK_MS: u64 = 5;
 
 /// An operation, with the batch and the index there to which its outcome belongs.
-type PlacedRequest = (Place, Name, Request);
+type BatchedRequest = (BatchPosition, Name, Request);
 
 /// This node's identity, as it appears in its [`Hello`](super::envelope::Hello).
 #[derive(Clone, Debug)]
-pub struct Identity {
+pub struct RouterIdentity {
     pub process: ProcessId,
     /// Address at which other nodes reach this one.
     pub address: Name,
@@ -58,7 +58,7 @@ pub struct Identity {
 
 /// Routes the operations of one node.
 pub struct Router {
-    me: Identity,
+    me: RouterIdentity,
     settings: Settings,
     seed: u64,
     /// `None` until the first configuration is known.
@@ -72,7 +72,7 @@ pub struct Router {
     local: BTreeMap<OperationId, LocalOperation>,
     forwards: Forwards,
     /// Operations that arrived before the configuration was known.
-    early: Vec<PlacedRequest>,
+    early: Vec<BatchedRequest>,
     /// Peers of other clusters or with other prefixes, which are ignored.
     foreign_peers: BTreeMap<PeerId, Name>,
     /// The change of voters that a client waits for.
@@ -98,7 +98,7 @@ pub struct RouterCounts {
 
 impl Router {
     pub fn new(
-        me: Identity,
+        me: RouterIdentity,
         bootstrap_config: BootstrapConfig,
         settings: Settings,
         seed: u64,
@@ -208,7 +208,7 @@ impl Router {
     }
 
     /// Reports that all records up to `position` are durable.
-    pub fn persisted(&mut self, position: Position, now: Now) {
+    pub fn persisted(&mut self, position: RecordBatch, now: Now) {
         if let Some(engine) = &mut self.engine {
             engine.persisted(position, now);
         } else if let Some(promise) = self.bootstrap.promise().cloned() {
@@ -312,29 +312,30 @@ impl Router {
 
     fn give_up_early(&mut self, now: Now) {
         let request_batches = &self.request_batches;
-        let is_late = |place: Place| request_batches.deadline_ms(place) <= now.elapsed_ms;
+        let is_late =
+            |position: BatchPosition| request_batches.deadline_ms(position) <= now.elapsed_ms;
         let (late, early) =
             std::mem::take(&mut self.early).into_iter().partition(|it| is_late(it.0));
         self.early = early;
-        let late: Vec<PlacedRequest> = late;
-        late.into_iter().for_each(|(place, ..)| self.end(place, Outcome::NoQuorum));
+        let late: Vec<BatchedRequest> = late;
+        late.into_iter().for_each(|(position, ..)| self.end(position, Outcome::NoQuorum));
     }
 
     /// Hands operations to the proposers of their ranges.
-    fn route(&mut self, requests: Vec<PlacedRequest>, hops: u64, now: Now) {
+    fn route(&mut self, requests: Vec<BatchedRequest>, hops: u64, now: Now) {
         if self.engine.is_none() {
             return self.early.extend(requests);
         }
         // Operations that are forwarded together share one deadline.
-        let mut away: BTreeMap<(PeerId, u64), Vec<PlacedRequest>> = BTreeMap::new();
-        for (place, key, request) in requests {
+        let mut away: BTreeMap<(PeerId, u64), Vec<BatchedRequest>> = BTreeMap::new();
+        for (position, key, request) in requests {
             match self.target(Range::of(&key), hops, now) {
                 Some(peer) => {
-                    let to = (peer, self.request_batches.deadline_ms(place));
-                    away.entry(to).or_default().push((place, key, request));
+                    let to = (peer, self.request_batches.deadline_ms(position));
+                    away.entry(to).or_default().push((position, key, request));
                 }
                 None => {
-                    let here = LocalOperation { place, hops, since_ms: now.elapsed_ms };
+                    let here = LocalOperation { position, hops, since_ms: now.elapsed_ms };
                     self.submit_here(here, key, request);
                 }
             }
@@ -370,13 +371,13 @@ impl Router {
         self.last_operation += 1;
         let id = OperationId(self.last_operation);
         self.local.insert(id, here);
-        engine.submit(id, key, request, self.request_batches.deadline_ms(here.place));
+        engine.submit(id, key, request, self.request_batches.deadline_ms(here.position));
     }
 
     fn forward(
         &mut self,
         to: PeerId,
-        requests: Vec<PlacedRequest>,
+        requests: Vec<BatchedRequest>,
         deadline_ms: u64,
         hops: u64,
         now: Now,
@@ -384,7 +385,7 @@ impl Router {
         self.counts.forwarded += requests.len() as u64;
         let copies =
             requests.iter().map(|(_, key, request)| (key.clone(), request.clone())).collect();
-        let id = self.forwards.add(Forwarded { to, hops, requests, deadline_ms });
+        let id = self.forwards.add(ForwardedBatch { to, hops, requests, deadline_ms });
         let patience_ms = deadline_ms.saturating_sub(now.elapsed_ms);
         let envelope = Envelope::Forward { id, hops, patience_ms, requests: copies };
         self.effects.push(Effect::Send { to: Some(to), envelope });
@@ -393,8 +394,8 @@ impl Router {
     fn forwarded(&mut self, from: PeerId, id: u64, outcomes: Vec<Outcome>) {
         let Some(forwarded) = self.forwards.take_answered(id, from) else { return };
         let mut outcomes = outcomes.into_iter();
-        for (place, ..) in forwarded.requests {
-            self.end(place, outcomes.next().unwrap_or(Outcome::Unknown));
+        for (position, ..) in forwarded.requests {
+            self.end(position, outcomes.next().unwrap_or(Outcome::Unknown));
         }
     }
 
@@ -404,7 +405,7 @@ impl Router {
         let peers = &self.peers;
         let is_alive = |it| restarted != Some(it) && peers.is_alive(it, now.elapsed_ms);
         let lost = self.forwards.take_lost(now.elapsed_ms, is_alive);
-        for Forwarded { hops, requests, deadline_ms, .. } in lost {
+        for ForwardedBatch { hops, requests, deadline_ms, .. } in lost {
             self.counts.forwards_lost += requests.len() as u64;
             let may_repeat = |request: &Request| {
                 (request.token.is_some() || request.is_read() || repeats_all())
@@ -412,14 +413,14 @@ impl Router {
             };
             let (again, unknown): (Vec<_>, Vec<_>) =
                 requests.into_iter().partition(|(_, _, request)| may_repeat(request));
-            unknown.into_iter().for_each(|(place, ..)| self.end(place, Outcome::Unknown));
-            again.iter().for_each(|(place, ..)| self.request_batches.mark_uncertain(*place));
+            unknown.into_iter().for_each(|(position, ..)| self.end(position, Outcome::Unknown));
+            again.iter().for_each(|(position, ..)| self.request_batches.mark_uncertain(*position));
             self.route(again, hops, now);
         }
     }
 
-    fn end(&mut self, place: Place, outcome: Outcome) {
-        if let Some((submitter, outcomes)) = self.request_batches.end(place, outcome) {
+    fn end(&mut self, position: BatchPosition, outcome: Outcome) {
+        if let Some((submitter, outcomes)) = self.request_batches.end(position, outcome) {
             self.answer(submitter, outcomes);
         }
     }
@@ -448,7 +449,7 @@ impl Router {
         }
         for (id, outcome) in engine.take_outcomes() {
             if let Some(here) = self.local.remove(&id) {
-                self.end(here.place, outcome);
+                self.end(here.position, outcome);
             }
         }
     }

@@ -48,7 +48,7 @@ impl Peers {
     }
 
     /// Forgets a peer that has other rules or belongs to another cluster.
-    pub(super) fn forget(&mut self, peer: PeerId) {
+    pub(super) fn remove(&mut self, peer: PeerId) {
         self.0.remove(&peer);
     }
 

@@ -33,7 +33,7 @@ struct RequestBatch {
 
 /// Identifies an operation by its batch and its index there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct BatchPosition {
     batch: u64,
     index: usize,
 }
@@ -58,7 +58,7 @@ impl RequestBatches {
         submitter: Submitter,
         requests: Vec<(Name, Request)>,
         deadline_ms: u64,
-    ) -> Vec<(Place, Name, Request)> {
+    ) -> Vec<(BatchPosition, Name, Request)> {
         self.last += 1;
         let (batch, left) = (self.last, requests.len());
         self.operations += left;
@@ -66,41 +66,44 @@ impl RequestBatches {
         self.request_batches
             .insert(batch, RequestBatch { submitter, outcomes, uncertain, left, deadline_ms });
         let places = requests.into_iter().enumerate();
-        places.map(|(index, (key, request))| (Place { batch, index }, key, request)).collect()
+        places
+            .map(|(index, (key, request))| (BatchPosition { batch, index }, key, request))
+            .collect()
     }
 
-    pub(super) fn deadline_ms(&self, place: Place) -> u64 {
-        self.request_batches.get(&place.batch).map_or(0, |batch| batch.deadline_ms)
+    pub(super) fn deadline_ms(&self, position: BatchPosition) -> u64 {
+        self.request_batches.get(&position.batch).map_or(0, |batch| batch.deadline_ms)
     }
 
     /// Notes that an operation may have been executed, so that it can no longer end as
     /// [`Outcome::NoQuorum`].
-    pub(super) fn mark_uncertain(&mut self, place: Place) {
+    pub(super) fn mark_uncertain(&mut self, position: BatchPosition) {
         #[cfg(debug_assertions)]
         if headcount_base::planted::is(headcount_base::planted::Bug::UncertaintyForgotten) {
             return;
         }
-        if let Some(batch) = self.request_batches.get_mut(&place.batch) {
-            batch.uncertain.push(place.index);
+        if let Some(batch) = self.request_batches.get_mut(&position.batch) {
+            batch.uncertain.push(position.index);
         }
     }
 
     /// Ends an operation. Returns the outcomes of the whole batch if it was the last one.
     pub(super) fn end(
         &mut self,
-        place: Place,
+        position: BatchPosition,
         outcome: Outcome,
     ) -> Option<(Submitter, Vec<Outcome>)> {
-        let batch = self.request_batches.get_mut(&place.batch)?;
-        let slot = batch.outcomes.get_mut(place.index).filter(|slot| slot.is_none())?;
-        let is_uncertain = outcome == Outcome::NoQuorum && batch.uncertain.contains(&place.index);
+        let batch = self.request_batches.get_mut(&position.batch)?;
+        let slot = batch.outcomes.get_mut(position.index).filter(|slot| slot.is_none())?;
+        let is_uncertain =
+            outcome == Outcome::NoQuorum && batch.uncertain.contains(&position.index);
         *slot = Some(if is_uncertain { Outcome::Unknown } else { outcome });
         batch.left -= 1;
         self.operations = self.operations.saturating_sub(1);
         if batch.left > 0 {
             return None;
         }
-        let batch = self.request_batches.remove(&place.batch)?;
+        let batch = self.request_batches.remove(&position.batch)?;
         Some((batch.submitter, batch.outcomes.into_iter().flatten().collect()))
     }
 }

@@ -49,12 +49,12 @@ pub struct Voter {
     pub node: NodeId,
     pub address: Name,
     pub is_reachable: bool,
-    pub role: Role,
+    pub role: VoterRole,
 }
 
 /// What a change in progress does with a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum VoterRole {
     Stays,
     /// The voter joins when the change in progress is complete.
     Joins,
@@ -103,7 +103,7 @@ impl Router {
         now: Now,
     ) -> Result<(), MembershipChangeError> {
         if self.pending_change.is_some() {
-            return Err(ChangeError::UnderWay.into());
+            return Err(ChangeError::InProgress.into());
         }
         let change = self.resolve(change, now)?;
         let engine = self.engine.as_mut().ok_or(MembershipChangeError::NotBootstrapped)?;
@@ -152,9 +152,9 @@ impl Router {
     /// The voters of a configuration, with their current addresses.
     pub fn voters(&self, configuration: &Configuration, now: Now) -> Vec<Voter> {
         let role = |node| match &configuration.next {
-            Some(next) if !next.voters().contains(&node) => Role::Leaves,
-            _ if !configuration.current.voters().contains(&node) => Role::Joins,
-            _ => Role::Stays,
+            Some(next) if !next.voters().contains(&node) => VoterRole::Leaves,
+            _ if !configuration.current.voters().contains(&node) => VoterRole::Joins,
+            _ => VoterRole::Stays,
         };
         let members = configuration.members.iter();
         let voter = members.map(|(node, member)| {
@@ -213,7 +213,7 @@ mod tests {
             node: NodeId(id),
             address: Name::from_slice(address.as_bytes()),
             is_reachable,
-            role: Role::Stays,
+            role: VoterRole::Stays,
         };
         let voters = [voter(1, "a:1", true), voter(2, "b:1", true), voter(3, "c:1", false)];
         let replaced = |address: &str, node| {

@@ -4,7 +4,7 @@ use super::{Coded, fields, variants};
 use crate::Outcome;
 use crate::comparison::{Comparison, Relation};
 use crate::envelope::{Envelope, Hello};
-use crate::operation::{AddWithin, Deadline, ExpireIf, Operation, Request, SetIf};
+use crate::operation::{AddWithin, DeadlineChange, ExpireIf, Operation, Request, SetIf};
 use crate::register::Value;
 use crate::throttle::ThrottleRequest;
 use headcount_base::codec::{Malformed, Reader};
@@ -77,7 +77,7 @@ variants!(ExpireIf {
     4 => Earlier,
 });
 
-variants!(Deadline {
+variants!(DeadlineChange {
     0 => Keep,
     1 => Clear,
     2 => At(at_ms),
@@ -122,7 +122,7 @@ mod tests {
                 value: Value::from(&b"new"[..]),
                 condition: SetIf::Value(comparison.clone()),
                 returns_old: true,
-                deadline: Deadline::At(5),
+                deadline: DeadlineChange::At(5),
             };
             for operation in [set, Operation::DelIf(comparison)] {
                 let mut bytes = Vec::new();

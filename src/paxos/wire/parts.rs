@@ -1,20 +1,20 @@
 //! Encoding of messages, their parts, and records.
 
 use super::{Coded, fields, variants};
-use crate::collection::Step;
-use crate::configuration::{Configuration, Member, VoterSet};
-use crate::message::{Entry, Message, Part, Record, RequestId, Verdict};
+use crate::collection::CollectionStep;
+use crate::configuration::{Configuration, VoterInfo, VoterSet};
+use crate::message::{AcceptEntry, Message, Part, Record, RequestId, Verdict};
 use crate::{Ballot, NodeId, ProcessId, Range, Version};
 use headcount_base::codec::{Malformed, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 
 fields!(Message { configuration, parts });
 fields!(RequestId { start, count });
-fields!(Entry { key, seq, change });
+fields!(AcceptEntry { key, seq, change });
 fields!(ProcessId { node, start });
 fields!(Ballot { round, process });
 fields!(Version { ballot, seq });
-fields!(Member { address, since });
+fields!(VoterInfo { address, since });
 
 variants!(Part {
     1 => Prepare { range, ballot, request, keys },
@@ -40,7 +40,7 @@ variants!(Verdict {
     2 => NeedFull,
 });
 
-variants!(Step {
+variants!(CollectionStep {
     0 => Mark,
     1 => Drop,
 });
@@ -103,7 +103,7 @@ impl Coded for Configuration {
     fn get(reader: &mut Reader<'_>) -> Result<Configuration, Malformed> {
         let (cluster, number) = Coded::get(reader)?;
         let (current, next): (VoterSet, Option<VoterSet>) = Coded::get(reader)?;
-        let members: Vec<(NodeId, Member)> = Coded::get(reader)?;
+        let members: Vec<(NodeId, VoterInfo)> = Coded::get(reader)?;
         let members: BTreeMap<_, _> = members.into_iter().collect();
         let voters = current.voters().iter().chain(next.iter().flat_map(VoterSet::voters));
         if !voters.copied().collect::<BTreeSet<_>>().iter().eq(members.keys()) {

@@ -1,15 +1,15 @@
 //! Encoding of register states and their deltas.
 
 use super::{Coded, fields, variants};
-use crate::operation::{Error, Reply};
-use crate::register::{Change, Delta, LINEAGE_MAX, Lineage, State};
-use crate::tokens::{Remembered, Token, Tokens};
+use crate::operation::{OperationError, Reply};
+use crate::register::{Change, LINEAGE_MAX, Lineage, State, StateDelta};
+use crate::tokens::{Token, Tokens, UsedToken};
 use headcount_base::codec::{Malformed, Reader};
 use std::sync::Arc;
 
 fields!(State { value, deadline_ms, stamp_ms, tokens, lineage });
-fields!(Delta { value, deadline_ms, stamp_ms, tokens_gone, tokens_new });
-fields!(Remembered { token, reply, stamp_ms });
+fields!(StateDelta { value, deadline_ms, stamp_ms, tokens_gone, tokens_new });
+fields!(UsedToken { token, reply, stamp_ms });
 fields!(Token { name, command_hash });
 
 variants!(Change {
@@ -27,7 +27,7 @@ variants!(Reply {
     6 => FloatPair(first, second),
 });
 
-variants!(Error {
+variants!(OperationError {
     0 => NotInteger,
     1 => Overflow,
     2 => AppliedOverflow,
@@ -50,13 +50,13 @@ impl Coded for Arc<State> {
     }
 }
 
-impl Coded for Arc<Delta> {
+impl Coded for Arc<StateDelta> {
     fn put(&self, out: &mut Vec<u8>) {
         (**self).put(out);
     }
 
-    fn get(reader: &mut Reader<'_>) -> Result<Arc<Delta>, Malformed> {
-        Delta::get(reader).map(Arc::new)
+    fn get(reader: &mut Reader<'_>) -> Result<Arc<StateDelta>, Malformed> {
+        StateDelta::get(reader).map(Arc::new)
     }
 }
 

@@ -16,7 +16,7 @@ use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{BootId, VersionVector};
 use headcount_base::{Replica, key_slot};
-use headcount_crdt::{Key, Missing};
+use headcount_crdt::{Key, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
 use unreplicated::UnreplicatedKey;
@@ -129,7 +129,7 @@ impl Rejoining {
         keyspace.change_replica_id(new, now.wall_ms, |keys| {
             let mut kept = Vec::new();
             for key in old.take_present(keys) {
-                let mut state = key.part(&Key::default(), Missing::Deleted, now.wall_ms);
+                let mut state = key.part(&Key::default(), MissingWrites::Deleted, now.wall_ms);
                 state.drop_tombstones(now.wall_ms);
                 if state != Key::default() {
                     deltas.push(key.db, &key.name, &state);
@@ -214,7 +214,7 @@ impl Rejoining {
 impl Fetched<'_> {
     /// Tells how to interpret delivered writes to a key that the members' state lacks; `None` while
     /// more of that state may arrive.
-    fn missing(&self, key: &UnreplicatedKey) -> Option<Missing> {
+    fn missing(&self, key: &UnreplicatedKey) -> Option<MissingWrites> {
         let VersionReports { versions, view, .. } = self.reports;
         if self.division.is_some_and(|division| is_remote(key, division)) {
             if !self.has_all_remote {
@@ -224,14 +224,14 @@ impl Fetched<'_> {
             let owner = slot_map.assignment(slot).owner();
             // A group that was removed as a whole may come back with its keys.
             if !view.members().any(|entry| slot_map.group_of(entry.node) == owner) {
-                return Some(Missing::Unknown);
+                return Some(MissingWrites::Unknown);
             }
         }
         if versions.held(key.batch_log) >= key.held {
-            return Some(Missing::Deleted);
+            return Some(MissingWrites::Deleted);
         }
         // The members that had the batch log have lost their data since.
-        self.reports.has_compared_since(0).then_some(Missing::Unknown)
+        self.reports.has_compared_since(0).then_some(MissingWrites::Unknown)
     }
 }
 

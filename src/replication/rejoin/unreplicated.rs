@@ -3,7 +3,7 @@
 
 use super::saved::{self, EncodedKey};
 use headcount_base::{Name, Replica};
-use headcount_crdt::{Delivery, Key, Missing};
+use headcount_crdt::{DeliveredWrites, Key, MissingWrites};
 use headcount_store::{Baseline, KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl UnreplicatedKey {
     /// Reads the undelivered writes from the current state of the key, and marks them as not sent.
     pub(super) fn read(self, keys: &Keys<'_>) -> Option<UnreplicatedKey> {
         let state = keys.replicated_state(KeyRef::new(self.db, &self.name))?;
-        let delivered = self.delivered(Missing::Unknown);
+        let delivered = self.delivered(MissingWrites::Unknown);
         let state = state.undelivered(&delivered, &Key::default(), keys.now_ms());
         (state != Key::default()).then(|| UnreplicatedKey {
             state: EncodedKey::of(&state),
@@ -59,7 +59,7 @@ impl UnreplicatedKey {
     }
 
     /// The state to merge into `theirs`, which is all that the members have of the key.
-    pub(super) fn part(&self, theirs: &Key, missing: Missing, now_ms: u64) -> Key {
+    pub(super) fn part(&self, theirs: &Key, missing: MissingWrites, now_ms: u64) -> Key {
         // An empty key has no counts, so the test says whether `theirs` has any counts of
         // `renamed`.
         if self.renamed != self.batch_log && Key::default().is_behind_on(self.renamed, theirs) {
@@ -69,9 +69,9 @@ impl UnreplicatedKey {
         state.undelivered(&self.delivered(missing), theirs, now_ms)
     }
 
-    fn delivered(&self, missing: Missing) -> Delivery<'_> {
+    fn delivered(&self, missing: MissingWrites) -> DeliveredWrites<'_> {
         let Baseline { own, since } = &self.before;
-        Delivery { writer: self.batch_log, upto: *since, counts: Some(own), missing }
+        DeliveredWrites { writer: self.batch_log, upto: *since, counts: Some(own), missing }
     }
 }
 
@@ -127,7 +127,7 @@ mod tests {
         let bytes = postcard::to_stdvec(&fields).expect("encoded");
         let keys: UnreplicatedKeys = postcard::from_bytes(&bytes).expect("decoded");
         let key = keys.waiting().next().expect("a key");
-        assert_eq!(key.part(&Key::default(), Missing::Deleted, 1), counted(1));
-        assert_eq!(key.part(&counted(2), Missing::Deleted, 1), Key::default());
+        assert_eq!(key.part(&Key::default(), MissingWrites::Deleted, 1), counted(1));
+        assert_eq!(key.part(&counted(2), MissingWrites::Deleted, 1), Key::default());
     }
 }

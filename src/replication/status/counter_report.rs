@@ -2,14 +2,14 @@
 
 use super::CounterReport;
 use headcount_base::decimal::Decimal;
-use headcount_crdt::{Counter, Field, Incarnation, Key, Kind, Reading, Tombstones, Visible};
+use headcount_crdt::{Counter, Field, Incarnation, Key, Kind, StringParts, Tombstones, Visible};
 use std::collections::BTreeMap;
 
 impl CounterReport {
     /// Reports the value, base and contributions of a string, and nothing about peers. Returns
     /// `None` if the key is not a string, or does not exist, at `now_ms` (Unix milliseconds).
     pub fn of(key: &Key, now_ms: u64) -> Option<CounterReport> {
-        let value = key.text(now_ms)?;
+        let value = key.string(now_ms)?;
         let present =
             key.incarnations().iter().filter(|key_incarnation| !key_incarnation.is_past(now_ms));
         let counters: Vec<&Counter> = present.map(Incarnation::counter).collect();
@@ -33,14 +33,14 @@ impl CounterReport {
     fn made_of(value: Visible<'_>, counters: &[&Counter]) -> CounterReport {
         let value = match value {
             Visible::Integer(value) => value.to_string().into_bytes(),
-            Visible::Text(text) => text.to_vec(),
+            Visible::Bytes(text) => text.to_vec(),
             Visible::Number(text) => text.into_bytes(),
             Visible::Composed(text) => text,
         };
         let latest = counters.iter().filter_map(|counter| counter.base().get()).max();
         let base = latest.map(|(_, text)| text.to_vec());
         // A base that is not a number hides everything that was counted.
-        let counts = base.as_ref().is_none_or(|text| Reading::number_of(text).is_some());
+        let counts = base.as_ref().is_none_or(|text| StringParts::number_of(text).is_some());
         let contributions = if counts { contributions(counters) } else { BTreeMap::new() };
         let contributions = contributions.into_iter().collect();
         CounterReport { value, base, contributions, ..CounterReport::default() }
@@ -51,10 +51,10 @@ impl CounterReport {
 fn contributions(counters: &[&Counter]) -> BTreeMap<u32, Decimal> {
     let mut by_node: BTreeMap<u32, Decimal> = BTreeMap::new();
     for counter in counters {
-        for (replica, slot) in counter.slots().filter(|(_, slot)| !slot.is_forgotten()) {
+        for (replica, slot) in counter.cells().filter(|(_, slot)| !slot.is_reset()) {
             *by_node.entry(replica.node).or_default() += &Decimal::from(slot.value());
         }
-        for (replica, slot) in counter.floats().filter(|(_, slot)| !slot.is_forgotten()) {
+        for (replica, slot) in counter.floats().filter(|(_, slot)| !slot.is_reset()) {
             *by_node.entry(replica.node).or_default() += &slot.value();
         }
     }

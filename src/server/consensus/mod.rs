@@ -7,13 +7,13 @@ mod envelope_batch;
 use envelope_batch::EnvelopeBatch;
 use headcount_base::Name;
 use headcount_config::Config;
-use headcount_consensus::{FOLDER, Runtime, Store, run_effects};
+use headcount_consensus::{FOLDER, Runtime, VoterLog, run_effects};
 use headcount_node::clock::since_boot;
 use headcount_node::{Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations};
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::message::Record;
 use headcount_paxos::router::{
-    BatchId, BootstrapConfig, Identity, MembershipChangeError, PeerId, Router,
+    BatchId, BootstrapConfig, MembershipChangeError, PeerId, Router, RouterIdentity,
 };
 use headcount_paxos::settings::{Now, Settings, TokenLimits};
 use headcount_paxos::{NodeId, Outcome, ProcessId, Range};
@@ -154,10 +154,10 @@ impl ConsensusThread {
         let bootstrap_hash = bootstrap_hash(rules, &bootstrap_config);
         let folder = config.dir.join(FOLDER);
         let (store, records) =
-            Store::open(&folder, bootstrap_hash).map_err(ConsensusError::Unreadable)?;
+            VoterLog::open(&folder, bootstrap_hash).map_err(ConsensusError::Unreadable)?;
         check_bootstrap_hash(store.voter.bootstrap_hash, bootstrap_hash, &records)?;
         let process = ProcessId { node: NodeId(store.voter.node), start: rand::random() };
-        let identity = Identity { process, address, rules };
+        let identity = RouterIdentity { process, address, rules };
         let mut router = Router::new(identity, bootstrap_config, settings(config), rand::random());
         router.restore(records, now(&consensus));
         let mut work = Work::new(consensus.clone(), router, store);
@@ -198,7 +198,7 @@ struct Work {
     consensus: Arc<Consensus>,
     router: Router,
     envelopes: EnvelopeBatch,
-    store: Option<Store>,
+    store: Option<VoterLog>,
     /// Clients waiting for the outcomes of their batch.
     submitted: HashMap<BatchId, oneshot::Sender<Vec<Outcome>>>,
     /// Clients waiting for a change of voters.
@@ -213,7 +213,7 @@ struct Work {
 }
 
 impl Work {
-    fn new(consensus: Arc<Consensus>, router: Router, store: Store) -> Work {
+    fn new(consensus: Arc<Consensus>, router: Router, store: VoterLog) -> Work {
         let node = store.voter.node;
         Work {
             consensus,
@@ -263,7 +263,7 @@ impl Work {
 
     /// Maximum time until the next tick.
     fn pause(&self) -> Duration {
-        let is_saving = !self.has_failed && self.store.as_ref().is_some_and(Store::is_saving);
+        let is_saving = !self.has_failed && self.store.as_ref().is_some_and(VoterLog::is_saving);
         Duration::from_millis(if is_saving {
             1
         } else {
@@ -362,7 +362,7 @@ impl Work {
             forwarded: router.forwarded,
             forwarded_here: router.forwarded_here,
             forwards_lost: router.forwards_lost,
-            log_bytes: self.store.as_ref().map_or(0, Store::log_bytes),
+            log_bytes: self.store.as_ref().map_or(0, VoterLog::log_bytes),
             fsyncs: self.store.as_ref().map_or(0, |store| store.fsyncs),
             ..ConsensusStats::default()
         };
@@ -388,7 +388,7 @@ impl Work {
     }
 
     fn close(&mut self) -> bool {
-        let closed = self.store.take().map_or(Ok(()), Store::close);
+        let closed = self.store.take().map_or(Ok(()), VoterLog::close);
         if let Err(error) = &closed {
             tracing::error!("The log of linearizable keys could not be closed: {error}");
         }

@@ -7,7 +7,7 @@ use crate::forms::{AccessError, Change, Entry, State, Text, TextForm, extend};
 use crate::key::KeyRef;
 use crate::scope::{Keys, Outcome};
 use headcount_base::Tag;
-use headcount_crdt::{Deadline, Key, Kind, LayeredBase, Reading, Write};
+use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
 use std::ops::{ControlFlow, Range};
 
 /// How much of a text is read at once: a piece fits into the L1 cache.
@@ -227,7 +227,7 @@ impl Keys<'_> {
 
 impl Entry {
     /// The string of a whole form, with its layers not yet combined.
-    pub(super) fn reading(&self, now_ms: u64) -> Option<Reading<'_>> {
+    pub(super) fn reading(&self, now_ms: u64) -> Option<StringParts<'_>> {
         match &*self.state {
             State::Whole(whole) => whole.key.reading(now_ms),
             _ => None,

@@ -8,7 +8,7 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::double::format_f64_long;
 use headcount_base::limit::Portion;
-use headcount_crdt::{EntryId, Field, Limit, Score, StreamPart, Taken, Taker};
+use headcount_crdt::{EntryId, Field, HeldAmounts, Limit, Score, StreamPart, Taker};
 use sha1::{Digest as _, Sha1};
 
 /// A SHA-1 digest, which DEBUG DIGEST prints in hex.
@@ -111,9 +111,9 @@ fn mix_purged(digest: &mut Digest, entry: &Entry, now_ms: u64) {
         for entry in stream.all().entries_in(EntryId::MIN..=EntryId::MAX) {
             let EntryId { ms, seq } = entry.id();
             mix(digest, format!("{ms}.{seq}").as_bytes());
-            entry.texts().for_each(|text| mix(digest, text));
+            entry.strings().for_each(|text| mix(digest, text));
         }
-    } else if let Ok(Some(limit)) = entry.members::<Taken>(now_ms) {
+    } else if let Ok(Some(limit)) = entry.members::<HeldAmounts>(now_ms) {
         mix(digest, &TYPE_LIMIT.to_be_bytes());
         mix_limit(digest, limit.all(), now_ms);
     } else {

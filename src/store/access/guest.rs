@@ -11,8 +11,8 @@ use crate::scope::Keys;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Compact, End, Field, GuestWrite, Key, Kind, List, MemberDeadline, Members, PlainPart, Score,
-    Write, Writer,
+    Compact, End, Field, GuestWrite, Key, Kind, List, ListWriter, MemberDeadline, Members,
+    PlainPart, Score, Write,
 };
 use std::sync::atomic::Ordering;
 
@@ -438,7 +438,7 @@ impl GuestChange<'_> {
     fn apply_to_list(&self, list: &mut List, write: &Write, me: Replica) {
         match self {
             GuestChange::Push { end, texts } => {
-                let mut writer = Writer::new(*write);
+                let mut writer = ListWriter::new(*write);
                 for text in texts {
                     let place = writer.pushed(list, *end);
                     put_element(list, write, me, &place, text);

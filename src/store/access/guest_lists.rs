@@ -1,16 +1,24 @@
 //! What a guest does to the elements of its lists.
 
 use headcount_base::Replica;
-use headcount_crdt::{Collection, End, Item, List, MemberDeadline, Side, Write, Writer};
+use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
 
 /// Adds an element at a place.
 pub fn put_element(list: &mut List, write: &Write, me: Replica, place: &[u8], text: &[u8]) {
-    list.put_as_guest(write, me, place, MemberDeadline::Keep, |item: &mut Item| item.write(text));
+    list.put_as_guest(write, me, place, MemberDeadline::Keep, |item: &mut ListElement| {
+        item.write(text)
+    });
 }
 
 /// Removes elements that the guest has taken from an end of its list. Of its elements that are left
 /// here, the outermost is the one that it took, or else somebody has taken that one here already.
-pub fn pop(list: &mut Collection<Item>, write: &Write, me: Replica, end: End, texts: &[&[u8]]) {
+pub fn pop(
+    list: &mut Collection<ListElement>,
+    write: &Write,
+    me: Replica,
+    end: End,
+    texts: &[&[u8]],
+) {
     let mut passed = 0;
     for text in texts {
         let outermost = (passed..list.len()).find_map(|nth| {
@@ -18,12 +26,12 @@ pub fn pop(list: &mut Collection<Item>, write: &Write, me: Replica, end: End, te
                 End::Left => nth,
                 End::Right => list.len() - 1 - nth,
             };
-            let place = list.place(index)?;
+            let place = list.position(index)?;
             list.is_of_guest(place, write.replica().node).then(|| (nth, place.clone()))
         });
         let Some((nth, place)) = outermost else { return };
         passed = nth;
-        if list.get(&place).is_some_and(|item| item.text() == *text) {
+        if list.get(&place).is_some_and(|item| item.bytes() == *text) {
             list.remove_as_guest(write, me, &place);
         }
     }
@@ -32,7 +40,7 @@ pub fn pop(list: &mut Collection<Item>, write: &Write, me: Replica, end: End, te
 /// Replaces elements of the guest by others. If none of its elements were taken here, the first to
 /// remove is behind `skipped` others. Otherwise it is the nearest equal one before that place.
 pub fn splice(
-    list: &mut Collection<Item>,
+    list: &mut Collection<ListElement>,
     write: &Write,
     me: Replica,
     skipped: usize,
@@ -41,7 +49,7 @@ pub fn splice(
 ) {
     let node = write.replica().node;
     let own = (0..list.len()).filter_map(|index| {
-        let place = list.place(index)?;
+        let place = list.position(index)?;
         list.is_of_guest(place, node).then(|| (index, place.clone()))
     });
     let own: Vec<_> = own.take(skipped + removed.len()).collect();
@@ -51,7 +59,7 @@ pub fn splice(
     for (nth, text) in removed.iter().enumerate() {
         let is_it = |at: &usize| {
             let place = own.get(*at).map(|(_, place)| place);
-            place.and_then(|place| list.get(place)).is_some_and(|item| item.text() == *text)
+            place.and_then(|place| list.get(place)).is_some_and(|item| item.bytes() == *text)
         };
         let upto = (skipped + removed.len()).min(own.len());
         let nearest = match from {
@@ -65,7 +73,7 @@ pub fn splice(
             }
         }
     }
-    let mut writer = Writer::new(*write);
+    let mut writer = ListWriter::new(*write);
     // All removed elements were behind that one, so its index is still the same.
     let mut index = behind.and_then(|at| own.get(at)).map(|(index, _)| *index);
     for text in inserted {

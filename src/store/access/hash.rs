@@ -7,7 +7,7 @@ use crate::scope::Keys;
 use either::{Either, Left, Right};
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Field, MemberDeadline, PackedValue, Reading, Visible};
+use headcount_crdt::{Field, MemberDeadline, PackedValue, StringParts, Visible};
 
 /// A hash as a reader sees it.
 pub type HashView<'a> = View<'a, Field>;
@@ -136,7 +136,7 @@ impl HashEdit<'_> {
                 let way = {
                     let view = View::of(hash);
                     let visible = view.all().value(name).and_then(Visible::of);
-                    Reading::difference_to(visible.as_ref(), &number, to.as_bytes())
+                    StringParts::difference_to(visible.as_ref(), &number, to.as_bytes())
                 };
                 let Some((by, is_shown)) = way else { return Err(AccessError::NotFloat) };
                 if !by.is_zero() || !is_shown {

@@ -7,13 +7,13 @@ use crate::scope::Keys;
 use either::{Left, Right};
 use headcount_base::Name;
 use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
-use headcount_crdt::{MemberDeadline, Packed, Taken, Taker, Write};
+use headcount_crdt::{HeldAmounts, MemberDeadline, Packed, Taker, Write};
 
 /// A limit as a reader sees it.
-pub type LimitView<'a> = View<'a, Taken>;
+pub type LimitView<'a> = View<'a, HeldAmounts>;
 
 /// A limit being changed.
-pub type LimitEdit<'e> = Edit<'e, Taken>;
+pub type LimitEdit<'e> = Edit<'e, HeldAmounts>;
 
 /// What the nodes and names have taken from a limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,7 +78,8 @@ impl Keys<'_> {
     /// When everything that was taken from a limit has ended; `None` if the key is no limit.
     pub fn limit_ends_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
         let entry = self.entry(key)?;
-        let limit = entry.and_then(|entry| entry.members::<Taken>(self.now_ms).ok().flatten());
+        let limit =
+            entry.and_then(|entry| entry.members::<HeldAmounts>(self.now_ms).ok().flatten());
         let ends_ms = |limit: &LimitView<'_>| match limit.either() {
             Left(packed) => packed.iter().filter_map(|name| packed.deadline_ms(name)?).max(),
             Right(full) => full.index().last_deadline_ms(),
@@ -116,8 +117,8 @@ impl Keys<'_> {
 }
 
 /// What all takers of a small limit have taken.
-fn portions(limit: &Packed<Taken>) -> impl Iterator<Item = Portion> {
-    limit.values().flat_map(|(_, taken)| Taken::packed_portions(taken))
+fn portions(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Portion> {
+    limit.values().flat_map(|(_, taken)| HeldAmounts::packed_portions(taken))
 }
 
 impl LimitView<'_> {
@@ -133,20 +134,20 @@ impl LimitView<'_> {
     fn held_by(&self, name: &[u8]) -> Option<Portion> {
         let name = Taker::Name(name).to_name();
         match self.either() {
-            Left(packed) => Taken::packed_portions(packed.value(&name)?).next(),
+            Left(packed) => HeldAmounts::packed_portions(packed.value(&name)?).next(),
             Right(full) => full.get(&name)?.portions().next(),
         }
     }
 
     /// The name of the writer's window, and its buckets and deadline once `portion` is added.
     fn add_to_window(&self, portion: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
-        let added = |buckets: &[u8]| Taken::added(buckets, portion, write.now_ms);
+        let added = |buckets: &[u8]| HeldAmounts::added(buckets, portion, write.now_ms);
         match self.either() {
             Left(packed) => {
                 let mut takers = packed.values();
                 let (name, taken) =
                     takers.find(|(name, _)| Taker::is_window_of(name, write.replica()))?;
-                Some((Name::from_slice(name), added(Taken::packed_buckets(taken))))
+                Some((Name::from_slice(name), added(HeldAmounts::packed_buckets(taken))))
             }
             Right(full) => {
                 let name = full.index().window_of(write.replica())?;
@@ -163,10 +164,10 @@ impl LimitEdit<'_> {
         let known = self.view().add_to_window(portion, &self.write);
         let (name, (bytes, ends_ms)) = known.unwrap_or_else(|| {
             let taker = Taker::Window { replica: tag.replica, opened: tag.stamp };
-            (taker.to_name(), Taken::added(&[], portion, now_ms))
+            (taker.to_name(), HeldAmounts::added(&[], portion, now_ms))
         });
         let deadline = MemberDeadline::Set(Some(ends_ms));
-        let edit = |taken: &mut Taken| taken.add(tag, portion, now_ms);
+        let edit = |taken: &mut HeldAmounts| taken.add(tag, portion, now_ms);
         self.changed = true;
         match &mut self.target {
             Target::Members(limit) => limit.put(&self.write, &name, deadline, &bytes, edit),
@@ -178,8 +179,8 @@ impl LimitEdit<'_> {
     fn hold(&mut self, name: &[u8], portion: Portion) {
         let (name, tag) = (Taker::Name(name).to_name(), self.write.tag);
         let ends_ms = self.view().deadline(&name).flatten().max(Some(portion.ends_ms));
-        self.change(&name, MemberDeadline::Set(ends_ms), |taken: &mut Taken| {
-            *taken = Taken::by_name(tag, portion);
+        self.change(&name, MemberDeadline::Set(ends_ms), |taken: &mut HeldAmounts| {
+            *taken = HeldAmounts::by_name(tag, portion);
         });
     }
 }

@@ -7,14 +7,15 @@ use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
-    Compact, End, Item, Key, Kind, Members, Ordered, Sequence, Side, Tombstones, Write, Writer,
+    Compact, End, Key, Kind, ListElement, ListWriter, Members, Ordered, Sequence, Side, Tombstones,
+    Write,
 };
 use std::ops::Range;
 
 /// A list being changed.
 pub struct ListEdit<'e> {
     target: Target<'e>,
-    writer: Writer,
+    writer: ListWriter,
     changed: bool,
     removals: &'e mut LoggedRemovals,
 }
@@ -106,7 +107,7 @@ fn run<'e, R>(
     write: &Write,
     removals: &'e mut LoggedRemovals,
 ) -> Edited<R> {
-    let mut list = ListEdit { target, writer: Writer::new(*write), changed: false, removals };
+    let mut list = ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
     if let (false, Target::List(state)) = (list.needs_no_tombstones(), &mut list.target) {
         // The node has got peers since the list became long.
         state.fill_list();
@@ -185,7 +186,7 @@ impl ListEdit<'_> {
                     self.removals.remove(list, name, write.tombstones)
                 }
                 Target::List(_) => false,
-                Target::Whole(key) => key.remove_member::<Item>(&write, name),
+                Target::Whole(key) => key.remove_member::<ListElement>(&write, name),
             };
         }
     }
@@ -227,7 +228,7 @@ impl ListEdit<'_> {
         &mut self,
         index: usize,
         text: &[u8],
-        name: impl FnOnce(&mut Writer, &ListView<'_>) -> Name,
+        name: impl FnOnce(&mut ListWriter, &ListView<'_>) -> Name,
     ) {
         let mut writer = self.writer;
         let name = name(&mut writer, &self.view());

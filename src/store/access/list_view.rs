@@ -2,13 +2,13 @@
 
 use crate::forms::{AccessError, Elements, Entry, State};
 use headcount_base::Name;
-use headcount_crdt::{Compact, Item, Key, Kind, List, LongList, Ordered, Packed};
+use headcount_crdt::{Compact, Key, Kind, List, ListElement, LongList, Ordered, Packed};
 use std::ops::Range;
 
 /// A list as a reader sees it.
 pub enum ListView<'a> {
     One(&'a List),
-    Packed(&'a Packed<Item>),
+    Packed(&'a Packed<ListElement>),
     Long(&'a LongList),
     /// The joined elements of several incarnations. These coexist if nodes disagreed on whether the
     /// key's deadline had passed.
@@ -28,7 +28,7 @@ impl Entry {
 
 /// The visible list of a key.
 pub fn view(key: &Key, now_ms: u64) -> ListView<'_> {
-    let mut lists = key.members::<Item>(now_ms);
+    let mut lists = key.members::<ListElement>(now_ms);
     match (lists.next(), lists.next()) {
         (Some(only), None) => ListView::One(only),
         _ => ListView::Joined(Box::new(List::of_all_incarnations(key, now_ms))),
@@ -62,10 +62,10 @@ impl<'a> ListView<'a> {
     /// The element at an index, counted from the left.
     pub fn get(&self, index: usize) -> Option<&[u8]> {
         match self {
-            ListView::One(list) => list.text(index),
+            ListView::One(list) => list.element(index),
             ListView::Packed(packed) => packed.value_at(index),
             ListView::Long(list) => list.value_at(index),
-            ListView::Joined(list) => list.text(index),
+            ListView::Joined(list) => list.element(index),
         }
     }
 
@@ -76,14 +76,14 @@ impl<'a> ListView<'a> {
     /// The elements at these indexes, as far as they exist.
     pub fn range(&self, indexes: Range<usize>) -> Elements<'_> {
         match self {
-            ListView::One(list) => Elements::List(list.texts(indexes)),
+            ListView::One(list) => Elements::List(list.elements(indexes)),
             ListView::Packed(packed) => {
                 let texts = packed.values().map(|(_, text)| text.bytes);
                 let texts: Vec<_> = texts.skip(indexes.start).take(indexes.len()).collect();
                 Elements::Packed(texts.into_iter())
             }
             ListView::Long(list) => Elements::Long(list.values(indexes)),
-            ListView::Joined(list) => Elements::List(list.texts(indexes)),
+            ListView::Joined(list) => Elements::List(list.elements(indexes)),
         }
     }
 }

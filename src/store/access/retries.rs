@@ -14,7 +14,7 @@ use crate::key::{KeyRef, TOKENS};
 use crate::scope::{Keys, Mode, Scope};
 use crate::table::Keyspace;
 use headcount_base::Name;
-use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedSlot, Repeats, Score};
+use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedCounts, RepeatedSlot, Score};
 use std::collections::BTreeMap;
 
 /// Number of tokens that one step of a scan looks at, and of slots that one step compares.
@@ -47,8 +47,8 @@ struct Counted {
 /// The repeated counts of a slot. Scores have the second list, and all others the first one.
 #[derive(Debug)]
 struct SlotRepeats {
-    integers: Repeats<i64>,
-    scores: Repeats<f64>,
+    integers: RepeatedCounts<i64>,
+    scores: RepeatedCounts<f64>,
     expires_at_ms: u64,
 }
 
@@ -146,8 +146,8 @@ fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(Counted, SlotRe
         };
         let counted = Counted { db: count.db, key: count.key, kind, member, slot };
         let known = slots.entry(counted).or_insert_with(|| SlotRepeats {
-            integers: Repeats { slot, counts: Vec::new() },
-            scores: Repeats { slot, counts: Vec::new() },
+            integers: RepeatedCounts { cell: slot, counts: Vec::new() },
+            scores: RepeatedCounts { cell: slot, counts: Vec::new() },
             expires_at_ms,
         });
         match count.amount {
@@ -176,7 +176,7 @@ fn cancel(keyspace: &Keyspace, counted: &Counted, repeats: &SlotRepeats, now_ms:
 }
 
 impl Keys<'_> {
-    fn cancel_in_string(&mut self, key: KeyRef<'_>, repeats: &Repeats<i64>) {
+    fn cancel_in_string(&mut self, key: KeyRef<'_>, repeats: &RepeatedCounts<i64>) {
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
         // The key may have become a large collection since, which must not be copied.
         let entry = self.entry(key).ok().flatten();
@@ -192,7 +192,7 @@ impl Keys<'_> {
         &mut self,
         key: KeyRef<'_>,
         name: &[u8],
-        repeats: &Repeats<V::Amount>,
+        repeats: &RepeatedCounts<V::Amount>,
     ) {
         let Ok(Some(entry)) = self.entry(key) else { return };
         let (me, values) = (self.keyspace.me(), entry.values::<V>(name, self.now_ms));

@@ -7,8 +7,8 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
-    Activity, EntryId, Key, Ledger, MemberDeadline, PartName, Pending, PlainPart, Progress,
-    StreamPart, TokenSettings, Write,
+    ConsumerActivity, EntryId, GroupProgress, Key, Ledger, MemberDeadline, PartName, PendingEntry,
+    PlainPart, StreamPart, TokenSettings, Write,
 };
 use headcount_rdb::StreamElement;
 
@@ -61,15 +61,15 @@ impl StreamBuilder {
                 (PartName::Ledger { node: 0 }, ledger.to_body())
             }
             StreamElement::Group { name, last, read } => {
-                (PartName::Group { group: name }, Progress::behind(last, read).to_body())
+                (PartName::Group { group: name }, GroupProgress::after(last, read).to_body())
             }
             StreamElement::Consumer { group, name, seen_ms, active_ms } => {
-                let activity = Activity { seen_ms, active_ms };
+                let activity = ConsumerActivity { seen_ms, active_ms };
                 (PartName::Consumer { group, consumer: name }, activity.to_body())
             }
             StreamElement::Pending { group, consumer, id, delivered_ms, count } => {
                 let consumer = Name::from_slice(consumer);
-                let pending = Pending { consumer, delivered_ms, count };
+                let pending = PendingEntry { consumer, delivered_ms, count };
                 (PartName::Pending { group, id }, pending.to_body())
             }
             // The settings have them, too.
@@ -106,16 +106,17 @@ pub fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElemen
                 StreamElement::Totals { last: last.max(top), max_deleted, added }
             }
             PartName::Group { group } => {
-                let Progress { delivered, read, .. } = Progress::of_body(body).ok()?;
+                let GroupProgress { delivered, read, .. } = GroupProgress::of_body(body).ok()?;
                 StreamElement::Group { name: group, last: delivered.last(), read }
             }
             PartName::Consumer { group, consumer } => {
-                let Activity { seen_ms, active_ms } = Activity::of_body(body).ok()?;
+                let ConsumerActivity { seen_ms, active_ms } =
+                    ConsumerActivity::of_body(body).ok()?;
                 StreamElement::Consumer { group, name: consumer, seen_ms, active_ms }
             }
             PartName::Pending { group, id } => {
-                let Pending { delivered_ms, count, .. } = Pending::of_body(body).ok()?;
-                let consumer = Pending::consumer_in(body).unwrap_or_default();
+                let PendingEntry { delivered_ms, count, .. } = PendingEntry::of_body(body).ok()?;
+                let consumer = PendingEntry::consumer_in(body).unwrap_or_default();
                 StreamElement::Pending { group, consumer, id, delivered_ms, count }
             }
             PartName::Settings => {

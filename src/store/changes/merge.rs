@@ -7,7 +7,8 @@ use crate::scope::Keys;
 use crate::table::{Account, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
-    Collections, Compact, Counter, DeadlineRegister, Incarnation, Item, Key, Packed, Tombstones,
+    Collections, Compact, Counter, DeadlineRegister, Incarnation, Key, ListElement, Packed,
+    Tombstones,
 };
 use std::sync::atomic::Ordering;
 
@@ -325,9 +326,9 @@ impl Entry {
         if has_new_deadline || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
             return None;
         }
-        let elements = theirs.collections().only().and(theirs.members::<Item>())?;
+        let elements = theirs.collections().only().and(theirs.members::<ListElement>())?;
         if let State::List(Compact::Packed(list)) = &*self.state
-            && list.len() + elements.len() > Packed::<Item>::MAX_LEN
+            && list.len() + elements.len() > Packed::<ListElement>::MAX_LEN
         {
             self.state.lengthen_list();
         }

@@ -4,7 +4,7 @@ use super::access_error::AccessError;
 use super::rising_counter::RisingCounter;
 use crate::locks::sync::{AtomicI64, AtomicU64, Ordering};
 use headcount_base::Stamp;
-use headcount_crdt::Slot;
+use headcount_crdt::CounterCell;
 
 /// Above this sum an add under a shared lock is refused, and the exclusive path with 128-bit sums
 /// takes over. The limit is far enough below 2⁶⁴ that no number of concurrent adds can wrap.
@@ -77,8 +77,8 @@ impl AtomicCounter {
     }
 
     /// The PN-Counter slot that holds what was counted since this counter began at `start`.
-    pub fn to_slot(&self, created: Stamp, start: i64) -> Slot {
-        let mut slot = Slot::new(created);
+    pub fn to_slot(&self, created: Stamp, start: i64) -> CounterCell {
+        let mut slot = CounterCell::new(created);
         slot.add(self.added(start) as i128);
         slot.add(-i128::from(self.subtracted()));
         slot

@@ -5,7 +5,7 @@ use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin, own_of};
 use super::text::Text;
 use headcount_base::{Stamp, Tag};
-use headcount_crdt::{Counter, LocalContribution, Slot};
+use headcount_crdt::{Counter, CounterCell, LocalContribution};
 use std::hint::black_box;
 
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub struct BasedCount {
 }
 
 impl BasedCount {
-    fn to_slot(&self) -> Slot {
+    fn to_slot(&self) -> CounterCell {
         self.atomic_counter.to_slot(self.slot_created, self.base)
     }
 }

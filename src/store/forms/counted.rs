@@ -91,8 +91,8 @@ impl Form for Counted {
 /// The visible value, if it is an integer and this replica has a live slot in the counter.
 pub fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
     let newest = key.newest().filter(|incarnation| !incarnation.is_past(now_ms))?;
-    newest.counter().slot(me).filter(|slot| !slot.is_forgotten())?;
-    match key.text(now_ms)? {
+    newest.counter().cell(me).filter(|slot| !slot.is_reset())?;
+    match key.string(now_ms)? {
         // At either bound the true sum may be beyond it, which a 64-bit counter cannot hold.
         Visible::Integer(i64::MIN | i64::MAX) => None,
         Visible::Integer(start) => Some(start),

@@ -49,7 +49,7 @@ pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
     if counter.has_value() {
         return None;
     }
-    let mut slots = counter.slots();
+    let mut slots = counter.cells();
     let (state, is_all) = match (slots.next(), slots.next()) {
         (None, _) => {
             let deleted = DeletedText { stamp: counter.created() };
@@ -73,7 +73,7 @@ impl DeletedCount {
         let added = u64::from_le_bytes(self.added);
         let slot = PlainSlot { opened: self.created.stamp(), added, subtracted: 0 };
         let mut counter = Counter::counted(writer, slot.to_slot());
-        counter.forget();
+        counter.reset();
         counter
     }
 }
@@ -82,7 +82,7 @@ impl DeletedText {
     fn counter_of(&self, writer: Replica) -> Counter {
         let mut counter = Counter::default();
         counter.write(Tag::new(self.stamp, writer), b"");
-        counter.forget();
+        counter.reset();
         counter
     }
 }
@@ -133,7 +133,7 @@ impl Form for DeletedCount {
     }
 
     fn own(&self, origin: &Origin) -> LocalContribution {
-        self.counter_of(origin.me).slot(origin.me).map(own_of).unwrap_or_default()
+        self.counter_of(origin.me).cell(origin.me).map(own_of).unwrap_or_default()
     }
 
     fn tombstones(&self) -> u64 {

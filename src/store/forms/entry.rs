@@ -85,7 +85,7 @@ impl Entry {
     /// Prefetches the contributions to a counter, once [`Entry::load_state`] has loaded its key.
     pub fn load_parts(&self) {
         let newest = self.key().and_then(Key::newest);
-        for (_, slot) in newest.into_iter().flat_map(|incarnation| incarnation.counter().slots()) {
+        for (_, slot) in newest.into_iter().flat_map(|incarnation| incarnation.counter().cells()) {
             black_box((slot.opened(), slot.added(), slot.subtracted()));
         }
     }

@@ -5,7 +5,7 @@ use super::atomic_counter::SharedCounter;
 use super::text::Text;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{
-    Collections, Counter, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot, Slot,
+    Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot,
 };
 
 /// A form in which an entry holds the state of its key.
@@ -89,7 +89,7 @@ pub struct Origin {
 }
 
 /// What a replica has contributed that has only this slot.
-pub fn own_of(slot: &Slot) -> LocalContribution {
+pub fn own_of(slot: &CounterCell) -> LocalContribution {
     LocalContribution {
         opened: slot.opened(),
         added: slot.added(),

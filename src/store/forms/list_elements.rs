@@ -1,13 +1,13 @@
 //! The elements of a list, in whichever form it is held.
 
-use headcount_crdt::{ChunkedValues, Item, Texts};
+use headcount_crdt::{ChunkedValues, ListElement, ListElements};
 use std::vec;
 
 /// An iterator over elements of a list, from either end.
 pub enum Elements<'l> {
     Packed(vec::IntoIter<&'l [u8]>),
-    Long(ChunkedValues<'l, Item>),
-    List(Texts<'l>),
+    Long(ChunkedValues<'l, ListElement>),
+    List(ListElements<'l>),
 }
 
 impl<'l> Iterator for Elements<'l> {

@@ -6,7 +6,7 @@ use super::form::{Form, Origin, own_of};
 use super::text::Text;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
-use headcount_crdt::{Counter, LocalContribution, PlainSlot, Register, Slot};
+use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainSlot, Register};
 use smallvec::SmallVec;
 use std::hint::black_box;
 
@@ -31,7 +31,7 @@ enum Contributions {
 }
 
 /// The slots of a counter, by replica. Most clusters have a few nodes.
-pub type Slots = SmallVec<[(Replica, Slot); 4]>;
+pub type Slots = SmallVec<[(Replica, CounterCell); 4]>;
 
 impl MergedCount {
     /// Returns `None` if the counter needs a more general form.
@@ -39,12 +39,12 @@ impl MergedCount {
         if !has_only_slots(counter) {
             return None;
         }
-        MergedCount::of_slots(counter.created(), counter.slots(), me)
+        MergedCount::of_slots(counter.created(), counter.cells(), me)
     }
 
     fn of_slots<'s>(
         created: Stamp,
-        slots: impl Iterator<Item = (Replica, &'s Slot)>,
+        slots: impl Iterator<Item = (Replica, &'s CounterCell)>,
         me: Replica,
     ) -> Option<MergedCount> {
         let (mut value, mut has_own) = (0, false);
@@ -70,7 +70,7 @@ impl MergedCount {
             return None;
         }
         let mut slots = self.slots(created, me);
-        for (replica, slot) in theirs.slots() {
+        for (replica, slot) in theirs.cells() {
             match slots.binary_search_by_key(&replica, |(replica, _)| *replica) {
                 Ok(at) => slots[at].1.merge(slot),
                 Err(at) => slots.insert(at, (replica, slot.clone())),

@@ -11,7 +11,7 @@ use super::text::Text;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, SlimBytes, Stamp};
-use headcount_crdt::{Counter, LocalContribution, LocalFloat, Reading, Visible};
+use headcount_crdt::{Counter, LocalContribution, LocalFloat, StringParts, Visible};
 use smallvec::SmallVec;
 use std::hint::black_box;
 
@@ -30,12 +30,12 @@ impl PackedNumber {
         if !counter.has_floats() || counter.has_overlays() || counter.has_tombstones() {
             return None;
         }
-        let mut reading = Reading::default();
+        let mut reading = StringParts::default();
         reading.include(counter);
         let text = match reading.value()? {
             Visible::Integer(value) => value.to_string(),
             Visible::Number(text) => text,
-            Visible::Text(_) | Visible::Composed(_) => return None,
+            Visible::Bytes(_) | Visible::Composed(_) => return None,
         };
         let mut rest = counter.clone();
         let own = rest.take_float(me).unwrap_or_default();

@@ -6,7 +6,7 @@ use super::form::{Form, Origin, own_of, plain};
 use super::text::Text;
 use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
-use headcount_crdt::{Counter, LocalContribution, Plain, PlainSlot, Slot};
+use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainSlot};
 
 /// A counter that this replica alone has changed, and only incremented: its value is all that was
 /// added.
@@ -33,8 +33,8 @@ impl RisingCounter {
     }
 
     /// The PN-Counter slot that holds the counter.
-    fn to_slot(&self, created: Stamp) -> Slot {
-        let mut slot = Slot::new(created);
+    fn to_slot(&self, created: Stamp) -> CounterCell {
+        let mut slot = CounterCell::new(created);
         slot.add(self.value().into());
         slot
     }

@@ -12,7 +12,7 @@ use super::rising_counter::RisingCounter;
 use super::state::State;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
-use headcount_crdt::{Collections, Counter, DeadlineRegister, Key, Plain, PlainSlot, Slot};
+use headcount_crdt::{Collections, Counter, CounterCell, DeadlineRegister, Key, Plain, PlainSlot};
 
 /// A key in its smallest form, as entries hold it.
 pub struct Compacted {
@@ -66,7 +66,7 @@ pub fn named_writer(writer: Replica, me: Replica) -> Option<Option<ReplicaIndex>
 /// The replica that wrote a text or counted, if it was a single one.
 fn writer_of(counter: &Counter) -> Option<Replica> {
     let written = Some(counter.base().tag()).filter(|tag| *tag != Tag::NEVER);
-    written.map(|tag| tag.replica).or_else(|| counter.slots().next().map(|(replica, _)| replica))
+    written.map(|tag| tag.replica).or_else(|| counter.cells().next().map(|(replica, _)| replica))
 }
 
 /// Whether an entry has room for this deadline.
@@ -123,7 +123,7 @@ fn merged_count(counter: &Counter, me: Replica) -> Option<State> {
 }
 
 fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
-    let mut slots = counter.slots();
+    let mut slots = counter.cells();
     if counter.has_floats() || counter.has_overlays() || slots.len() > 1 {
         return None;
     }
@@ -153,9 +153,9 @@ fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
 }
 
 /// The atomic counter for a slot on top of `base`, if nothing of the slot was ever forgotten.
-fn whole_atomic_counter(slot: &Slot, base: i64) -> Option<AtomicCounter> {
+fn whole_atomic_counter(slot: &CounterCell, base: i64) -> Option<AtomicCounter> {
     let sums = i128::try_from(slot.added()).ok()? - i128::try_from(slot.subtracted()).ok()?;
-    if slot.is_forgotten() || slot.value() != sums {
+    if slot.is_reset() || slot.value() != sums {
         return None;
     }
     atomic_counter_of(slot.added(), slot.subtracted(), base)

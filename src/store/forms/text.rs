@@ -51,7 +51,7 @@ impl<'a> From<Visible<'a>> for Text<'a> {
     fn from(visible: Visible<'a>) -> Text<'a> {
         match visible {
             Visible::Integer(value) => Text::of_integer(value),
-            Visible::Text(text) => Text::Borrowed(text),
+            Visible::Bytes(text) => Text::Borrowed(text),
             Visible::Number(text) => Text::Owned(text.into_bytes()),
             Visible::Composed(text) => Text::Owned(text),
         }

@@ -41,7 +41,7 @@ impl Form for Whole {
     fn text(&self, now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
         match self.key.kind(now_ms) {
             None => Ok(None),
-            Some(Kind::String) => Ok(self.key.text(now_ms).map(Text::from)),
+            Some(Kind::String) => Ok(self.key.string(now_ms).map(Text::from)),
             Some(_) => Err(AccessError::WrongType),
         }
     }

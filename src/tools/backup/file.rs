@@ -8,7 +8,8 @@ use std::path::Path;
 use super::error::BackupError;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_log::{
-    ArchiveError, ArchiveReader, ArchiveWriter, Block, Compression, Header, Problem, Totals,
+    ArchiveError, ArchiveReader, ArchiveWriter, Block, Compression, DamageKind, FileHeader,
+    SnapshotTotals,
 };
 
 /// Kind of a block that contains keys, the only kind in a backup.
@@ -33,7 +34,7 @@ pub struct BackupWriter<W: Write> {
 }
 
 impl<W: Write> BackupWriter<W> {
-    pub fn begin(out: W, header: &Header) -> Result<BackupWriter<W>, BackupError> {
+    pub fn begin(out: W, header: &FileHeader) -> Result<BackupWriter<W>, BackupError> {
         let archive = ArchiveWriter::begin(out, header).map_err(BackupError::Write)?;
         Ok(BackupWriter { archive, block: Vec::new(), entries: 0 })
     }
@@ -54,7 +55,7 @@ impl<W: Write> BackupWriter<W> {
         self.archive.bytes()
     }
 
-    pub fn finish(mut self) -> Result<Totals, BackupError> {
+    pub fn finish(mut self) -> Result<SnapshotTotals, BackupError> {
         if self.entries > 0 {
             self.end_block("What is left")?;
         }
@@ -63,7 +64,7 @@ impl<W: Write> BackupWriter<W> {
 
     fn end_block(&mut self, last: &str) -> Result<(), BackupError> {
         let (entries, raw) = (std::mem::take(&mut self.entries), std::mem::take(&mut self.block));
-        let block = Block::seal(KEYS, entries, raw, Compression::Lz4);
+        let block = Block::encode(KEYS, entries, raw, Compression::Lz4);
         let block = block.ok_or_else(|| BackupError::TooLarge(last.to_owned()))?;
         self.archive.add(&block).map_err(BackupError::Write)
     }
@@ -81,14 +82,14 @@ impl<R: Read> BackupReader<R> {
         let name = name.to_owned();
         match ArchiveReader::open(input) {
             Ok(archive) => Ok(BackupReader { name, archive }),
-            Err(ArchiveError::Damaged { problem: Problem::WrongMagic, .. }) => {
+            Err(ArchiveError::Damaged { problem: DamageKind::WrongMagic, .. }) => {
                 Err(BackupError::NotBackup(name))
             }
             Err(error) => Err(BackupError::Damaged { name, error }),
         }
     }
 
-    pub fn header(&self) -> Header {
+    pub fn header(&self) -> FileHeader {
         self.archive.header()
     }
 
@@ -101,7 +102,7 @@ impl<R: Read> BackupReader<R> {
     pub fn each<E: From<BackupError>>(
         &mut self,
         mut take: impl FnMut(Saved<'_>, u64) -> Result<(), E>,
-    ) -> Result<Totals, E> {
+    ) -> Result<SnapshotTotals, E> {
         loop {
             let block = self.archive.next_block();
             let block =

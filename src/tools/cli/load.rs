@@ -10,7 +10,7 @@ use glob::{GlobError, MatchOptions, glob_with};
 
 use super::error::{CliError, ConfigSource, LocatedLine};
 use headcount_command::registry;
-use headcount_config::{Config, Form, Line, lines, plain_text, quote, table};
+use headcount_config::{Config, Line, LineSource, lines, plain_text, quote, table};
 
 /// Maximum nesting depth of `include`, which also stops files that include themselves.
 const MAX_INCLUDE_DEPTH: usize = 16;
@@ -79,7 +79,7 @@ impl Loader {
         source: &ConfigSource,
         depth: usize,
     ) -> Result<(), CliError> {
-        let form = if *source == ConfigSource::Flags { Form::Flag } else { Form::File };
+        let form = if *source == ConfigSource::Flags { LineSource::Flag } else { LineSource::File };
         let mut origins = Vec::new();
         for line in lines(text) {
             let location = || LocatedLine::of(source, &line, shown(&line));

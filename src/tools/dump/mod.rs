@@ -12,7 +12,7 @@ use crate::backup::{BackupWriter, Saved};
 use crate::cli::Login;
 use crate::remote::{self, AllKeys, KeyPage, Link, Progress, RemoteError, grouped};
 use headcount_client::Reply;
-use headcount_log::{Header, Identity, Totals};
+use headcount_log::{FileHeader, LogIdentity, SnapshotTotals};
 use headcount_node::clock::unix_ms;
 use headcount_rdb::state_in;
 use headcount_resp::{Protocol, ReplyWriter};
@@ -50,9 +50,9 @@ pub fn write_backup<W: Write>(
     all: &mut AllKeys,
     out: W,
     progress: impl FnMut(u64, u64),
-) -> Result<(Totals, u64), BackupError> {
-    let header = Header {
-        identity: Identity { node: node_id(all.link())?, incarnation: 0 },
+) -> Result<(SnapshotTotals, u64), BackupError> {
+    let header = FileHeader {
+        identity: LogIdentity { node: node_id(all.link())?, incarnation: 0 },
         number: unix_ms(),
         salt: rand::random(),
     };

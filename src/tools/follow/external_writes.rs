@@ -5,7 +5,7 @@
 
 use crate::cli::KeyMap;
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Activity, PartKind};
+use headcount_crdt::{ConsumerActivity, PartKind};
 use headcount_node::clock::unix_ms;
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::Value;
@@ -247,7 +247,8 @@ impl<'m> Edits<'m> {
         let known: HashMap<&[u8], &[u8]> =
             before.iter().map(|(name, body, _)| (&name[..], &body[..])).collect();
         // The clock of the copy stands still, so it does not know when a consumer was active.
-        let activity = Activity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
+        let activity =
+            ConsumerActivity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
         let mut by_deadline: BTreeMap<Option<u64>, Vec<&[u8]>> = BTreeMap::new();
         for (name, body, at_ms) in after {
             if known.get(&name[..]) != Some(&&body[..]) {

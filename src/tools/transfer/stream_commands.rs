@@ -2,7 +2,7 @@
 
 use headcount_base::codec::Reader;
 use headcount_base::{EntryId, Name};
-use headcount_crdt::{PartName, Pending};
+use headcount_crdt::{PartName, PendingEntry};
 use headcount_rdb::StreamElement;
 use std::borrow::Cow;
 
@@ -75,11 +75,13 @@ pub fn return_command(element: StreamElement<'_>) -> Option<StreamCommand<'_>> {
     let StreamElement::Pending { group, consumer, id, delivered_ms, count } = element else {
         return None;
     };
-    Pending { consumer: Name::from_slice(consumer), delivered_ms, count }.is_returned().then(|| {
-        let mut args = vec![group.into(), text("FAIL"), text("IDS"), text("1"), word(id)];
-        args.extend([text("RETRYCOUNT"), word(count), text("FORCE")]);
-        StreamCommand { name: "XNACK", args }
-    })
+    PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count }.is_returned().then(
+        || {
+            let mut args = vec![group.into(), text("FAIL"), text("IDS"), text("1"), word(id)];
+            args.extend([text("RETRYCOUNT"), word(count), text("FORCE")]);
+            StreamCommand { name: "XNACK", args }
+        },
+    )
 }
 
 /// Returns Headcount's own command for an element that refers to an entry. It also works if that
@@ -90,7 +92,8 @@ pub fn reference_command(
 ) -> Option<StreamCommand<'static>> {
     let (name, body, expires_at_ms) = match element {
         StreamElement::Pending { group, consumer, id, delivered_ms, count } => {
-            let pending = Pending { consumer: Name::from_slice(consumer), delivered_ms, count };
+            let pending =
+                PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count };
             (PartName::Pending { group, id }, pending.to_body(), text("-1"))
         }
         StreamElement::Token { producer, token, id, ends_ms } => {

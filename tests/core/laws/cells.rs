@@ -16,8 +16,8 @@ fn write(ms: u64, node: u32) -> Write {
     Write { now_ms, tag, tombstones: Tombstones::KEEP }
 }
 
-fn text(key: &Key) -> Option<Vec<u8>> {
-    key.text(NOW_MS).map(|text| text.into_bytes())
+fn string(key: &Key) -> Option<Vec<u8>> {
+    key.string(NOW_MS).map(|string| string.into_bytes())
 }
 
 fn merged(keys: &[&Key]) -> Key {
@@ -42,14 +42,14 @@ fn a_deletion_removes_plain_bits() {
     a.delete(&write(3, 1));
     b.put_bits(&write(2, 2), [(9, true)]);
     let both = merged(&[&a, &b]);
-    assert_eq!(text(&both), Some(vec![0, 0x40]));
+    assert_eq!(string(&both), Some(vec![0, 0x40]));
     assert_eq!(both, merged(&[&b, &a]));
 }
 
 /// The deleting node may hold a cell without its timestamp that other nodes still hold with one.
 /// The deletion must reach these nodes all the same.
 #[test]
-fn a_deletion_of_plain_cells_removes_them_where_they_are_fresh() {
+fn a_deletion_of_stable_cells_removes_them_where_they_are_unstable() {
     let puts: [fn(&mut Key, &Write, u16); 2] = [
         |key, write, at| key.put_bits(write, [(at.into(), true)]),
         |key, write, at| key.raise_registers(write, [(at, 1)]),
@@ -64,15 +64,15 @@ fn a_deletion_of_plain_cells_removes_them_where_they_are_fresh() {
         let part = a.take_delta(Replica { node: 2, epoch: 1 });
         for deletion in [&a, &part, &a.only_tombstones(NOW_MS)] {
             for merged in [merged(&[deletion, &fresh]), merged(&[&fresh, deletion])] {
-                assert_eq!(text(&merged), None);
+                assert_eq!(string(&merged), None);
                 assert_eq!(merged.fingerprint(b"k", NOW_MS), 0);
             }
         }
         // A cell that the deletion had not seen stays.
         put(&mut fresh, &write(2, 3), 9);
         put(&mut unseen, &write(2, 3), 9);
-        assert_eq!(text(&merged(&[&a, &fresh])), text(&unseen));
-        assert_eq!(text(&merged(&[&fresh, &a])), text(&unseen));
+        assert_eq!(string(&merged(&[&a, &fresh])), string(&unseen));
+        assert_eq!(string(&merged(&[&fresh, &a])), string(&unseen));
     }
 }
 
@@ -90,7 +90,7 @@ fn a_repeated_deletion_removes_no_later_cell() {
     collect_all(&mut a);
     let before = a.fingerprint(b"k", NOW_MS);
     a.merge(&deletion, Tombstones::KEEP);
-    assert_eq!(text(&a), Some(vec![0x40]));
+    assert_eq!(string(&a), Some(vec![0x40]));
     assert_eq!(a.fingerprint(b"k", NOW_MS), before);
 }
 
@@ -110,13 +110,21 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     let deletion = a.take_delta(Replica { node: 1, epoch: 1 });
     let mut c = merged(&[&first, &second, &deletion]);
     let left = Some(vec![0x80]);
-    assert_eq!(text(&c), left);
+    assert_eq!(string(&c), left);
 
     let fresh = c.clone();
     c.collect(NOW_MS, GcEpoch(0), false, &[]);
-    assert_eq!(text(&merged(&[&c, &Key::default()])), left, "merging an empty key changes nothing");
-    assert_eq!(text(&merged(&[&c, &deletion])), left, "merging the deletion again changes nothing");
-    assert_eq!(text(&merged(&[&c])), left, "a new member gets the cell");
+    assert_eq!(
+        string(&merged(&[&c, &Key::default()])),
+        left,
+        "merging an empty key changes nothing"
+    );
+    assert_eq!(
+        string(&merged(&[&c, &deletion])),
+        left,
+        "merging the deletion again changes nothing"
+    );
+    assert_eq!(string(&merged(&[&c])), left, "a new member gets the cell");
 
     // Tombstones are collected both after the remaining cell became plain and before it did.
     let mut late = Key::default();
@@ -129,7 +137,7 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
         let deletion = left.take_delta(Replica { node: 3, epoch: 1 });
         for other in &mut others {
             other.merge(&deletion, Tombstones::KEEP);
-            assert_eq!(text(other), None);
+            assert_eq!(string(other), None);
         }
     }
 }
@@ -145,11 +153,11 @@ fn merging_two_backups_keeps_the_later_value_of_a_bit() {
     second.put_bits(&write(2, 1), [(0, false)]);
     collect_all(&mut second);
     for both in [merged(&[&first, &second]), merged(&[&second, &first])] {
-        assert_eq!(text(&both), Some(vec![0]));
+        assert_eq!(string(&both), Some(vec![0]));
     }
     first.put_bits(&write(3, 2), [(7, true)]);
     for both in [merged(&[&first, &second]), merged(&[&second, &first])] {
-        assert_eq!(text(&both), Some(vec![0x81]));
+        assert_eq!(string(&both), Some(vec![0x81]));
     }
 }
 
@@ -160,9 +168,9 @@ fn a_late_write_wins_over_a_cell_that_became_plain_too_early() {
     let (mut a, mut late) = (Key::default(), Key::default());
     late.put_bits(&write(1, 2), [(0, true)]);
     a.put_bits(&write(2, 1), [(0, false)]);
-    assert_eq!(text(&merged(&[&a, &late])), Some(vec![0]));
+    assert_eq!(string(&merged(&[&a, &late])), Some(vec![0]));
     collect_all(&mut a);
-    assert_eq!(text(&merged(&[&a, &late])), Some(vec![0x80]), "the cleared bit is set again");
+    assert_eq!(string(&merged(&[&a, &late])), Some(vec![0x80]), "the cleared bit is set again");
 }
 
 /// A count, bits and registers that three nodes created in one key at the same time.
@@ -172,19 +180,19 @@ fn bits_overlay_counts_and_hide_registers() {
     count.add(&write(1, 1), 12);
     bits.put_bits(&write(1, 2), [(15, true)]);
     registers.raise_registers(&write(1, 3), [(0, 1)]);
-    let hll = text(&registers);
-    assert_eq!(text(&merged(&[&count, &registers])), Some(b"12".to_vec()));
-    assert_eq!(text(&merged(&[&bits, &registers])), Some(vec![0, 1]));
+    let hll = string(&registers);
+    assert_eq!(string(&merged(&[&count, &registers])), Some(b"12".to_vec()));
+    assert_eq!(string(&merged(&[&bits, &registers])), Some(vec![0, 1]));
     let mut all = merged(&[&count, &bits, &registers]);
-    assert_eq!(text(&all), Some(b"13".to_vec()));
+    assert_eq!(string(&all), Some(b"13".to_vec()));
     // INCR on such a key writes the visible value as a new base and counts on from there.
     all.add(&write(5, 1), 1);
-    assert_eq!(text(&all), Some(b"14".to_vec()));
+    assert_eq!(string(&all), Some(b"14".to_vec()));
     all.delete(&write(6, 1));
-    assert_eq!(text(&all), None, "DEL also removes hidden values");
+    assert_eq!(string(&all), None, "DEL also removes hidden values");
     // A deletion that had seen only the bits leaves the rest.
     bits.delete(&write(3, 2));
-    assert_eq!(text(&merged(&[&bits, &registers])), hll);
+    assert_eq!(string(&merged(&[&bits, &registers])), hll);
 }
 
 /// Registers are merged into a HyperLogLog that was SET, and are hidden by any other text.
@@ -196,10 +204,10 @@ fn registers_are_visible_only_over_a_hyperloglog() {
     ranks[5] = 6;
     set.set_text(&write(1, 1), &hll::of_ranks(&ranks, 3_000), Deadline::Keep);
     ranks[3] = 4;
-    let both = text(&merged(&[&set, &registers])).expect("a text");
+    let both = string(&merged(&[&set, &registers])).expect("a text");
     assert_eq!(hll::ranks(&both), Ok(ranks));
     set.set_text(&write(2, 1), b"other", Deadline::Keep);
-    assert_eq!(text(&merged(&[&set, &registers])), Some(b"other".to_vec()));
+    assert_eq!(string(&merged(&[&set, &registers])), Some(b"other".to_vec()));
 }
 
 /// Changing one bit of a 12 MB bitmap sends only that bit.

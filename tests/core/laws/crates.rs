@@ -3,7 +3,9 @@
 use crate::laws::cluster::{Cluster, NODES, Step, Subject, schedules};
 use crdts::{CmRDT, CvRDT, LWWReg, Orswot, PNCounter};
 use headcount_base::Stamp;
-use headcount_crdt::{Counter, MemberDeadline, Reading, Register, Set, Tombstones, Visible, Write};
+use headcount_crdt::{
+    Counter, MemberDeadline, Register, Set, StringParts, Tombstones, Visible, Write,
+};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -76,7 +78,7 @@ impl Subject for Both<Register, LWWReg<Vec<u8>, (u64, Actor)>> {
 pub enum SetOp {
     Add(u8),
     Remove(u8),
-    Forget,
+    Reset,
 }
 
 /// Equal contents do not always give equal [`Orswot`]s, so these are not checked against the laws:
@@ -89,7 +91,7 @@ impl Subject for Both<Set, Orswot<u8, Actor>> {
         prop_oneof![
             4 => (0u8..5).prop_map(SetOp::Add),
             2 => (0u8..5).prop_map(SetOp::Remove),
-            1 => Just(SetOp::Forget),
+            1 => Just(SetOp::Reset),
         ]
         .boxed()
     }
@@ -106,8 +108,8 @@ impl Subject for Both<Set, Orswot<u8, Actor>> {
                 let context = self.theirs.contains(name).derive_rm_ctx();
                 self.theirs.apply(self.theirs.rm(*name, context));
             }
-            SetOp::Forget => {
-                self.ours.forget(Tombstones::KEEP);
+            SetOp::Reset => {
+                self.ours.reset(Tombstones::KEEP);
                 for name in self.theirs.read().val {
                     let context = self.theirs.contains(&name).derive_rm_ctx();
                     self.theirs.apply(self.theirs.rm(name, context));
@@ -148,7 +150,7 @@ fn compare<S: Subject, V: PartialEq + std::fmt::Debug>(
 }
 
 fn value(counter: &Counter) -> String {
-    let mut reading = Reading::default();
+    let mut reading = StringParts::default();
     reading.include(counter);
     match reading.value() {
         None => "0".into(),

@@ -4,8 +4,8 @@ use crate::laws::cluster::{START_MS, Subject, schedules};
 use crate::laws::lattices::{check, picks};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    EntryId, Key, MemberDeadline, PartName, Pending, Progress, Stream, StreamPart, Tombstones,
-    Write, put_fields,
+    EntryId, GroupProgress, Key, MemberDeadline, PartName, PendingEntry, Stream, StreamPart,
+    Tombstones, Write, put_fields,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ fn ids() -> impl Strategy<Value = EntryId> {
 }
 
 /// The fields and values of entries, most of which have the same fields.
-fn texts() -> impl Strategy<Value = Vec<&'static str>> {
+fn strings() -> impl Strategy<Value = Vec<&'static str>> {
     prop::sample::select(vec![
         vec!["name", "ann", "age", "7"],
         vec!["name", "bob", "age", ""],
@@ -41,7 +41,7 @@ fn texts() -> impl Strategy<Value = Vec<&'static str>> {
 
 fn ops() -> BoxedStrategy<StreamOp> {
     prop_oneof![
-        6 => (ids(), texts()).prop_map(|(id, texts)| StreamOp::Add(id, texts)),
+        6 => (ids(), strings()).prop_map(|(id, strings)| StreamOp::Add(id, strings)),
         3 => ids().prop_map(StreamOp::Remove),
         4 => (ids(), prop::sample::select(vec![Some("ann"), Some("bob"), None]))
             .prop_map(|(id, consumer)| StreamOp::Deliver(id, consumer)),
@@ -51,17 +51,17 @@ fn ops() -> BoxedStrategy<StreamOp> {
     .boxed()
 }
 
-fn body(texts: &[&str]) -> Vec<u8> {
-    put_fields(texts.iter().map(|text| text.as_bytes()))
+fn body(strings: &[&str]) -> Vec<u8> {
+    put_fields(strings.iter().map(|string| string.as_bytes()))
 }
 
 /// What an operation writes at a time: the name of a part, and its contents unless that is removed.
 fn written(op: &StreamOp, now_ms: u64) -> Option<(PartName<'static>, Option<Vec<u8>>)> {
     Some(match op {
-        StreamOp::Add(id, texts) => (PartName::Entry(*id), Some(body(texts))),
+        StreamOp::Add(id, strings) => (PartName::Entry(*id), Some(body(strings))),
         StreamOp::Remove(id) => (PartName::Entry(*id), None),
         StreamOp::Deliver(id, consumer) => {
-            let with = |name: &str| Pending {
+            let with = |name: &str| PendingEntry {
                 consumer: Name::from_slice(name.as_bytes()),
                 delivered_ms: now_ms,
                 count: 1,
@@ -87,7 +87,8 @@ fn check_reading(stream: &Stream) {
 /// it keeps up with them.
 fn check_pending(stream: &Stream) {
     let Some(group) = stream.group(GROUP) else { return };
-    let mut all: Vec<(EntryId, Pending)> = group.pending(EntryId::MIN..=EntryId::MAX).collect();
+    let mut all: Vec<(EntryId, PendingEntry)> =
+        group.pending(EntryId::MIN..=EntryId::MAX).collect();
     assert_eq!(group.pending_count(), all.len());
     let mut consumers = BTreeMap::new();
     let with = all.iter().filter(|(_, of)| !of.is_returned());
@@ -112,11 +113,12 @@ impl Subject for Stream {
     fn apply(&mut self, op: &StreamOp, write: &Write, _: usize, (): &mut ()) {
         if matches!(op, StreamOp::Deliver(..)) && !self.has_group(GROUP) {
             let name = PartName::Group { group: GROUP }.to_name();
-            let create = |part: &mut StreamPart| part.write(write, &Progress::default().to_body());
+            let create =
+                |part: &mut StreamPart| part.write(write, &GroupProgress::default().to_body());
             self.change(write, &name, MemberDeadline::Set(None), create);
         }
         match written(op, write.now_ms) {
-            None => self.forget(Tombstones::KEEP),
+            None => self.reset(Tombstones::KEEP),
             Some((name, None)) => {
                 let was_in = self.find_part(name).is_some();
                 assert_eq!(self.remove(&name.to_name(), Tombstones::KEEP), was_in);
@@ -178,8 +180,8 @@ impl Subject for StreamKey {
 /// A change of a long stream, at an id that is usually the next one.
 #[derive(Clone, Debug)]
 enum Change {
-    Append { by_ms: u64, node: u32, texts: Vec<&'static str> },
-    Insert { at: prop::sample::Index, texts: Vec<&'static str> },
+    Append { by_ms: u64, node: u32, strings: Vec<&'static str> },
+    Insert { at: prop::sample::Index, strings: Vec<&'static str> },
     Remove(prop::sample::Index),
     Trim(usize),
 }
@@ -187,10 +189,10 @@ enum Change {
 fn changes() -> impl Strategy<Value = Vec<Change>> {
     let node = prop_oneof![9 => 1u32..3, 1 => 1u32..9];
     let change = prop_oneof![
-        20 => (0u64..3, node, texts())
-            .prop_map(|(by_ms, node, texts)| Change::Append { by_ms, node, texts }),
-        5 => (any::<prop::sample::Index>(), texts())
-            .prop_map(|(at, texts)| Change::Insert { at, texts }),
+        20 => (0u64..3, node, strings())
+            .prop_map(|(by_ms, node, strings)| Change::Append { by_ms, node, strings }),
+        5 => (any::<prop::sample::Index>(), strings())
+            .prop_map(|(at, strings)| Change::Insert { at, strings }),
         4 => any::<prop::sample::Index>().prop_map(Change::Remove),
         1 => (0usize..40).prop_map(Change::Trim),
     ];
@@ -216,25 +218,25 @@ proptest! {
             (!known.is_empty()).then(|| *known.keys().nth(at.index(known.len())).expect("an id"))
         };
         for change in changes {
-            let mut put = |id: EntryId, node: u32, texts: &[&str], known: &mut BTreeMap<EntryId, _>| {
+            let mut put = |id: EntryId, node: u32, strings: &[&str], known: &mut BTreeMap<EntryId, _>| {
                 stamp = stamp.next(id.ms);
                 let tag = Tag::new(stamp, Replica { node, epoch: 1 });
                 let write = Write { now_ms: id.ms, tag, tombstones: Tombstones::Drop };
-                let edit = |part: &mut StreamPart| part.write(&write, &body(texts));
+                let edit = |part: &mut StreamPart| part.write(&write, &body(strings));
                 stream.change(&write, &PartName::Entry(id).to_name(), MemberDeadline::Keep, edit);
-                known.insert(id, body(texts));
+                known.insert(id, body(strings));
             };
             let removed: Vec<EntryId> = match change {
-                Change::Append { by_ms, node, texts } => {
+                Change::Append { by_ms, node, strings } => {
                     last.seq = if by_ms > 0 { u64::from(node) } else { last.seq + (1 << 32) };
                     last.ms += by_ms;
-                    put(last, node, &texts, &mut known);
+                    put(last, node, &strings, &mut known);
                     continue;
                 }
-                Change::Insert { at, texts } => {
+                Change::Insert { at, strings } => {
                     let before = id_at(&known, &at);
                     let id = before.map_or(last, |id| EntryId { seq: id.seq + 1, ..id });
-                    put(id, 3, &texts, &mut known);
+                    put(id, 3, &strings, &mut known);
                     last = last.max(id);
                     continue;
                 }

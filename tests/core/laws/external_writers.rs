@@ -2,17 +2,17 @@
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    Field, GuestWrite, Item, Key, List, MemberDeadline, Score, Value, Write, Writer,
+    Field, GuestWrite, Key, List, ListElement, ListWriter, MemberDeadline, Score, Value, Write,
 };
 use proptest::prelude::*;
 
 /// The node id of the guest, which is the same on all nodes.
-const GUEST: u32 = 9;
+const EXTERNAL: u32 = 9;
 
 #[derive(Clone, Debug)]
-pub enum GuestOp {
+pub enum ExternalOp {
     Add(i64),
-    SetText(&'static str),
+    SetString(&'static str),
     Insert(u8),
     Remove(u8),
     CountField(u8, i64),
@@ -25,63 +25,63 @@ pub enum GuestOp {
 }
 
 /// Changes, and how many milliseconds ago they were made.
-pub fn ops() -> impl Strategy<Value = (GuestOp, u64)> {
+pub fn ops() -> impl Strategy<Value = (ExternalOp, u64)> {
     let names = 0u8..4;
-    let texts = prop::sample::select(vec!["7", "1.5", "text"]);
+    let strings = prop::sample::select(vec!["7", "1.5", "text"]);
     let op = prop_oneof![
-        3 => (-9i64..10).prop_map(GuestOp::Add),
-        3 => texts.clone().prop_map(GuestOp::SetText),
-        2 => names.clone().prop_map(GuestOp::Insert),
-        2 => names.clone().prop_map(GuestOp::Remove),
-        1 => (names.clone(), -9i64..10).prop_map(|(name, by)| GuestOp::CountField(name, by)),
-        1 => (names.clone(), texts).prop_map(|(name, text)| GuestOp::WriteField(name, text)),
-        1 => (names.clone(), 0u8..9).prop_map(|(name, to)| GuestOp::WriteScore(name, to.into())),
-        1 => names.prop_map(GuestOp::Push),
-        1 => prop::option::of(1u64..300).prop_map(GuestOp::Expire),
-        2 => Just(GuestOp::Delete),
+        3 => (-9i64..10).prop_map(ExternalOp::Add),
+        3 => strings.clone().prop_map(ExternalOp::SetString),
+        2 => names.clone().prop_map(ExternalOp::Insert),
+        2 => names.clone().prop_map(ExternalOp::Remove),
+        1 => (names.clone(), -9i64..10).prop_map(|(name, by)| ExternalOp::CountField(name, by)),
+        1 => (names.clone(), strings).prop_map(|(name, string)| ExternalOp::WriteField(name, string)),
+        1 => (names.clone(), 0u8..9).prop_map(|(name, to)| ExternalOp::WriteScore(name, to.into())),
+        1 => names.prop_map(ExternalOp::Push),
+        1 => prop::option::of(1u64..300).prop_map(ExternalOp::Expire),
+        2 => Just(ExternalOp::Delete),
     ];
     (op, prop_oneof![Just(0u64), 0u64..200])
 }
 
 /// Merges a change as the replica of `write`.
-pub fn apply(key: &mut Key, op: &GuestOp, age_ms: u64, write: &Write) {
+pub fn apply(key: &mut Key, op: &ExternalOp, age_ms: u64, write: &Write) {
     let me = write.replica();
-    let write = Write { tag: Tag::new(write.stamp(), me.of_guest(GUEST)), ..*write };
+    let write = Write { tag: Tag::new(write.stamp(), me.of_external(EXTERNAL)), ..*write };
     let as_of = Stamp::at_ms(write.now_ms.saturating_sub(age_ms)).min(write.stamp());
-    let (guest, write) = (GuestWrite { write, as_of }, &write);
+    let (external, write) = (GuestWrite { write, as_of }, &write);
     match op {
-        GuestOp::Add(by) => {
+        ExternalOp::Add(by) => {
             key.edit_text_as_guest(write, |part| part.add(write.tag, i128::from(*by)));
         }
-        GuestOp::SetText(text) => key.set_text_as_guest(&guest, text.as_bytes()),
-        GuestOp::Insert(name) => key.edit_members_as_guest::<()>(write, |set| {
+        ExternalOp::SetString(string) => key.set_text_as_guest(&external, string.as_bytes()),
+        ExternalOp::Insert(name) => key.edit_members_as_guest::<()>(write, |set| {
             set.put_as_guest(write, me, &[*name], MemberDeadline::Keep, |()| {});
         }),
-        GuestOp::Remove(name) => {
+        ExternalOp::Remove(name) => {
             key.edit_members_as_guest::<()>(write, |set| set.remove_as_guest(write, me, &[*name]));
         }
-        GuestOp::CountField(name, by) => key.edit_members_as_guest(write, |hash| {
+        ExternalOp::CountField(name, by) => key.edit_members_as_guest(write, |hash| {
             let edit = |field: &mut Field| field.add(write.tag, i128::from(*by));
             hash.put_as_guest(write, me, &[*name], MemberDeadline::Keep, edit);
         }),
-        GuestOp::WriteField(name, text) => key.edit_members_as_guest(write, |hash| {
+        ExternalOp::WriteField(name, string) => key.edit_members_as_guest(write, |hash| {
             let edit = |field: &mut Field| {
-                field.write(guest.tag_after(field.max_stamp()), text.as_bytes());
+                field.write(external.tag_after(field.max_stamp()), string.as_bytes());
             };
             hash.put_as_guest(write, me, &[*name], MemberDeadline::Set(None), edit);
         }),
-        GuestOp::WriteScore(name, to) => key.edit_members_as_guest(write, |set| {
-            let edit = |score: &mut Score| score.write(guest.tag_after(score.max_stamp()), *to);
+        ExternalOp::WriteScore(name, to) => key.edit_members_as_guest(write, |set| {
+            let edit = |score: &mut Score| score.write(external.tag_after(score.max_stamp()), *to);
             set.put_as_guest(write, me, &[*name], MemberDeadline::Keep, edit);
         }),
-        GuestOp::Push(name) => key.edit_members_as_guest(write, |list: &mut List| {
-            let place = Writer::new(*write).pushed(list, headcount_crdt::End::Right);
-            let edit = |item: &mut Item| item.write(&[*name]);
+        ExternalOp::Push(name) => key.edit_members_as_guest(write, |list: &mut List| {
+            let place = ListWriter::new(*write).pushed(list, headcount_crdt::End::Right);
+            let edit = |item: &mut ListElement| item.write(&[*name]);
             list.put_as_guest(write, me, &place, MemberDeadline::Keep, edit);
         }),
-        GuestOp::Expire(left_ms) => {
-            key.expire_as_guest(&guest, left_ms.map(|left_ms| write.now_ms + left_ms));
+        ExternalOp::Expire(left_ms) => {
+            key.expire_as_guest(&external, left_ms.map(|left_ms| write.now_ms + left_ms));
         }
-        GuestOp::Delete => key.delete_as_guest(write, me),
+        ExternalOp::Delete => key.delete_as_guest(write, me),
     }
 }

@@ -15,7 +15,7 @@ pub enum HashOp {
     Expire(u8, Option<u64>),
     Remove(u8),
     Settle,
-    Forget,
+    Reset,
 }
 
 impl Subject for Hash {
@@ -24,11 +24,11 @@ impl Subject for Hash {
 
     fn ops() -> BoxedStrategy<HashOp> {
         let name = 0u8..4;
-        let texts = prop::sample::select(vec!["7", "text", "1.5"]);
+        let strings = prop::sample::select(vec!["7", "text", "1.5"]);
         let at_ms = prop::option::of((0u64..300).prop_map(|ms| START_MS + ms));
         prop_oneof![
-            3 => (name.clone(), texts, member_deadlines())
-                .prop_map(|(name, text, at)| HashOp::Write(name, text, at)),
+            3 => (name.clone(), strings, member_deadlines())
+                .prop_map(|(name, string, at)| HashOp::Write(name, string, at)),
             5 => (name.clone(), -9i64..10).prop_map(|(name, by)| HashOp::Add(name, by)),
             1 => (name.clone(), prop_oneof![Just(i64::MAX), Just(i64::MIN)])
                 .prop_map(|(name, by)| HashOp::Add(name, by)),
@@ -36,7 +36,7 @@ impl Subject for Hash {
             2 => (name.clone(), at_ms).prop_map(|(name, at)| HashOp::Expire(name, at)),
             2 => name.prop_map(HashOp::Remove),
             1 => Just(HashOp::Settle),
-            1 => Just(HashOp::Forget),
+            1 => Just(HashOp::Reset),
         ]
         .boxed()
     }
@@ -45,12 +45,12 @@ impl Subject for Hash {
         self.purge_expired(write.now_ms, Tombstones::KEEP);
         let keep = MemberDeadline::Keep;
         match op {
-            HashOp::Write(name, text, deadline) => {
+            HashOp::Write(name, string, deadline) => {
                 self.change(write, &[*name], *deadline, |field| {
-                    field.write(write.tag, text.as_bytes());
+                    field.write(write.tag, string.as_bytes());
                 });
                 let seen = self.value(&[*name]).and_then(Visible::of);
-                assert_eq!(visible(seen.as_ref()), *text);
+                assert_eq!(visible(seen.as_ref()), *string);
             }
             HashOp::Add(name, by) => {
                 self.change(write, &[*name], keep, |field| field.add(write.tag, (*by).into()));
@@ -67,8 +67,8 @@ impl Subject for Hash {
                 assert_eq!(self.remove(&[*name], Tombstones::KEEP), was_in);
             }
             HashOp::Settle | HashOp::Expire(..) => {}
-            HashOp::Forget => {
-                self.forget(Tombstones::KEEP);
+            HashOp::Reset => {
+                self.reset(Tombstones::KEEP);
                 assert!(self.is_empty());
             }
         }
@@ -88,18 +88,19 @@ impl Subject for Hash {
 pub fn apply_to_field(key: &mut Key, op: &HashOp, write: &Write) {
     let now_ms = write.now_ms;
     match op {
-        HashOp::Write(name, text, deadline) => {
+        HashOp::Write(name, string, deadline) => {
             let was_in = key.field(now_ms, &[*name]).is_some();
-            assert_eq!(key.write_field(write, &[*name], text.as_bytes(), *deadline), !was_in);
-            assert_eq!(visible(key.field(now_ms, &[*name]).as_ref()), *text);
+            assert_eq!(key.write_field(write, &[*name], string.as_bytes(), *deadline), !was_in);
+            assert_eq!(visible(key.field(now_ms, &[*name]).as_ref()), *string);
         }
         HashOp::Add(name, by) => {
             let before = key.field(now_ms, &[*name]);
             let expected = match before {
                 None => Some(i128::from(*by)),
-                Some(Visible::Text(text)) => {
-                    let number =
-                        std::str::from_utf8(text).ok().and_then(|text| text.parse::<i64>().ok());
+                Some(Visible::Bytes(string)) => {
+                    let number = std::str::from_utf8(string)
+                        .ok()
+                        .and_then(|string| string.parse::<i64>().ok());
                     number.map(|number| i128::from(number) + i128::from(*by))
                 }
                 _ => None,
@@ -124,6 +125,6 @@ pub fn apply_to_field(key: &mut Key, op: &HashOp, write: &Write) {
             assert_eq!(key.field(now_ms, &[*name]), None);
         }
         HashOp::Settle => {}
-        HashOp::Forget => key.delete(write),
+        HashOp::Reset => key.delete(write),
     }
 }

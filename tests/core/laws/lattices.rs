@@ -1,7 +1,7 @@
 //! Checks every type against the laws, in states that real operations have reached.
 
 use crate::laws::cluster::{Cluster, START_MS, Subject, schedules};
-use crate::laws::guests::{self, GuestOp};
+use crate::laws::guests::{self, ExternalOp};
 use crate::laws::hashes::{HashOp, apply_to_field};
 use crate::laws::lists;
 use crate::laws::sorted_sets::{SortedOp, apply_to_sorted};
@@ -9,8 +9,8 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::hll;
 use headcount_crdt::{
-    Counter, Deadline, DeadlineRegister, End, FloatSlot, Hash, Key, Kind, Limit, MemberDeadline,
-    Register, Score, Set, Slot, SortedSet, Tombstones, Visible, Write,
+    Counter, CounterCell, Deadline, DeadlineRegister, End, FloatSlot, Hash, Key, Kind, Limit,
+    MemberDeadline, Register, Score, Set, SortedSet, Tombstones, Visible, Write,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -65,8 +65,8 @@ macro_rules! laws {
 }
 
 laws! {
-    slots_obey_the_laws: Owned<Slot>;
-    float_slots_obey_the_laws: Owned<FloatSlot>;
+    counter_cells_obey_the_laws: Owned<CounterCell>;
+    float_cells_obey_the_laws: Owned<FloatSlot>;
     registers_obey_the_laws: Register;
     deadline_registers_obey_the_laws: DeadlineRegister;
     counters_obey_the_laws: Counter;
@@ -91,38 +91,38 @@ impl<T> Default for Owned<T> {
 const OWNER: Replica = Replica { node: 1, epoch: 1 };
 
 #[derive(Clone, Debug)]
-pub enum SlotOp {
+pub enum CellOp {
     Add(i64),
-    Forget,
+    Reset,
 }
 
-fn slot_ops() -> BoxedStrategy<SlotOp> {
+fn cell_ops() -> BoxedStrategy<CellOp> {
     prop_oneof![
-        4 => (-9i64..10).prop_map(SlotOp::Add),
-        1 => prop_oneof![Just(i64::MAX), Just(i64::MIN)].prop_map(SlotOp::Add),
-        1 => Just(SlotOp::Forget),
+        4 => (-9i64..10).prop_map(CellOp::Add),
+        1 => prop_oneof![Just(i64::MAX), Just(i64::MIN)].prop_map(CellOp::Add),
+        1 => Just(CellOp::Reset),
     ]
     .boxed()
 }
 
-impl Subject for Owned<Slot> {
-    type Op = SlotOp;
+impl Subject for Owned<CounterCell> {
+    type Op = CellOp;
     type World = ();
 
-    fn ops() -> BoxedStrategy<SlotOp> {
-        slot_ops()
+    fn ops() -> BoxedStrategy<CellOp> {
+        cell_ops()
     }
 
-    fn apply(&mut self, op: &SlotOp, write: &Write, _: usize, (): &mut ()) {
+    fn apply(&mut self, op: &CellOp, write: &Write, _: usize, (): &mut ()) {
         match op {
-            SlotOp::Add(by) if write.replica() == OWNER => {
-                if self.0.as_ref().is_none_or(Slot::is_forgotten) {
-                    self.0 = Some(Slot::new(write.stamp()));
+            CellOp::Add(by) if write.replica() == OWNER => {
+                if self.0.as_ref().is_none_or(CounterCell::is_reset) {
+                    self.0 = Some(CounterCell::new(write.stamp()));
                 }
-                self.0.iter_mut().for_each(|slot| slot.add(i128::from(*by)));
+                self.0.iter_mut().for_each(|cell| cell.add(i128::from(*by)));
             }
-            SlotOp::Add(_) => {}
-            SlotOp::Forget => self.0.iter_mut().for_each(Slot::forget),
+            CellOp::Add(_) => {}
+            CellOp::Reset => self.0.iter_mut().for_each(CounterCell::reset),
         }
     }
 
@@ -135,29 +135,29 @@ impl Subject for Owned<Slot> {
     }
 
     fn max_stamp(&self) -> Stamp {
-        self.0.as_ref().map(Slot::opened).unwrap_or_default()
+        self.0.as_ref().map(CounterCell::opened).unwrap_or_default()
     }
 }
 
 impl Subject for Owned<FloatSlot> {
-    type Op = SlotOp;
+    type Op = CellOp;
     type World = ();
 
-    fn ops() -> BoxedStrategy<SlotOp> {
-        slot_ops()
+    fn ops() -> BoxedStrategy<CellOp> {
+        cell_ops()
     }
 
-    fn apply(&mut self, op: &SlotOp, write: &Write, _: usize, (): &mut ()) {
+    fn apply(&mut self, op: &CellOp, write: &Write, _: usize, (): &mut ()) {
         match op {
-            SlotOp::Add(by) if write.replica() == OWNER => {
-                if self.0.as_ref().is_none_or(FloatSlot::is_forgotten) {
+            CellOp::Add(by) if write.replica() == OWNER => {
+                if self.0.as_ref().is_none_or(FloatSlot::is_reset) {
                     self.0 = Some(FloatSlot::new(write.stamp()));
                 }
                 let by = Decimal::from(i128::from(*by));
-                self.0.iter_mut().for_each(|slot| slot.add(&by));
+                self.0.iter_mut().for_each(|cell| cell.add(&by));
             }
-            SlotOp::Add(_) => {}
-            SlotOp::Forget => self.0.iter_mut().for_each(FloatSlot::forget),
+            CellOp::Add(_) => {}
+            CellOp::Reset => self.0.iter_mut().for_each(FloatSlot::reset),
         }
     }
 
@@ -177,7 +177,7 @@ impl Subject for Owned<FloatSlot> {
 #[derive(Clone, Debug)]
 pub enum RegisterOp {
     Write(u8),
-    Forget,
+    Reset,
 }
 
 impl Subject for Register {
@@ -185,14 +185,13 @@ impl Subject for Register {
     type World = ();
 
     fn ops() -> BoxedStrategy<RegisterOp> {
-        prop_oneof![3 => (0u8..9).prop_map(RegisterOp::Write), 1 => Just(RegisterOp::Forget)]
-            .boxed()
+        prop_oneof![3 => (0u8..9).prop_map(RegisterOp::Write), 1 => Just(RegisterOp::Reset)].boxed()
     }
 
     fn apply(&mut self, op: &RegisterOp, write: &Write, _: usize, (): &mut ()) {
         match op {
             RegisterOp::Write(value) => Register::write(self, write.tag, Box::new([*value])),
-            RegisterOp::Forget => self.forget(),
+            RegisterOp::Reset => self.reset(),
         }
     }
 
@@ -208,7 +207,7 @@ impl Subject for Register {
 #[derive(Clone, Debug)]
 pub enum DeadlineOp {
     Write(Option<u64>),
-    Forget,
+    Reset,
 }
 
 impl Subject for DeadlineRegister {
@@ -217,13 +216,13 @@ impl Subject for DeadlineRegister {
 
     fn ops() -> BoxedStrategy<DeadlineOp> {
         let at_ms = prop::option::of(0u64..9).prop_map(DeadlineOp::Write);
-        prop_oneof![3 => at_ms, 1 => Just(DeadlineOp::Forget)].boxed()
+        prop_oneof![3 => at_ms, 1 => Just(DeadlineOp::Reset)].boxed()
     }
 
     fn apply(&mut self, op: &DeadlineOp, write: &Write, _: usize, (): &mut ()) {
         match op {
             DeadlineOp::Write(at_ms) => DeadlineRegister::write(self, write.tag, *at_ms),
-            DeadlineOp::Forget => self.forget(),
+            DeadlineOp::Reset => self.reset(),
         }
     }
 
@@ -241,7 +240,7 @@ pub enum CounterOp {
     Add(i64),
     AddHundredths(i64),
     Write(i64),
-    Forget,
+    Reset,
 }
 
 impl Subject for Counter {
@@ -254,7 +253,7 @@ impl Subject for Counter {
             1 => prop_oneof![Just(i64::MAX), Just(i64::MIN)].prop_map(CounterOp::Add),
             2 => (1i64..99).prop_map(CounterOp::AddHundredths),
             1 => any::<i64>().prop_map(CounterOp::Write),
-            1 => Just(CounterOp::Forget),
+            1 => Just(CounterOp::Reset),
         ]
         .boxed()
     }
@@ -269,7 +268,7 @@ impl Subject for Counter {
             CounterOp::Write(value) => {
                 Counter::write(self, write.tag, value.to_string().as_bytes());
             }
-            CounterOp::Forget => self.forget(),
+            CounterOp::Reset => self.reset(),
         }
     }
 
@@ -288,7 +287,7 @@ pub enum SetOp {
     Expire(u8, Option<u64>),
     Remove(u8),
     Settle,
-    Forget,
+    Reset,
 }
 
 pub fn member_deadlines() -> impl Strategy<Value = MemberDeadline> {
@@ -311,7 +310,7 @@ impl Subject for Set {
                 .prop_map(|(name, at_ms)| SetOp::Expire(name, at_ms)),
             3 => (0u8..5).prop_map(SetOp::Remove),
             1 => Just(SetOp::Settle),
-            1 => Just(SetOp::Forget),
+            1 => Just(SetOp::Reset),
         ]
         .boxed()
     }
@@ -331,7 +330,7 @@ impl Subject for Set {
                 assert_eq!(self.remove(&[*name], Tombstones::KEEP), was_in);
             }
             SetOp::Settle | SetOp::Expire(..) => {}
-            SetOp::Forget => self.forget(Tombstones::KEEP),
+            SetOp::Reset => self.reset(Tombstones::KEEP),
         }
     }
 
@@ -348,7 +347,7 @@ impl Subject for Set {
 pub enum KeyOp {
     Add(i64),
     MoveTo(&'static str),
-    SetText(&'static str, Deadline),
+    SetString(&'static str, Deadline),
     Insert(u8, MemberDeadline),
     ExpireMember(u8, Option<u64>),
     Remove(u8),
@@ -360,7 +359,7 @@ pub enum KeyOp {
     Delete,
     SetBit(u32, bool),
     Raise(u16, u8),
-    Guest(GuestOp, u64),
+    External(ExternalOp, u64),
 }
 
 fn deadlines() -> impl Strategy<Value = u64> {
@@ -369,7 +368,7 @@ fn deadlines() -> impl Strategy<Value = u64> {
 
 /// What nodes write themselves.
 pub fn own_ops() -> BoxedStrategy<KeyOp> {
-    let texts = prop::sample::select(vec!["7", "-3", "1.5", "text", ""]);
+    let strings = prop::sample::select(vec!["7", "-3", "1.5", "text", ""]);
     let ends = prop_oneof![
         Just(Deadline::Keep),
         Just(Deadline::Clear),
@@ -378,7 +377,7 @@ pub fn own_ops() -> BoxedStrategy<KeyOp> {
     prop_oneof![
         5 => (-9i64..10).prop_map(KeyOp::Add),
         2 => prop::sample::select(vec!["0.5", "-2.25", "10"]).prop_map(KeyOp::MoveTo),
-        2 => (texts, ends).prop_map(|(text, ends)| KeyOp::SetText(text, ends)),
+        2 => (strings, ends).prop_map(|(string, ends)| KeyOp::SetString(string, ends)),
         3 => (0u8..4, member_deadlines()).prop_map(|(name, at)| KeyOp::Insert(name, at)),
         2 => (0u8..4, prop::option::of(deadlines()))
             .prop_map(|(name, at_ms)| KeyOp::ExpireMember(name, at_ms)),
@@ -400,8 +399,9 @@ impl Subject for Key {
     type World = ();
 
     fn ops() -> BoxedStrategy<KeyOp> {
-        let of_guests = guests::ops().prop_map(|(op, age_ms)| KeyOp::Guest(op, age_ms));
-        prop_oneof![5 => own_ops(), 1 => of_guests].boxed()
+        let of_external_writers =
+            guests::ops().prop_map(|(op, age_ms)| KeyOp::External(op, age_ms));
+        prop_oneof![5 => own_ops(), 1 => of_external_writers].boxed()
     }
 
     fn apply(&mut self, op: &KeyOp, write: &Write, _: usize, (): &mut ()) {
@@ -411,15 +411,15 @@ impl Subject for Key {
             KeyOp::Add(by) if matches!(kind, None | Some(Kind::String)) => {
                 self.add(write, i128::from(*by))
             }
-            KeyOp::MoveTo(text) if matches!(kind, None | Some(Kind::String)) => {
-                let to = Decimal::parse(text.as_bytes()).expect("a decimal");
-                let moved = self.move_number_to(write, &to, text.as_bytes());
-                assert!(!moved || visible(self.text(write.now_ms).as_ref()) == *text);
+            KeyOp::MoveTo(string) if matches!(kind, None | Some(Kind::String)) => {
+                let to = Decimal::parse(string.as_bytes()).expect("a decimal");
+                let moved = self.move_number_to(write, &to, string.as_bytes());
+                assert!(!moved || visible(self.string(write.now_ms).as_ref()) == *string);
             }
-            KeyOp::SetText(text, ends) => {
-                self.set_text(write, text.as_bytes(), *ends);
+            KeyOp::SetString(string, ends) => {
+                self.set_text(write, string.as_bytes(), *ends);
                 if !matches!(ends, Deadline::At(at_ms) if *at_ms <= write.now_ms) {
-                    assert_eq!(visible(self.text(write.now_ms).as_ref()), *text);
+                    assert_eq!(visible(self.string(write.now_ms).as_ref()), *string);
                 }
             }
             KeyOp::Insert(name, deadline) if matches!(kind, None | Some(Kind::Set)) => {
@@ -437,13 +437,13 @@ impl Subject for Key {
             }
             KeyOp::SetBit(place, bit) if kind.is_none_or(|kind| kind == Kind::String) => {
                 self.put_bits(write, [(*place, *bit)]);
-                let text = self.text(write.now_ms).map(Visible::into_bytes).unwrap_or_default();
-                let byte = text.get(*place as usize / 8).copied();
+                let string = self.string(write.now_ms).map(Visible::into_bytes).unwrap_or_default();
+                let byte = string.get(*place as usize / 8).copied();
                 assert_eq!(byte.map(|byte| byte >> (7 - place % 8) & 1 != 0), Some(*bit));
             }
             KeyOp::Raise(at, rank) if kind.is_none_or(|kind| kind == Kind::String) => {
-                let text = self.text(write.now_ms).map(Visible::into_bytes);
-                if text.is_none_or(|text| hll::form(&text).is_ok()) {
+                let string = self.string(write.now_ms).map(Visible::into_bytes);
+                if string.is_none_or(|string| hll::form(&string).is_ok()) {
                     self.raise_registers(write, [(*at, *rank)]);
                 }
             }
@@ -455,7 +455,7 @@ impl Subject for Key {
             }
             KeyOp::Pop(end) if kind == Some(Kind::List) => lists::pop_from(self, *end, write),
             KeyOp::Expire(at_ms) if kind.is_some() => self.set_deadline(write, *at_ms),
-            KeyOp::Guest(op, age_ms) => guests::apply(self, op, *age_ms, write),
+            KeyOp::External(op, age_ms) => guests::apply(self, op, *age_ms, write),
             KeyOp::Delete => {
                 self.delete(write);
                 assert_eq!(self.kind(write.now_ms), None);
@@ -473,13 +473,13 @@ impl Subject for Key {
     }
 }
 
-pub fn visible(text: Option<&Visible<'_>>) -> String {
-    match text {
+pub fn visible(string: Option<&Visible<'_>>) -> String {
+    match string {
         None => "(nil)".into(),
         Some(Visible::Integer(value)) => value.to_string(),
-        Some(Visible::Text(text)) => String::from_utf8_lossy(text).into_owned(),
-        Some(Visible::Number(text)) => text.clone(),
-        Some(Visible::Composed(text)) => String::from_utf8_lossy(text).into_owned(),
+        Some(Visible::Bytes(string)) => String::from_utf8_lossy(string).into_owned(),
+        Some(Visible::Number(string)) => string.clone(),
+        Some(Visible::Composed(string)) => String::from_utf8_lossy(string).into_owned(),
     }
 }
 

@@ -4,7 +4,7 @@
 use crate::laws::cluster::Subject;
 use headcount_base::Stamp;
 use headcount_base::limit::Portion;
-use headcount_crdt::{Limit, MemberDeadline, Taken, Taker, Tombstones, Write};
+use headcount_crdt::{HeldAmounts, Limit, MemberDeadline, Taker, Tombstones, Write};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ pub enum LimitOp {
     /// Lets a name hold an amount.
     Hold(u8, u64, u64),
     Remove(u8),
-    Forget,
+    Reset,
 }
 
 impl Subject for Limit {
@@ -28,7 +28,7 @@ impl Subject for Limit {
             6 => (1u64..9, ms()).prop_map(|(amount, ms)| LimitOp::Take(amount, ms)),
             4 => (0u8..3, 0u64..9, ms()).prop_map(|(name, amount, ms)| LimitOp::Hold(name, amount, ms)),
             1 => (0u8..3).prop_map(LimitOp::Remove),
-            1 => Just(LimitOp::Forget),
+            1 => Just(LimitOp::Reset),
         ]
         .boxed()
     }
@@ -37,14 +37,14 @@ impl Subject for Limit {
         let ends_ms = |ms: &u64| (write.now_ms + ms) / 50 * 50;
         match op {
             LimitOp::Take(amount, ms) => {
-                let portion = Portion { ends_ms: ends_ms(ms), amount: *amount };
+                let reservation = Portion { ends_ms: ends_ms(ms), amount: *amount };
                 let known = self.index().window_of(write.replica()).cloned();
                 let name = known.unwrap_or_else(|| {
                     Taker::Window { replica: write.replica(), opened: write.stamp() }.to_name()
                 });
                 let before_ms = self.deadline_ms(&name).flatten();
-                let deadline = MemberDeadline::Set(before_ms.max(Some(portion.ends_ms)));
-                let add = |taken: &mut Taken| taken.add(write.tag, portion, write.now_ms);
+                let deadline = MemberDeadline::Set(before_ms.max(Some(reservation.ends_ms)));
+                let add = |taken: &mut HeldAmounts| taken.add(write.tag, reservation, write.now_ms);
                 self.change(write, &name, deadline, add);
             }
             LimitOp::Hold(name, amount, ms) => {
@@ -52,13 +52,13 @@ impl Subject for Limit {
                 let name = Taker::Name(&[*name]).to_name();
                 let deadline = MemberDeadline::Set(Some(held.ends_ms));
                 self.change(write, &name, deadline, |taken| {
-                    *taken = Taken::by_name(write.tag, held)
+                    *taken = HeldAmounts::by_name(write.tag, held)
                 });
             }
             LimitOp::Remove(name) => {
                 self.remove(&Taker::Name(&[*name]).to_name(), Tombstones::KEEP);
             }
-            LimitOp::Forget => self.forget(Tombstones::KEEP),
+            LimitOp::Reset => self.reset(Tombstones::KEEP),
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::laws::cluster::{Cluster, START_MS, Step, Subject, schedules};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{End, Item, Key, List, Side, Tombstones, Write, Writer};
+use headcount_crdt::{End, Key, List, ListElement, ListWriter, Side, Tombstones, Write};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::BTreeSet;
@@ -23,7 +23,7 @@ enum ListOp {
     Insert(Index, bool),
     Set(Index),
     Remove(Index),
-    Forget,
+    Reset,
 }
 
 fn end(is_left: bool) -> End {
@@ -31,42 +31,42 @@ fn end(is_left: bool) -> End {
 }
 
 impl Listed {
-    fn texts(&self) -> Vec<String> {
-        let texts = self.list.texts(0..self.list.len());
-        texts.map(|text| String::from_utf8(text.to_vec()).expect("digits")).collect()
+    fn elements(&self) -> Vec<String> {
+        let elements = self.list.elements(0..self.list.len());
+        elements.map(|element| String::from_utf8(element.to_vec()).expect("digits")).collect()
     }
 
-    fn put(&mut self, write: &Write, place: &[u8], text: &str) {
-        self.list.put_in(write, place, text.as_bytes());
-        self.pushed.insert(text.to_owned());
+    fn put(&mut self, write: &Write, position: &[u8], element: &str) {
+        self.list.put_in(write, position, element.as_bytes());
+        self.pushed.insert(element.to_owned());
     }
 
     fn remove(&mut self, write: &Write, at: usize) {
-        let text = self.texts()[at].clone();
-        let place = self.list.place(at).expect("an element").clone();
-        assert!(self.list.remove(&place, write.tombstones));
-        self.removed.insert(text);
+        let element = self.elements()[at].clone();
+        let position = self.list.position(at).expect("an element").clone();
+        assert!(self.list.remove(&position, write.tombstones));
+        self.removed.insert(element);
     }
 
     /// Applies the operation to a vector of texts and to the list.
     fn apply_both(&mut self, row: &mut Vec<String>, op: &ListOp, write: &Write, world: &mut u32) {
-        let mut writer = Writer::new(*write);
-        let mut text = || {
+        let mut writer = ListWriter::new(*write);
+        let mut element = || {
             *world += 1;
             world.to_string()
         };
         match op {
             ListOp::Push(is_left, count) => {
                 for _ in 0..*count {
-                    let (text, end) = (text(), end(*is_left));
-                    let place = writer.pushed(&self.list, end);
-                    self.put(write, &place, &text);
-                    row.insert(if *is_left { 0 } else { row.len() }, text);
+                    let (element, end) = (element(), end(*is_left));
+                    let position = writer.pushed(&self.list, end);
+                    self.put(write, &position, &element);
+                    row.insert(if *is_left { 0 } else { row.len() }, element);
                 }
             }
-            ListOp::Forget => {
+            ListOp::Reset => {
                 self.removed.extend(row.drain(..));
-                self.list.forget(Tombstones::KEEP);
+                self.list.reset(Tombstones::KEEP);
             }
             _ if row.is_empty() => {}
             ListOp::Pop(is_left) => {
@@ -80,26 +80,26 @@ impl Listed {
                 self.remove(write, at);
             }
             ListOp::Insert(at, is_before) => {
-                let (at, text) = (at.index(row.len()), text());
+                let (at, element) = (at.index(row.len()), element());
                 let side = if *is_before { Side::Before } else { Side::After };
-                let place = writer.inserted(&self.list, at, side);
-                self.put(write, &place, &text);
-                row.insert(at + usize::from(!is_before), text);
+                let position = writer.inserted(&self.list, at, side);
+                self.put(write, &position, &element);
+                row.insert(at + usize::from(!is_before), element);
             }
             ListOp::Set(at) => {
-                let (at, text) = (at.index(row.len()), text());
-                let place = writer.replaced(&self.list, at).expect("an element");
+                let (at, element) = (at.index(row.len()), element());
+                let position = writer.replaced(&self.list, at).expect("an element");
                 self.remove(write, at);
-                self.put(write, &place, &text);
-                row[at] = text;
+                self.put(write, &position, &element);
+                row[at] = element;
             }
         }
     }
 
     fn check(&self) {
-        let texts = self.texts();
-        assert_eq!(texts.len(), self.list.len());
-        let seen: BTreeSet<String> = texts.into_iter().collect();
+        let elements = self.elements();
+        assert_eq!(elements.len(), self.list.len());
+        let seen: BTreeSet<String> = elements.into_iter().collect();
         let expected: BTreeSet<String> = self.pushed.difference(&self.removed).cloned().collect();
         assert_eq!(seen, expected, "what was pushed is there, but for what was removed");
         assert_eq!(self.list.digest(), self.list.digest_from_scratch());
@@ -117,15 +117,15 @@ impl Subject for Listed {
             3 => any::<(Index, bool)>().prop_map(|(at, before)| ListOp::Insert(at, before)),
             2 => any::<Index>().prop_map(ListOp::Set),
             1 => any::<Index>().prop_map(ListOp::Remove),
-            1 => Just(ListOp::Forget),
+            1 => Just(ListOp::Reset),
         ]
         .boxed()
     }
 
     fn apply(&mut self, op: &ListOp, write: &Write, _: usize, world: &mut u32) {
-        let mut row = self.texts();
+        let mut row = self.elements();
         self.apply_both(&mut row, op, write, world);
-        assert_eq!(self.texts(), row, "a list on one node is a row of texts");
+        assert_eq!(self.elements(), row, "a list on one node is a row of texts");
         self.check();
     }
 
@@ -144,7 +144,7 @@ impl Subject for Listed {
 /// Returns the elements of all incarnations of the key that have not expired.
 fn list_of(key: &Key, now_ms: u64) -> List {
     let mut all = List::default();
-    for list in key.members::<Item>(now_ms) {
+    for list in key.members::<ListElement>(now_ms) {
         all.merge(&list.without_context(), Tombstones::KEEP);
     }
     all
@@ -152,22 +152,22 @@ fn list_of(key: &Key, now_ms: u64) -> List {
 
 pub fn push_to(key: &mut Key, end: End, write: &Write) {
     let list = list_of(key, write.now_ms);
-    let place = Writer::new(*write).pushed(&list, end);
-    key.put_element(write, &place, write.stamp().0.to_string().as_bytes());
+    let position = ListWriter::new(*write).pushed(&list, end);
+    key.put_element(write, &position, write.stamp().0.to_string().as_bytes());
     assert_eq!(list_of(key, write.now_ms).len(), list.len() + 1);
 }
 
 pub fn pop_from(key: &mut Key, end: End, write: &Write) {
     let list = list_of(key, write.now_ms);
     let at = if end == End::Left { 0 } else { list.len() - 1 };
-    let place = list.place(at).expect("a list has elements").clone();
-    assert!(key.remove_member::<Item>(write, &place));
+    let position = list.position(at).expect("a list has elements").clone();
+    assert!(key.remove_member::<ListElement>(write, &position));
     assert_eq!(list_of(key, write.now_ms).len(), list.len() - 1);
 }
 
 /// Returns the texts that are in both, in the order of the first.
 fn common(first: &[String], second: &[String]) -> Vec<String> {
-    first.iter().filter(|text| second.contains(text)).cloned().collect()
+    first.iter().filter(|element| second.contains(element)).cloned().collect()
 }
 
 proptest! {
@@ -180,14 +180,14 @@ proptest! {
         let reached = cluster.reached();
         for [a, b, c] in &picks {
             let (a, b, c) = (a.get(&reached), b.get(&reached), c.get(&reached));
-            let (first, second) = (a.texts(), b.texts());
+            let (first, second) = (a.elements(), b.elements());
             prop_assert_eq!(common(&first, &second), common(&second, &first), "one order");
             crate::laws::lattices::check_laws(a, b, c)?;
         }
         cluster.converge();
         for node in &cluster.nodes[1..] {
             prop_assert_eq!(&node.state, &cluster.nodes[0].state, "converged means identical");
-            prop_assert_eq!(node.state.texts(), cluster.nodes[0].state.texts());
+            prop_assert_eq!(node.state.elements(), cluster.nodes[0].state.elements());
         }
     }
 }
@@ -197,17 +197,17 @@ fn write(at: u64, node: u32) -> Write {
     Write { now_ms: START_MS + at, tag, tombstones: Tombstones::KEEP }
 }
 
-fn push(list: &mut List, at: u64, node: u32, end: End, texts: &[&str]) {
-    let mut writer = Writer::new(write(at, node));
-    for text in texts {
-        let place = writer.pushed(list, end);
-        list.put_in(writer.write(), &place, text.as_bytes());
+fn push(list: &mut List, at: u64, node: u32, end: End, elements: &[&str]) {
+    let mut writer = ListWriter::new(write(at, node));
+    for element in elements {
+        let position = writer.pushed(list, end);
+        list.put_in(writer.write(), &position, element.as_bytes());
     }
 }
 
 fn shown(list: &List) -> String {
-    let texts = list.texts(0..list.len()).map(|text| String::from_utf8_lossy(text));
-    texts.collect::<Vec<_>>().join(" ")
+    let elements = list.elements(0..list.len()).map(|element| String::from_utf8_lossy(element));
+    elements.collect::<Vec<_>>().join(" ")
 }
 
 fn both(a: &List, b: &List) -> String {
@@ -238,13 +238,13 @@ fn an_element_may_be_popped_on_two_nodes_and_is_gone_then() {
     push(&mut a, 1, 1, End::Right, &["job", "next"]);
     let mut b = a.clone();
     for (list, node) in [(&mut a, 1), (&mut b, 2)] {
-        let place = list.place(0).expect("an element").clone();
-        assert_eq!(list.text(0), Some(&b"job"[..]));
-        list.remove(&place, write(2, node).tombstones);
+        let position = list.position(0).expect("an element").clone();
+        assert_eq!(list.element(0), Some(&b"job"[..]));
+        list.remove(&position, write(2, node).tombstones);
     }
     push(&mut b, 3, 2, End::Right, &["last"]);
     assert_eq!(both(&a, &b), "next last");
-    b.forget(Tombstones::KEEP);
+    b.reset(Tombstones::KEEP);
     push(&mut a, 4, 1, End::Right, &["unseen"]);
     assert_eq!(both(&a, &b), "unseen");
 }
@@ -278,14 +278,14 @@ fn what_is_inserted_again_and_again_has_short_names() {
         push(&mut list, 0, 1, End::Right, &["a", "b", "c"]);
         let mut pivot = 1;
         for at in 1..3_000 {
-            let mut writer = Writer::new(write(at, 1));
-            let place = writer.inserted(&list, pivot, side);
-            assert!(place.len() <= 52, "{side:?} {follows}: {} bytes", place.len());
-            list.put_in(writer.write(), &place, b"x");
+            let mut writer = ListWriter::new(write(at, 1));
+            let position = writer.inserted(&list, pivot, side);
+            assert!(position.len() <= 52, "{side:?} {follows}: {} bytes", position.len());
+            list.put_in(writer.write(), &position, b"x");
             // The next pivot is the old one at its new index, or the inserted element.
             pivot += usize::from((side == Side::Before) != (follows == 1));
         }
-        assert_eq!(list.text(0), Some(&b"a"[..]));
-        assert_eq!(list.text(list.len() - 1), Some(&b"c"[..]));
+        assert_eq!(list.element(0), Some(&b"a"[..]));
+        assert_eq!(list.element(list.len() - 1), Some(&b"c"[..]));
     }
 }

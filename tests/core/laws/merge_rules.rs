@@ -50,7 +50,7 @@ impl Subject for Traced {
             Just(Deadline::Clear),
             times().prop_map(Deadline::At)
         ];
-        let text = prop::sample::select(vec!["7", "-100", "text"]);
+        let string = prop::sample::select(vec!["7", "-100", "text"]);
         let member_ends = prop_oneof![
             2 => Just(MemberDeadline::Keep),
             2 => prop::option::of(times()).prop_map(MemberDeadline::Set),
@@ -60,7 +60,7 @@ impl Subject for Traced {
             8 => (any::<bool>(), prop::bool::weighted(0.2))
                 .prop_map(|(down, as_float)| Op::Add { down, as_float }),
             1 => Just(Op::AddZero),
-            2 => (text, ends).prop_map(|(text, ends)| Op::Set(text, ends)),
+            2 => (string, ends).prop_map(|(string, ends)| Op::Set(string, ends)),
             4 => (0u8..3, member_ends).prop_map(|(name, ends)| Op::Insert(name, ends)),
             3 => (0u8..3, prop::option::of(times()))
                 .prop_map(|(name, at_ms)| Op::ExpireMember(name, at_ms)),
@@ -93,14 +93,14 @@ impl Subject for Traced {
                 self.key.add(write, 0);
                 history.add(tag, now_ms, seen, 0);
             }
-            Op::Set(text, ends) => {
-                self.key.set_text(write, text.as_bytes(), *ends);
+            Op::Set(string, ends) => {
+                self.key.set_text(write, string.as_bytes(), *ends);
                 let ends = match ends {
                     Deadline::Keep => Ends::Keep,
                     Deadline::Clear => Ends::Write(None),
                     Deadline::At(at_ms) => Ends::Write(Some(*at_ms)),
                 };
-                history.set(tag, now_ms, seen, text, ends);
+                history.set(tag, now_ms, seen, string, ends);
             }
             Op::Insert(name, ends) if kind != Some(Kind::String) => {
                 self.key.insert(write, &[*name], *ends);
@@ -143,11 +143,11 @@ impl Subject for Traced {
 }
 
 fn is_word(key: &Key, now_ms: u64) -> bool {
-    matches!(key.text(now_ms), Some(Visible::Text(text)) if text == b"text")
+    matches!(key.string(now_ms), Some(Visible::Bytes(string)) if string == b"text")
 }
 
 fn add_as_float(key: &mut Key, write: &Write, by: i128) {
-    let before = match key.text(write.now_ms) {
+    let before = match key.string(write.now_ms) {
         None => 0,
         Some(Visible::Integer(value)) => i128::from(value),
         other => panic!("all sums here are integers: {other:?}"),
@@ -163,14 +163,14 @@ fn view(key: &Key, now_ms: u64) -> View {
     match key.kind(now_ms) {
         None => View::Nothing,
         Some(Kind::String) => {
-            let text = match key.text(now_ms) {
+            let string = match key.string(now_ms) {
                 Some(Visible::Integer(value)) => value.to_string(),
-                Some(Visible::Text(text)) => String::from_utf8_lossy(text).into_owned(),
-                Some(Visible::Number(text)) => text,
-                Some(Visible::Composed(text)) => String::from_utf8_lossy(&text).into_owned(),
+                Some(Visible::Bytes(string)) => String::from_utf8_lossy(string).into_owned(),
+                Some(Visible::Number(string)) => string,
+                Some(Visible::Composed(string)) => String::from_utf8_lossy(&string).into_owned(),
                 None => "(nil)".into(),
             };
-            View::Text(text, ends_ms)
+            View::Text(string, ends_ms)
         }
         Some(Kind::Set) => {
             let mut members = BTreeMap::new();
@@ -217,7 +217,7 @@ proptest! {
 /// One command may forget what was counted in a member and write the member at once. A peer that
 /// requests tombstones must get both, because the sender may die before it sends the rest.
 #[test]
-fn what_is_forgotten_of_a_member_is_told_with_what_took_its_place() {
+fn the_reset_of_a_member_is_sent_with_the_write_that_replaced_it() {
     let write = |ms, node| {
         let tag = Tag::new(Stamp::at_ms(START_MS + ms), Replica { node, epoch: 1 });
         Write { now_ms: START_MS + ms, tag, tombstones: Tombstones::KEEP }
@@ -228,7 +228,7 @@ fn what_is_forgotten_of_a_member_is_told_with_what_took_its_place() {
     let mut sync_client = key.clone();
     key.write_field(&write(2, 1), b"field", b"text", MemberDeadline::Keep);
     sync_client.merge(&key.only_tombstones(now_ms), Tombstones::KEEP);
-    assert_eq!(sync_client.field(now_ms, b"field"), Some(Visible::Text(b"text")));
+    assert_eq!(sync_client.field(now_ms, b"field"), Some(Visible::Bytes(b"text")));
 
     let mut key = Key::default();
     key.write_score(&write(1, 1), b"member", 1.0, MemberDeadline::Keep);

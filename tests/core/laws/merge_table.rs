@@ -1,7 +1,7 @@
 //! Tests the table of concurrent writes in docs/semantics/merging.md: two nodes write without
 //! having seen each other's writes, and then exchange their states.
 
-use crate::laws::node::{Node, START_MS, text_at};
+use crate::laws::node::{Node, START_MS, string_at};
 use headcount_crdt::{Deadline, Key, Kind, MemberDeadline, Score, Tombstones};
 
 /// Runs `before` on one node and copies the result to another. Then the nodes run `on_a` and `on_b`
@@ -27,8 +27,8 @@ fn incr(by: i128) -> impl FnOnce(&mut Node) {
     move |node| node.write(10, |key, write| key.add(write, by))
 }
 
-fn set(ms: u64, text: &'static str) -> impl FnOnce(&mut Node) {
-    move |node| node.write(ms, |key, w| key.set_text(w, text.as_bytes(), Deadline::Clear))
+fn set(ms: u64, string: &'static str) -> impl FnOnce(&mut Node) {
+    move |node| node.write(ms, |key, w| key.set_text(w, string.as_bytes(), Deadline::Clear))
 }
 
 fn del(ms: u64) -> impl FnOnce(&mut Node) {
@@ -109,8 +109,8 @@ fn both(first: impl FnOnce(&mut Node), second: impl FnOnce(&mut Node)) -> impl F
 
 fn nothing(_: &mut Node) {}
 
-fn text(key: &Key) -> Option<String> {
-    text_at(key, 100)
+fn string(key: &Key) -> Option<String> {
+    string_at(key, 100)
 }
 
 fn members(key: &Key) -> Vec<String> {
@@ -124,29 +124,29 @@ fn members(key: &Key) -> Vec<String> {
 #[test]
 fn concurrent_increments_all_count() {
     let key = concurrently(incr(1), incr(4), incr(-16));
-    assert_eq!(text(&key).as_deref(), Some("-11"));
+    assert_eq!(string(&key).as_deref(), Some("-11"));
 }
 
 #[test]
 fn an_increment_survives_a_concurrent_del() {
     let key = concurrently(incr(1), incr(4), del(50));
-    assert_eq!(text(&key).as_deref(), Some("4"));
+    assert_eq!(string(&key).as_deref(), Some("4"));
 }
 
 #[test]
 fn concurrent_increments_are_added_to_the_value_of_set() {
     let key = concurrently(incr(1), incr(4), set(50, "100"));
-    assert_eq!(text(&key).as_deref(), Some("104"));
+    assert_eq!(string(&key).as_deref(), Some("104"));
     let key = concurrently(incr(1), incr(4), set(5, "100"));
-    assert_eq!(text(&key).as_deref(), Some("104"), "whichever was earlier");
+    assert_eq!(string(&key).as_deref(), Some("104"), "whichever was earlier");
 }
 
 #[test]
 fn the_later_of_two_sets_wins() {
     let key = concurrently(nothing, set(20, "a"), set(10, "b"));
-    assert_eq!(text(&key).as_deref(), Some("a"));
+    assert_eq!(string(&key).as_deref(), Some("a"));
     let key = concurrently(nothing, set(10, "a"), set(10, "b"));
-    assert_eq!(text(&key).as_deref(), Some("b"), "at one moment, the higher node id");
+    assert_eq!(string(&key).as_deref(), Some("b"), "at one moment, the higher node id");
 }
 
 /// Changes the value to `to`, as an INCRBYFLOAT by the difference does.
@@ -162,22 +162,22 @@ fn move_to(to: &'static str) -> impl Fn(&mut Node) {
 #[test]
 fn concurrent_float_increments_all_count() {
     let key = concurrently(set(0, "10.5"), move_to("10.75"), move_to("9.5"));
-    assert_eq!(text(&key).as_deref(), Some("9.75"));
+    assert_eq!(string(&key).as_deref(), Some("9.75"));
 }
 
 #[test]
 fn adding_zero_discards_no_concurrent_write() {
     let twice = |to| both(move_to(to), move_to(to));
     let key = concurrently(nothing, twice("0.5"), twice("1.5"));
-    assert_eq!(text(&key).as_deref(), Some("2"), "of two that count");
+    assert_eq!(string(&key).as_deref(), Some("2"), "of two that count");
     let key = concurrently(set(0, "3.0"), set(10, "7"), move_to("3"));
-    assert_eq!(text(&key).as_deref(), Some("7"), "of a SET that it had not seen");
+    assert_eq!(string(&key).as_deref(), Some("7"), "of a SET that it had not seen");
     let key = concurrently(nothing, set(10, "7"), move_to("0"));
-    assert_eq!(text(&key).as_deref(), Some("7"), "of a SET, by what was nothing");
+    assert_eq!(string(&key).as_deref(), Some("7"), "of a SET, by what was nothing");
     let key = concurrently(set(0, "3.0"), move_to("3"), nothing);
-    assert_eq!(text(&key).as_deref(), Some("3"), "it is written as INCRBYFLOAT writes it");
+    assert_eq!(string(&key).as_deref(), Some("3"), "it is written as INCRBYFLOAT writes it");
     let key = concurrently(nothing, nothing, move_to("0"));
-    assert_eq!(text(&key).as_deref(), Some("0"), "a missing key counts from 0");
+    assert_eq!(string(&key).as_deref(), Some("0"), "a missing key counts from 0");
 }
 
 #[test]
@@ -199,12 +199,12 @@ fn the_later_command_decides_the_deadline() {
 fn a_heartbeat_wins_over_expiry() {
     let created = both(incr(1), expire(10, Some(50)));
     let key = concurrently(created, expire(40, Some(500)), nothing);
-    assert_eq!(text_at(&key, 60).as_deref(), Some("1"));
+    assert_eq!(string_at(&key, 60).as_deref(), Some("1"));
     let created = both(incr(1), expire(10, Some(50)));
     // The other node saw the key expire and started a new incarnation.
-    let anew = |node: &mut Node| node.write(60, |key, write| key.add(write, 16));
-    let key = concurrently(created, expire(40, Some(500)), anew);
-    assert_eq!(text_at(&key, 70).as_deref(), Some("17"));
+    let again = |node: &mut Node| node.write(60, |key, write| key.add(write, 16));
+    let key = concurrently(created, expire(40, Some(500)), again);
+    assert_eq!(string_at(&key, 70).as_deref(), Some("17"));
 }
 
 /// Returns the score of the member once everything that is due has expired.
@@ -298,7 +298,7 @@ fn of_two_types_the_one_created_later_hides_the_other() {
     late.merge(&key);
     srem(60, "x")(&mut late);
     key.merge(&late.key, Tombstones::KEEP);
-    assert_eq!(text(&key).as_deref(), Some("1"), "the other was only hidden");
+    assert_eq!(string(&key).as_deref(), Some("1"), "the other was only hidden");
     let key = concurrently(nothing, incr(1), both(sadd(5, "x"), nothing));
     assert_eq!(key.kind(START_MS + 100), Some(Kind::String));
 }
@@ -317,14 +317,14 @@ fn deleting_a_key_of_two_types_deletes_both() {
 #[test]
 fn a_concurrent_write_survives_in_the_source_of_a_rename() {
     let source = concurrently(incr(1), del(50), incr(4));
-    assert_eq!(text(&source).as_deref(), Some("4"));
+    assert_eq!(string(&source).as_deref(), Some("4"));
 }
 
 #[test]
 fn a_deadline_covers_concurrent_increments() {
     let key = concurrently(incr(1), expire(20, Some(60)), incr(4));
-    assert_eq!(text_at(&key, 59).as_deref(), Some("5"));
-    assert_eq!(text_at(&key, 60), None);
+    assert_eq!(string_at(&key, 59).as_deref(), Some("5"));
+    assert_eq!(string_at(&key, 60), None);
 }
 
 #[test]

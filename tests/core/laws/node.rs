@@ -35,11 +35,11 @@ impl Node {
 }
 
 /// Returns the visible string.
-pub fn text_at(key: &Key, ms: u64) -> Option<String> {
-    Some(match key.text(START_MS + ms)? {
+pub fn string_at(key: &Key, ms: u64) -> Option<String> {
+    Some(match key.string(START_MS + ms)? {
         Visible::Integer(value) => value.to_string(),
-        Visible::Text(text) => String::from_utf8_lossy(text).into_owned(),
-        Visible::Number(text) => text,
-        Visible::Composed(text) => String::from_utf8_lossy(&text).into_owned(),
+        Visible::Bytes(string) => String::from_utf8_lossy(string).into_owned(),
+        Visible::Number(string) => string,
+        Visible::Composed(string) => String::from_utf8_lossy(&string).into_owned(),
     })
 }

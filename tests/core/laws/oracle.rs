@@ -75,7 +75,7 @@ impl History {
         let ends_ms = self.ends_ms(seen, now_ms);
         match living.into_iter().max() {
             None => View::Nothing,
-            Some((_, Kind::String)) => View::Text(self.text(seen, now_ms), ends_ms),
+            Some((_, Kind::String)) => View::Text(self.string(seen, now_ms), ends_ms),
             Some((_, _)) => View::Members(self.union(seen, now_ms), ends_ms),
         }
     }
@@ -93,7 +93,7 @@ impl History {
     }
 
     /// Records a SET. With [`Ends::Keep`] the deadline stays (KEEPTTL).
-    pub fn set(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, text: &str, ends: Ends) {
+    pub fn set(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, string: &str, ends: Ends) {
         let (incarnation, mut written) = self.writable(seen, now_ms);
         if let Ends::Write(at_ms) = ends {
             written = self
@@ -109,7 +109,7 @@ impl History {
         self.happen(
             tag,
             seen,
-            What::Base(text.into()),
+            What::Base(string.into()),
             (vec![incarnation], written, silenced),
             true,
         );
@@ -285,7 +285,7 @@ impl History {
     }
 
     /// Whether a DEL, SET or SREM that the node has seen had itself seen the event.
-    fn is_forgotten(&self, seen: &Seen, id: usize) -> bool {
+    fn is_reset(&self, seen: &Seen, id: usize) -> bool {
         self.heard(seen).any(|(_, event)| match &event.what {
             What::Delete | What::Base(_) => event.seen.contains(&id),
             What::Remove(removed) => {
@@ -300,22 +300,22 @@ impl History {
     }
 
     fn base<'h>(&'h self, seen: &'h Seen, incarnation: Tag) -> Option<(Tag, &'h str)> {
-        let text = |what: &'_ What| matches!(what, What::Base(_) | What::Zero);
+        let string = |what: &'_ What| matches!(what, What::Base(_) | What::Zero);
         let bases = self.heard(seen).filter(|(_, event)| event.incarnations.contains(&incarnation));
         let (id, event) =
-            bases.filter(|(_, event)| text(&event.what)).max_by_key(|(_, event)| event.tag)?;
-        let text = match &event.what {
-            What::Base(text) => text.as_str(),
+            bases.filter(|(_, event)| string(&event.what)).max_by_key(|(_, event)| event.tag)?;
+        let string = match &event.what {
+            What::Base(string) => string.as_str(),
             _ => "0",
         };
-        (!self.is_forgotten(seen, id)).then_some((event.tag, text))
+        (!self.is_reset(seen, id)).then_some((event.tag, string))
     }
 
     /// Returns the increments in an incarnation that are not forgotten.
     fn counted(&self, seen: &Seen, incarnation: Tag) -> Vec<i128> {
         let counted = |(id, event): (usize, &Event)| match event.what {
             What::Add(by) if by != 0 && event.incarnations.contains(&incarnation) => {
-                (!self.is_forgotten(seen, id)).then_some(by)
+                (!self.is_reset(seen, id)).then_some(by)
             }
             _ => None,
         };
@@ -326,7 +326,7 @@ impl History {
         self.base(seen, incarnation).is_some() || !self.counted(seen, incarnation).is_empty()
     }
 
-    fn text(&self, seen: &Seen, now_ms: u64) -> String {
+    fn string(&self, seen: &Seen, now_ms: u64) -> String {
         let incarnations = self.present(seen, now_ms);
         let sum: i128 =
             incarnations.iter().flat_map(|incarnation| self.counted(seen, *incarnation)).sum();
@@ -335,9 +335,9 @@ impl History {
         let base =
             incarnations.iter().filter_map(|incarnation| self.base(seen, *incarnation)).max();
         match base {
-            Some((_, text)) => match text.parse::<i64>() {
+            Some((_, string)) => match string.parse::<i64>() {
                 Ok(base) if counted => (i128::from(base) + sum).to_string(),
-                _ => text.into(),
+                _ => string.into(),
             },
             None => sum.to_string(),
         }
@@ -351,7 +351,7 @@ impl History {
             let (What::Insert(name, at_ms) | What::ExpireMember(name, at_ms)) = event.what else {
                 continue;
             };
-            if event.incarnations.contains(&incarnation) && !self.is_forgotten(seen, id) {
+            if event.incarnations.contains(&incarnation) && !self.is_reset(seen, id) {
                 let word = latest.entry(name).or_default();
                 *word = (*word).max((event.tag, at_ms));
                 if matches!(event.what, What::Insert(..)) {

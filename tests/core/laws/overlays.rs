@@ -41,27 +41,27 @@ struct View {
 }
 
 impl History {
-    fn is_forgotten(&self, seen: &BTreeSet<usize>, id: usize) -> bool {
-        let forgets = |other: &usize| match self.0[*other].op {
+    fn is_reset(&self, seen: &BTreeSet<usize>, id: usize) -> bool {
+        let resets = |other: &usize| match self.0[*other].op {
             Op::Set(_) | Op::Delete => self.0[*other].seen.contains(&id),
             _ => false,
         };
-        seen.iter().any(forgets)
+        seen.iter().any(resets)
     }
 
     /// Returns the latest event that `is_it` accepts, unless it is forgotten.
     fn last(&self, seen: &BTreeSet<usize>, is_it: impl Fn(&Op) -> bool) -> Option<&Event> {
         let all = seen.iter().filter(|id| is_it(&self.0[**id].op));
         let last = all.max_by_key(|id| self.0[**id].tag)?;
-        (!self.is_forgotten(seen, *last)).then(|| &self.0[*last])
+        (!self.is_reset(seen, *last)).then(|| &self.0[*last])
     }
 
     fn view(&self, seen: &BTreeSet<usize>) -> View {
         let mut view = View::default();
-        if let Some(Event { op: Op::Set(text), .. }) =
+        if let Some(Event { op: Op::Set(string), .. }) =
             self.last(seen, |op| matches!(op, Op::Set(_)))
         {
-            view.base = Some(*text);
+            view.base = Some(*string);
         }
         for place in 0..PLACES {
             let is_it = |op: &Op| matches!(op, Op::Bit(at, _) if *at == place_of(place));
@@ -70,7 +70,7 @@ impl History {
             }
         }
         for register in 0..PLACES as u16 {
-            let living = seen.iter().filter(|id| !self.is_forgotten(seen, **id));
+            let living = seen.iter().filter(|id| !self.is_reset(seen, **id));
             let ranks = living.filter_map(|id| match self.0[*id].op {
                 Op::Raise(at, rank) if at == register => Some(rank),
                 _ => None,
@@ -89,7 +89,7 @@ fn place_of(number: u32) -> u32 {
 }
 
 impl View {
-    fn text(&self) -> Option<Vec<u8>> {
+    fn string(&self) -> Option<Vec<u8>> {
         if *self == View::default() {
             return None;
         }
@@ -98,14 +98,14 @@ impl View {
             self.ranks.iter().for_each(|(at, rank)| ranks[usize::from(*at)] = *rank);
             return Some(hll::of_ranks(&ranks, 3_000));
         }
-        let mut text: Vec<u8> = self.base.map(|byte| vec![byte; 3]).unwrap_or_default();
+        let mut string: Vec<u8> = self.base.map(|byte| vec![byte; 3]).unwrap_or_default();
         for (place, bit) in &self.bits {
             let at = *place as usize / 8;
-            text.resize(text.len().max(at + 1), 0);
+            string.resize(string.len().max(at + 1), 0);
             let mask = 1 << (7 - place % 8);
-            text[at] = if *bit { text[at] | mask } else { text[at] & !mask };
+            string[at] = if *bit { string[at] | mask } else { string[at] & !mask };
         }
-        Some(text)
+        Some(string)
     }
 }
 
@@ -189,7 +189,7 @@ impl World {
                 }
                 at.key.raise_registers(&write, [(*register, *rank)]);
             }
-            Op::Set(text) => at.key.set_text(&write, &[*text; 3], Deadline::Keep),
+            Op::Set(string) => at.key.set_text(&write, &[*string; 3], Deadline::Keep),
             Op::Delete => at.key.delete(&write),
         }
         at.note();
@@ -281,8 +281,8 @@ impl World {
 
     fn check(&self, node: usize) {
         let at = &self.nodes[node];
-        let text = at.key.text(self.now_ms).map(|text| text.into_bytes());
-        assert_eq!(text, self.history.view(&at.seen).text(), "node {node}: {:?}", at.key);
+        let string = at.key.string(self.now_ms).map(|string| string.into_bytes());
+        assert_eq!(string, self.history.view(&at.seen).string(), "node {node}: {:?}", at.key);
     }
 
     /// Delivers every batch to every node.

@@ -108,7 +108,7 @@ impl World {
                 self.remove_heard(node, |addition| addition.name == name);
             }
             Step::Delete { node } => {
-                self.nodes[node].set.forget(Tombstones::KEEP);
+                self.nodes[node].set.reset(Tombstones::KEEP);
                 self.remove_heard(node, |_| true);
             }
             Step::Drain { node } => self.drain(node),

@@ -1,6 +1,6 @@
 //! Checks that each planted defect has the effect it is there for: it makes a scenario end wrongly.
 
-use crate::laws::node::{Node, text_at};
+use crate::laws::node::{Node, string_at};
 use headcount_base::planted::{Bug, plant};
 use headcount_crdt::Deadline;
 
@@ -20,7 +20,7 @@ fn late_state() -> Option<String> {
     incr(&mut a, 2, 4);
     merge_from(&mut b, &a);
     b.merge(&early);
-    text_at(&b.key, 10)
+    string_at(&b.key, 10)
 }
 
 /// A deleted counter is used again, with less than it had before.
@@ -31,7 +31,7 @@ fn counted_after_deletion() -> Option<String> {
     a.write(2, |key, write| key.delete(write));
     incr(&mut a, 3, 1);
     merge_from(&mut b, &a);
-    text_at(&b.key, 10)
+    string_at(&b.key, 10)
 }
 
 /// A deletion meets a SET that it has not seen.
@@ -42,7 +42,7 @@ fn unseen_set() -> Option<String> {
     b.write(2, |key, write| key.set_text(write, b"v", Deadline::Keep));
     a.write(3, |key, write| key.delete(write));
     merge_from(&mut a, &b);
-    text_at(&a.key, 10)
+    string_at(&a.key, 10)
 }
 
 /// A key is incremented after its deadline on one node, and before it on another.
@@ -54,7 +54,7 @@ fn two_clocks() -> Option<String> {
     incr(&mut a, 60, 4);
     incr(&mut b, 40, 16);
     merge_from(&mut a, &b);
-    text_at(&a.key, 70)
+    string_at(&a.key, 70)
 }
 
 #[test]

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum ScoreOp {
     Write(f64),
     Count(f64),
-    Forget,
+    Reset,
 }
 
 fn finite() -> impl Strategy<Value = f64> {
@@ -34,7 +34,7 @@ impl Subject for Score {
         prop_oneof![
             4 => finite().prop_map(ScoreOp::Count),
             3 => scores().prop_map(ScoreOp::Write),
-            1 => Just(ScoreOp::Forget),
+            1 => Just(ScoreOp::Reset),
         ]
         .boxed()
     }
@@ -43,7 +43,7 @@ impl Subject for Score {
     /// computed from what the writer saw.
     fn apply(&mut self, op: &ScoreOp, write: &Write, _: usize, (): &mut ()) {
         let to = match (op, self.get()) {
-            (ScoreOp::Forget, _) => return self.forget(),
+            (ScoreOp::Reset, _) => return self.reset(),
             (ScoreOp::Count(by), Some(seen)) => seen + by,
             (ScoreOp::Count(score) | ScoreOp::Write(score), _) => *score,
         };
@@ -71,7 +71,7 @@ pub enum SortedOp {
     Expire(u8, Option<u64>),
     Remove(u8),
     Settle,
-    Forget,
+    Reset,
 }
 
 impl Subject for SortedSet {
@@ -88,7 +88,7 @@ impl Subject for SortedSet {
             2 => (name.clone(), at_ms).prop_map(|(name, at)| SortedOp::Expire(name, at)),
             2 => name.prop_map(SortedOp::Remove),
             1 => Just(SortedOp::Settle),
-            1 => Just(SortedOp::Forget),
+            1 => Just(SortedOp::Reset),
         ]
         .boxed()
     }
@@ -115,8 +115,8 @@ impl Subject for SortedSet {
                 let was_in = self.contains(&[*name]);
                 assert_eq!(self.remove(&[*name], Tombstones::KEEP), was_in);
             }
-            SortedOp::Forget => {
-                self.forget(Tombstones::KEEP);
+            SortedOp::Reset => {
+                self.reset(Tombstones::KEEP);
                 assert!(self.is_empty());
             }
         }
@@ -186,7 +186,7 @@ pub fn apply_to_sorted(key: &mut Key, op: &SortedOp, write: &Write) {
             assert_eq!(key.remove_member::<Score>(write, &[*name]), was_in);
             assert_eq!(key.score(now_ms, &[*name]), None);
         }
-        SortedOp::Forget => key.delete(write),
+        SortedOp::Reset => key.delete(write),
     }
 }
 
@@ -197,7 +197,7 @@ struct Events {
     counted: BTreeSet<u32>,
     written: BTreeMap<Tag, u32>,
     /// The events that a write or removal had seen.
-    forgotten: BTreeSet<Event>,
+    reset: BTreeSet<Event>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -207,19 +207,19 @@ enum Event {
 }
 
 impl Events {
-    fn forget(&mut self) {
-        self.forgotten.extend(self.counted.iter().map(|event| Event::Counted(*event)));
-        self.forgotten.extend(self.written.keys().map(|tag| Event::Written(*tag)));
+    fn reset(&mut self) {
+        self.reset.extend(self.counted.iter().map(|event| Event::Counted(*event)));
+        self.reset.extend(self.written.keys().map(|tag| Event::Written(*tag)));
     }
 
     fn merge(&mut self, other: &Events) {
         self.counted.extend(&other.counted);
         self.written.extend(&other.written);
-        self.forgotten.extend(&other.forgotten);
+        self.reset.extend(&other.reset);
     }
 
     fn score(&self) -> Option<f64> {
-        let is_left = |event: &Event| !self.forgotten.contains(event);
+        let is_left = |event: &Event| !self.reset.contains(event);
         let mut written = self.written.iter().filter(|(tag, _)| is_left(&Event::Written(**tag)));
         let base = written.next_back().map(|(_, score)| f64::from(*score));
         let counted = self.counted.iter().filter(|event| is_left(&Event::Counted(**event)));
@@ -239,7 +239,7 @@ enum RuleOp {
     Write(u8, u32),
     Count(u8),
     Remove(u8),
-    Forget,
+    Reset,
 }
 
 /// A sorted set, and the events of its members.
@@ -269,7 +269,7 @@ impl Subject for Ruled {
             2 => (name.clone(), 0u32..3).prop_map(|(name, score)| RuleOp::Write(name, score)),
             6 => name.clone().prop_map(RuleOp::Count),
             2 => name.prop_map(RuleOp::Remove),
-            1 => Just(RuleOp::Forget),
+            1 => Just(RuleOp::Reset),
         ]
         .boxed()
     }
@@ -281,7 +281,7 @@ impl Subject for Ruled {
                 let to = f64::from(*score);
                 self.set.change(write, &[*name], keep, |value| value.write(write.tag, to));
                 let events = self.events.entry(*name).or_default();
-                events.forget();
+                events.reset();
                 events.written.insert(write.tag, *score);
             }
             RuleOp::Count(name) => {
@@ -297,11 +297,11 @@ impl Subject for Ruled {
             }
             RuleOp::Remove(name) => {
                 self.set.remove(&[*name], Tombstones::KEEP);
-                self.events.entry(*name).or_default().forget();
+                self.events.entry(*name).or_default().reset();
             }
-            RuleOp::Forget => {
-                self.set.forget(Tombstones::KEEP);
-                self.events.values_mut().for_each(Events::forget);
+            RuleOp::Reset => {
+                self.set.reset(Tombstones::KEEP);
+                self.events.values_mut().for_each(Events::reset);
             }
         }
         self.check();

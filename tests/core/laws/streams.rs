@@ -7,8 +7,8 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Counter, DeadlineRegister, Field, FloatSlot, GcEpoch, Hash, Incarnation, Key, Kind, List,
-    MemberDeadline, Members, Overlay, Score, Set, Slot, SortedSet, Tombstones, Write,
+    Counter, CounterCell, DeadlineRegister, Field, FloatSlot, GcEpoch, Hash, Incarnation, Key,
+    Kind, List, MemberDeadline, Members, Overlay, Score, Set, SortedSet, Tombstones, Write,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -31,7 +31,7 @@ struct Living {
     ends: Option<(Tag, Option<u64>)>,
     created: Option<Stamp>,
     base: Option<(Tag, Vec<u8>)>,
-    slots: Vec<(Replica, Slot)>,
+    cells: Vec<(Replica, CounterCell)>,
     floats: Vec<(Replica, FloatSlot)>,
     /// Digests of the bits and registers, with or without timestamps.
     cells: [Option<u64>; 2],
@@ -65,8 +65,8 @@ fn living(key: &Key, now_ms: u64) -> Vec<Living> {
             ends: is_live.then_some((tag, at_ms)),
             created: counter.map(Counter::created),
             base,
-            slots: incarnation.counter().slots().map(|(r, slot)| (r, slot.clone())).collect(),
-            floats: incarnation.counter().floats().map(|(r, slot)| (r, slot.clone())).collect(),
+            cells: incarnation.counter().cells().map(|(r, cell)| (r, cell.clone())).collect(),
+            floats: incarnation.counter().floats().map(|(r, cell)| (r, cell.clone())).collect(),
             cells,
             set: incarnation.set().filter(|set| !set.is_empty()).map(Set::without_context),
             hash: incarnation
@@ -392,7 +392,7 @@ fn graves_of_a_later_generation_stay() {
 }
 
 #[test]
-fn what_is_forgotten_stays_until_the_whole_key_is_confirmed() {
+fn reset_state_stays_until_the_whole_key_is_confirmed() {
     let mut key = Key::default();
     key.add(&write(0, 1, 0), 5);
     let old = key.clone();
@@ -405,7 +405,7 @@ fn what_is_forgotten_stays_until_the_whole_key_is_confirmed() {
     assert_eq!(told, key);
     key.collect(START_MS + 10, GcEpoch(0), true, &[]);
     assert!(!key.has_tombstones(START_MS + 10));
-    assert_eq!(key.incarnations()[0].counter().slots().len(), 1);
+    assert_eq!(key.incarnations()[0].counter().cells().len(), 1);
 }
 
 #[test]
@@ -454,7 +454,7 @@ fn members_do_not_keep_the_dead_words_of_every_epoch() {
 /// When a deletion forgets one of two concurrent deadlines, the other one applies, and the member
 /// may be visible again.
 #[test]
-fn an_expired_member_comes_back_when_its_deadline_is_forgotten() {
+fn an_expired_member_comes_back_when_its_deadline_is_removed() {
     let (mut a, mut b) = (Key::default(), Key::default());
     a.insert(&write(0, 1, 0), b"x", MemberDeadline::Keep);
     b.insert(&write(1, 2, 0), b"x", MemberDeadline::Set(Some(START_MS + 50)));
@@ -470,7 +470,7 @@ fn an_expired_member_comes_back_when_its_deadline_is_forgotten() {
 /// Nodes of different versions compare fingerprints, so these must not change between releases.
 /// Different names or live contents must have different fingerprints.
 #[test]
-fn fingerprints_tell_names_and_texts_apart_and_stay_the_same_between_versions() {
+fn fingerprints_tell_names_and_values_apart_and_stay_the_same_between_versions() {
     let mut key = Key::default();
     key.add(&write(0, 1, 0), 5);
     let first = key.fingerprint(b"a", START_MS);

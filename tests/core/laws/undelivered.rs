@@ -8,8 +8,8 @@ use crate::laws::sorted_sets::SortedOp;
 use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Delivery, Field, GcEpoch, Incarnation, Key, LocalContribution, MemberDeadline, Missing, Score,
-    Tombstones, Write,
+    DeliveredWrites, Field, GcEpoch, Incarnation, Key, LocalContribution, MemberDeadline,
+    MissingWrites, Score, Tombstones, Write,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -86,14 +86,15 @@ fn view(key: &Key, now_ms: u64) -> String {
         scored.map(|name| (name, key.score(now_ms, name).map(round))).collect();
     let named = key.members::<Field>(now_ms).flat_map(|hash| hash.iter());
     let fields: BTreeMap<_, _> = named.map(|name| (name, key.field(now_ms, name))).collect();
-    let seen = (key.kind(now_ms), key.text(now_ms), key.deadline_ms(now_ms));
+    let seen = (key.kind(now_ms), key.string(now_ms), key.deadline_ms(now_ms));
     format!("{seen:?} {members:?} {scores:?} {fields:?}")
 }
 
 /// What `lost` brings to members that have `theirs`, and had received its writes up to `since`.
 fn undelivered(lost: &Key, had: Option<&LocalContribution>, since: Stamp, theirs: &Key) -> Key {
-    let delivered = Delivery { writer: LOST, upto: since, counts: had, missing: Missing::Deleted };
-    let aside = Delivery { missing: Missing::Unknown, ..delivered };
+    let delivered =
+        DeliveredWrites { writer: LOST, upto: since, counts: had, missing: MissingWrites::Deleted };
+    let aside = DeliveredWrites { missing: MissingWrites::Unknown, ..delivered };
     lost.undelivered(&aside, &Key::default(), START_MS).undelivered(&delivered, theirs, START_MS)
 }
 
@@ -186,23 +187,29 @@ fn a_deleted_counter_comes_back_with_the_undelivered_counts() {
     assert_eq!(undelivered(&key, Some(&had), since, &theirs), Key::default());
     key.add(&write(10, LOST), 16);
     key.add(&write(11, LOST), -64);
-    let text = |had, theirs: &Key, key: &Key| {
+    let string = |had, theirs: &Key, key: &Key| {
         let all = merged(theirs, &undelivered(key, had, since, theirs));
-        all.text(START_MS).map(|text| format!("{text:?}"))
+        all.string(START_MS).map(|string| format!("{string:?}"))
     };
     let number = |by| {
         let mut key = Key::default();
         key.add(&write(0, OTHER), by);
-        key.text(START_MS).map(|text| format!("{text:?}"))
+        key.string(START_MS).map(|string| format!("{string:?}"))
     };
-    assert_eq!([Some(&had), None].map(|had| text(had, &theirs, &key)), [number(-43), number(-43)]);
-    assert_eq!(text(Some(&had), &Key::default(), &key), number(-48));
+    assert_eq!(
+        [Some(&had), None].map(|had| string(had, &theirs, &key)),
+        [number(-43), number(-43)]
+    );
+    assert_eq!(string(Some(&had), &Key::default(), &key), number(-48));
     // Without a baseline, nobody can tell which counts of the slot were deleted.
-    assert_eq!(text(None, &Key::default(), &key), None);
+    assert_eq!(string(None, &Key::default(), &key), None);
     // Everything in a slot that was opened since is undelivered.
     key.delete(&write(12, LOST));
     key.add(&write(13, LOST), 256);
-    assert_eq!([Some(&had), None].map(|had| text(had, &theirs, &key)), [number(256), number(256)]);
+    assert_eq!(
+        [Some(&had), None].map(|had| string(had, &theirs, &key)),
+        [number(256), number(256)]
+    );
 }
 
 #[test]
@@ -223,7 +230,7 @@ fn removals_come_back_as_well() {
 /// If another node still counts on a member, a deletion is recorded as the forgotten part of its
 /// counts. This part comes back as well.
 #[test]
-fn what_is_forgotten_in_part_comes_back() {
+fn a_partial_reset_comes_back() {
     let counts =
         [|by| KeyOp::Field(HashOp::Add(3, by)), |by| KeyOp::Sorted(SortedOp::Count(3, by as f64))];
     for count in counts {
@@ -281,8 +288,8 @@ fn a_set_whose_members_have_expired_counts_as_missing() {
     theirs.insert(&write(0, OTHER), b"x", MemberDeadline::Set(Some(START_MS + 10)));
     lost.insert(&write(1, LOST), b"y", MemberDeadline::Keep);
     lost.set_deadline(&write(2, LOST), Some(START_MS + 500));
-    let (now_ms, missing) = (START_MS + 20, Missing::Deleted);
-    let delivered = Delivery { writer: LOST, upto: Stamp::NEVER, counts: None, missing };
+    let (now_ms, missing) = (START_MS + 20, MissingWrites::Deleted);
+    let delivered = DeliveredWrites { writer: LOST, upto: Stamp::NEVER, counts: None, missing };
     let deadline =
         |theirs: &Key| *lost.undelivered(&delivered, theirs, now_ms).incarnations()[0].deadline();
     let mut purged = theirs.clone();

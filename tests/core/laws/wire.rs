@@ -88,7 +88,7 @@ proptest! {
                 merged.merge(key, Tombstones::KEEP);
             }
             merged.purge_expired(START_MS, Tombstones::KEEP);
-            let _ = (merged.fingerprint(b"k", START_MS), merged.text(START_MS));
+            let _ = (merged.fingerprint(b"k", START_MS), merged.string(START_MS));
         }
     }
 
@@ -129,9 +129,9 @@ fn small_states_take_few_bytes() {
     let part = online.take_delta(Replica { node: 1, epoch: 0x1234_5678 });
     assert_eq!(bytes(created, &part).1, 18, "a first heartbeat");
 
-    let mut text = Key::default();
-    text.set_text(&write(1, created), b"hello", Deadline::Clear);
-    assert_eq!(bytes(created, &text).1, 14);
+    let mut string = Key::default();
+    string.set_text(&write(1, created), b"hello", Deadline::Clear);
+    assert_eq!(bytes(created, &string).1, 14);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Crashes the log at thousands of different points.
 
 use crate::faulty_storage::Faults;
-use crate::log::life::{Log, LogWriter};
+use crate::log::life::{FaultyWriter, Log};
 use crate::seeds::seeds;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -29,7 +29,7 @@ fn faults(log: &mut Log) -> Faults {
     }
 }
 
-fn act(log: &mut Log, writer: &mut LogWriter) {
+fn act(log: &mut Log, writer: &mut FaultyWriter) {
     match log.random.below(100) {
         0..50 => log.append(writer),
         50..65 => drop(writer.commit()),

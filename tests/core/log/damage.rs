@@ -3,8 +3,8 @@
 use crate::faulty_storage::FaultyStorage;
 use crate::log::life::{IDENTITY, Log, files, read_all};
 use headcount_log::{
-    Damage, FileKind, HEADER_BYTES, Header, Identity, Problem, ReadError, Storage, file_name, find,
-    replay, try_start,
+    Damage, DamageKind, FileHeader, FileKind, HEADER_BYTES, LogIdentity, ReadError, Storage,
+    file_name, find, replay, try_start,
 };
 
 fn damage(storage: &FaultyStorage) -> Damage {
@@ -73,7 +73,7 @@ fn an_end_that_is_missing_is_noticed() {
     for len in (HEADER_BYTES..good.len() - 25).rev() {
         log.storage.put(&file, good[..len].to_vec());
         let damage = damage(&log.storage);
-        assert!(matches!(damage.problem, Problem::EndsBefore { .. } | Problem::CutShort));
+        assert!(matches!(damage.problem, DamageKind::EndsBefore { .. } | DamageKind::CutShort));
     }
     log.storage.put(&file, good);
 
@@ -104,7 +104,7 @@ fn a_record_in_another_place_does_not_verify() {
     swapped[at + frame..at + 2 * frame].copy_from_slice(&bytes[at..at + frame]);
     log.storage.put(&file, swapped);
     let damage = damage(&log.storage);
-    assert_eq!((damage.problem, damage.offset), (Problem::Checksum, at as u64));
+    assert_eq!((damage.problem, damage.offset), (DamageKind::Checksum, at as u64));
 }
 
 /// Two logs have used the same numbers, and the second reuses the file of the first.
@@ -115,7 +115,7 @@ fn what_an_older_file_left_behind_does_not_verify() {
     let old_bytes = old.storage.contents(&file);
     for cut in 0..old_bytes.len() - HEADER_BYTES {
         let storage = FaultyStorage::new(5);
-        let header = Header { identity: IDENTITY, number: 1, salt: 12_345 };
+        let header = FileHeader { identity: IDENTITY, number: 1, salt: 12_345 };
         let mut bytes = header.encode(FileKind::Segment);
         bytes.extend_from_slice(&old_bytes[HEADER_BYTES + cut..]);
         storage.put(&file, bytes);
@@ -162,8 +162,11 @@ fn a_good_group_behind_a_lost_one_is_damage_only_if_that_was_durable() {
         let bytes_from_there = (bytes.len() - ends[0]) as u64;
         log.storage.put(&file, bytes);
         if is_synced {
-            let expected =
-                Damage { file: file.clone(), offset: ends[0] as u64, problem: Problem::Checksum };
+            let expected = Damage {
+                file: file.clone(),
+                offset: ends[0] as u64,
+                problem: DamageKind::Checksum,
+            };
             assert_eq!(damage(&log.storage), expected);
         } else {
             let (recovered, records) = read_all(&log.storage).expect("a torn tail");
@@ -181,13 +184,13 @@ fn a_missing_segment_is_named() {
     let contents = log.storage.contents(&segments[0]);
     log.storage.remove(&segments[0]).expect("there");
     let second = find_number(&segments[1]);
-    assert_eq!(damage(&log.storage).problem, Problem::Missing { from: 1, to: second - 1 });
+    assert_eq!(damage(&log.storage).problem, DamageKind::Missing { from: 1, to: second - 1 });
     assert_eq!(damage(&log.storage).file, segments[0]);
     log.storage.put(&segments[0], contents);
 
     log.storage.remove(&segments[1]).expect("there");
     let damage = damage(&log.storage);
-    assert_eq!(damage.problem, Problem::EndsBefore { number: second });
+    assert_eq!(damage.problem, DamageKind::EndsBefore { number: second });
     assert_eq!(damage.file, segments[0]);
 }
 
@@ -199,7 +202,7 @@ fn a_snapshot_without_its_log_is_not_enough() {
         log.storage.remove(segment).expect("there");
     }
     let damage = damage(&log.storage);
-    assert_eq!((damage.problem, damage.file), (Problem::NoLog, files[0].clone()));
+    assert_eq!((damage.problem, damage.file), (DamageKind::NoLog, files[0].clone()));
 }
 
 #[test]
@@ -214,27 +217,27 @@ fn headers_must_fit_together() {
     let mut newer = bytes[..HEADER_BYTES].to_vec();
     newer[8] = 2;
     let refused = with(newer);
-    assert_eq!(refused.problem, Problem::NewerVersion { version: 2 });
+    assert_eq!(refused.problem, DamageKind::NewerVersion { version: 2 });
     assert_eq!(
         refused.to_string(),
         "log-00000000000000000001.hcl, byte 0: format version 2; this version of Headcount reads up \
          to 1; start the version of Headcount that wrote it"
     );
-    let header = Header { identity: IDENTITY, number: 2, salt: 1 };
-    assert_eq!(with(header.encode(FileKind::Segment)).problem, Problem::Misnamed { number: 2 });
-    let header = Header { number: 0, ..header };
-    assert_eq!(with(header.encode(FileKind::Segment)).problem, Problem::Invalid);
-    let header = Header { number: 1, ..header };
-    assert_eq!(with(header.encode(FileKind::Snapshot)).problem, Problem::WrongMagic);
-    assert_eq!(with(Vec::new()).problem, Problem::WrongMagic);
+    let header = FileHeader { identity: IDENTITY, number: 2, salt: 1 };
+    assert_eq!(with(header.encode(FileKind::Segment)).problem, DamageKind::Misnamed { number: 2 });
+    let header = FileHeader { number: 0, ..header };
+    assert_eq!(with(header.encode(FileKind::Segment)).problem, DamageKind::Invalid);
+    let header = FileHeader { number: 1, ..header };
+    assert_eq!(with(header.encode(FileKind::Snapshot)).problem, DamageKind::WrongMagic);
+    assert_eq!(with(Vec::new()).problem, DamageKind::WrongMagic);
 
     log.storage.put(&file, bytes.clone());
-    let identity = Identity { node: 8, ..IDENTITY };
-    let foreign = Header { identity, number: 1 + log.appended(), salt: 1 };
+    let identity = LogIdentity { node: 8, ..IDENTITY };
+    let foreign = FileHeader { identity, number: 1 + log.appended(), salt: 1 };
     let foreign_file = file_name(FileKind::Segment, foreign.number);
     log.storage.put(&foreign_file, foreign.encode(FileKind::Segment));
     let found = damage(&log.storage);
-    assert_eq!((found.problem, found.file), (Problem::OtherNode { node: 8 }, foreign_file));
+    assert_eq!((found.problem, found.file), (DamageKind::OtherNode { node: 8 }, foreign_file));
 }
 
 /// Segments can be read independently, so several threads can share the work.
@@ -243,7 +246,7 @@ fn segments_can_be_read_apart() {
     let log = Log::closed(12, 40, true);
     let found = find(&log.storage).expect("good headers");
     let (whole, records) = read_all(&log.storage).expect("a good log");
-    let read = |segment: &headcount_log::Segment| {
+    let read = |segment: &headcount_log::SegmentFile| {
         let mut records = Vec::new();
         let end = headcount_log::read_segment(&log.storage, segment, |record| {
             records.push((record.number, record.kind, record.payload.to_vec()));

@@ -2,7 +2,7 @@
 
 use crate::faulty_storage::Faults;
 use crate::log::life::{Log, kind, read_all};
-use headcount_log::{Recovered, Refused, Settings, Storage, Writer};
+use headcount_log::{AppendError, LogSettings, LogWriter, Recovered, Storage};
 
 #[test]
 fn a_full_disk_loses_nothing_and_recovers_by_itself() {
@@ -60,9 +60,9 @@ fn a_failed_sync_is_not_made_good_by_a_later_one() {
 #[test]
 fn what_waits_is_bounded() {
     let log = Log::new(2);
-    let settings = Settings { segment_bytes: 1 << 20, buffer_bytes_max: 1_000 };
+    let settings = LogSettings { segment_bytes: 1 << 20, buffer_bytes_max: 1_000 };
     let open = || {
-        Writer::open(
+        LogWriter::open(
             log.storage.clone(),
             settings,
             crate::log::life::IDENTITY,
@@ -74,7 +74,7 @@ fn what_waits_is_bounded() {
     // A single record is accepted even if it exceeds the limit.
     writer.append(kind(1), &[0; 2_000]).expect("room");
     let buffered_bytes = writer.buffered_bytes();
-    assert_eq!(writer.append(kind(1), b""), Err(Refused::Full { buffered_bytes }));
+    assert_eq!(writer.append(kind(1), b""), Err(AppendError::Full { buffered_bytes }));
     assert_eq!(writer.commit().expect("a good disk"), 1);
     assert_eq!(writer.buffered_bytes(), 0);
     let mut taken = 0;
@@ -94,7 +94,7 @@ fn what_waits_is_bounded() {
 fn too_long_a_record_is_refused() {
     let mut writer = Log::new(3).recover();
     let payload = vec![0; headcount_log::PAYLOAD_BYTES_MAX + 1];
-    let refused = Err(Refused::TooLong { bytes: payload.len() });
+    let refused = Err(AppendError::TooLong { bytes: payload.len() });
     assert_eq!(writer.append(kind(1), &payload), refused);
     assert_eq!(writer.appended(), 0);
 }

@@ -4,12 +4,12 @@
 use crate::faulty_storage::FaultyStorage;
 use crate::random::Random;
 use headcount_log::{
-    Block, Compression, Identity, ReadError, RecordKind, Recovered, Settings, SnapshotReader,
-    SnapshotWriter, Writer, find, remove_covered, remove_unfinished, replay,
+    Block, Compression, LogIdentity, LogSettings, LogWriter, ReadError, RecordKind, Recovered,
+    SnapshotReader, SnapshotWriter, find, remove_covered, remove_unfinished, replay,
 };
 
-pub const IDENTITY: Identity = Identity { node: 7, incarnation: 99 };
-const SETTINGS: Settings = Settings { segment_bytes: 4_000, buffer_bytes_max: 10_000 };
+pub const IDENTITY: LogIdentity = LogIdentity { node: 7, incarnation: 99 };
+const SETTINGS: LogSettings = LogSettings { segment_bytes: 4_000, buffer_bytes_max: 10_000 };
 /// Number of records in a block of a snapshot.
 const BLOCK_RECORDS: usize = 20;
 
@@ -28,7 +28,7 @@ pub struct Log {
     incarnations: u64,
 }
 
-pub type LogWriter = Writer<FaultyStorage>;
+pub type FaultyWriter = LogWriter<FaultyStorage>;
 
 impl Log {
     pub fn new(seed: u64) -> Log {
@@ -41,14 +41,14 @@ impl Log {
     }
 
     /// Reads and checks everything on the disk, and opens a writer that continues from there.
-    pub fn recover(&mut self) -> LogWriter {
+    pub fn recover(&mut self) -> FaultyWriter {
         let recovered = self.read();
         assert_eq!(self.read(), recovered, "the same again");
         assert!(recovered.last >= self.promised, "{recovered:?}, promised {}", self.promised);
         self.appended.truncate(recovered.last as usize);
         self.incarnations += 1;
         let storage = self.storage.clone();
-        let writer = Writer::open(storage, SETTINGS, IDENTITY, self.incarnations, &recovered)
+        let writer = LogWriter::open(storage, SETTINGS, IDENTITY, self.incarnations, &recovered)
             .expect("what was just read");
         assert_eq!((writer.appended(), self.appended()), (recovered.last, recovered.last));
         writer
@@ -82,7 +82,7 @@ impl Log {
         assert_eq!(bytes, entries(covered));
     }
 
-    pub fn append(&mut self, writer: &mut LogWriter) {
+    pub fn append(&mut self, writer: &mut FaultyWriter) {
         let len = match self.random.below(20) {
             0 => self.random.index(3_000),
             _ => self.random.index(150),
@@ -95,7 +95,7 @@ impl Log {
         self.push(writer, kind, payload);
     }
 
-    pub fn push(&mut self, writer: &mut LogWriter, kind: RecordKind, payload: Vec<u8>) {
+    pub fn push(&mut self, writer: &mut FaultyWriter, kind: RecordKind, payload: Vec<u8>) {
         if let Ok(number) = writer.append(kind, &payload) {
             self.appended.push((kind.number(), payload));
             assert_eq!(number, self.appended());
@@ -104,18 +104,18 @@ impl Log {
     }
 
     /// Remembers up to where the writer reports the log as durable.
-    pub fn note(&mut self, writer: &LogWriter) {
+    pub fn note(&mut self, writer: &FaultyWriter) {
         assert!(writer.durable() <= writer.written() && writer.written() <= writer.appended());
         assert_eq!(writer.appended(), self.appended());
         self.promised = self.promised.max(writer.durable());
     }
 
     /// Takes a snapshot of everything that was appended, which makes all of it durable.
-    pub fn snapshot(&mut self, writer: &mut LogWriter) {
+    pub fn snapshot(&mut self, writer: &mut FaultyWriter) {
         let Some(header) = writer.snapshot_header() else { return };
         let Ok(mut writer) = SnapshotWriter::create(self.storage.clone(), header) else { return };
         for records in self.appended.chunks(BLOCK_RECORDS) {
-            let block = Block::seal(1, records.len() as u32, entries(records), Compression::Lz4);
+            let block = Block::encode(1, records.len() as u32, entries(records), Compression::Lz4);
             if writer.add(&block.expect("a short one")).is_err() {
                 return;
             }

@@ -2,13 +2,13 @@
 
 use crate::log::life::{IDENTITY, kind};
 use headcount_log::{
-    Block, Compression, Directory, Recovered, Settings, SnapshotWriter, Storage, Writer,
+    Block, Compression, Directory, LogSettings, LogWriter, Recovered, SnapshotWriter, Storage,
     ZeroFilled, check, find, is_zero_fill, remove_covered, replay,
 };
 
-const SETTINGS: Settings = Settings { segment_bytes: 1_000, buffer_bytes_max: 1 << 20 };
+const SETTINGS: LogSettings = LogSettings { segment_bytes: 1_000, buffer_bytes_max: 1 << 20 };
 
-fn open<S: Storage + Clone>(directory: &S, seed: u64) -> (Writer<S>, u64) {
+fn open<S: Storage + Clone>(directory: &S, seed: u64) -> (LogWriter<S>, u64) {
     let found = find(directory).expect("good headers");
     let mut records = 0;
     let recovered = replay(directory, &found, |record| {
@@ -16,7 +16,7 @@ fn open<S: Storage + Clone>(directory: &S, seed: u64) -> (Writer<S>, u64) {
         records += 1;
     })
     .expect("a good log");
-    let writer = Writer::open(directory.clone(), SETTINGS, IDENTITY, seed, &recovered);
+    let writer = LogWriter::open(directory.clone(), SETTINGS, IDENTITY, seed, &recovered);
     (writer.expect("a good log"), records)
 }
 
@@ -42,7 +42,7 @@ fn a_directory_keeps_what_was_committed() {
     writer.commit().expect("a good disk");
     let header = writer.snapshot_header().expect("it has begun");
     let mut snapshot = SnapshotWriter::create(directory.clone(), header).expect("a good disk");
-    let block = Block::seal(1, 1, vec![1; 9_999], Compression::Lz4).expect("a short one");
+    let block = Block::encode(1, 1, vec![1; 9_999], Compression::Lz4).expect("a short one");
     snapshot.add(&block).expect("a good disk");
     assert_eq!(snapshot.finish().expect("a good disk").blocks, 1);
     assert!(remove_covered(&directory, header.number).expect("a good disk") > 10);
@@ -67,7 +67,7 @@ fn last_segment(directory: &Directory) -> (std::path::PathBuf, usize) {
 fn zeros_ahead_of_the_log_are_no_part_of_it() {
     let place = tempfile::tempdir().expect("a directory");
     let directory = Directory::create(place.path()).expect("a place");
-    let settings = Settings { segment_bytes: 3 << 20, ..SETTINGS };
+    let settings = LogSettings { segment_bytes: 3 << 20, ..SETTINGS };
     let mut payload = 0u64.to_le_bytes().to_vec();
     payload.resize(50_000, 0);
     for incarnation in 0..3u64 {
@@ -83,7 +83,7 @@ fn zeros_ahead_of_the_log_are_no_part_of_it() {
         if let Some(tail) = &recovered.torn_tail {
             assert!(is_zero_fill(&storage, tail).expect("a good disk"), "{tail}");
         }
-        let writer = Writer::open(storage, settings, IDENTITY, incarnation, &recovered);
+        let writer = LogWriter::open(storage, settings, IDENTITY, incarnation, &recovered);
         let mut writer = writer.expect("a good log");
         for _ in 0..100 {
             writer.append(kind(1), &payload).expect("room");

@@ -3,8 +3,8 @@
 use crate::faulty_storage::FaultyStorage;
 use crate::log::life::{IDENTITY, Log, files, kind, read_all};
 use headcount_log::{
-    Contents, HEADER_BYTES, Problem, Recovered, RepairError, RepairedDirectory, Settings, Storage,
-    Writer, check, check_file, repair, repair_file,
+    DamageKind, FileContents, HEADER_BYTES, LogSettings, LogWriter, Recovered, RepairError,
+    RepairedDirectory, Storage, check, check_file, repair, repair_file,
 };
 
 fn repaired(storage: &FaultyStorage) -> (FaultyStorage, RepairedDirectory) {
@@ -101,9 +101,9 @@ fn what_verifies_is_kept() {
 #[test]
 fn of_a_large_group_little_is_lost() {
     let storage = FaultyStorage::new(8);
-    let settings = Settings { segment_bytes: 1 << 30, buffer_bytes_max: 1 << 30 };
+    let settings = LogSettings { segment_bytes: 1 << 30, buffer_bytes_max: 1 << 30 };
     let nothing = Recovered::default();
-    let writer = Writer::open(storage.clone(), settings, IDENTITY, 1, &nothing);
+    let writer = LogWriter::open(storage.clone(), settings, IDENTITY, 1, &nothing);
     let mut writer = writer.expect("an empty directory");
     writer.commit().expect("a good disk");
     for _ in 0..10_000 {
@@ -154,7 +154,7 @@ fn a_damaged_file_can_be_replaced_by_its_repaired_copy() {
     assert_eq!(records.len() as u64 + repaired.left_out, log.appended());
     assert_eq!((recovered.left_out, recovered.last), (repaired.left_out, log.appended()));
     let report = check_file(&log.storage, &segments[1]).expect("a good disk");
-    let Contents::Segment { left_out, .. } = report.contents else { panic!("{report:?}") };
+    let FileContents::Segment { left_out, .. } = report.contents else { panic!("{report:?}") };
     assert_eq!((left_out, &report.bad[..]), (repaired.left_out, &[][..]));
 }
 
@@ -166,8 +166,8 @@ fn a_newer_version_is_not_repaired() {
     bytes[8] = 9;
     log.storage.put(&file, bytes);
     let report = check(&log.storage).expect("a good disk");
-    let newer = Problem::NewerVersion { version: 9 };
-    assert_eq!(report.files[0].contents, Contents::Unreadable(newer));
+    let newer = DamageKind::NewerVersion { version: 9 };
+    assert_eq!(report.files[0].contents, FileContents::Unreadable(newer));
     let error = repair(&log.storage, &FaultyStorage::new(1), 1).expect_err("refused");
     assert!(error.to_string().contains("format version 9"), "{error}");
 }
@@ -181,8 +181,8 @@ fn a_check_counts() {
     for file in &report.files {
         assert_eq!(file.bytes, log.storage.contents(&file.file).len() as u64);
         match file.contents {
-            Contents::Segment { records: of_file, .. } => records += of_file,
-            Contents::Snapshot { totals, .. } => entries += totals.entries,
+            FileContents::Segment { records: of_file, .. } => records += of_file,
+            FileContents::Snapshot { totals, .. } => entries += totals.entries,
             other => panic!("{other:?}"),
         }
     }

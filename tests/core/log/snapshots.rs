@@ -3,15 +3,15 @@
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::log::life::{IDENTITY, Log};
 use headcount_log::{
-    Block, Compression, FileKind, Header, SnapshotReader, SnapshotWriter, Storage, Totals,
-    file_name, find, remove_unfinished,
+    Block, Compression, FileHeader, FileKind, SnapshotReader, SnapshotTotals, SnapshotWriter,
+    Storage, file_name, find, remove_unfinished,
 };
 
-const HEADER: Header = Header { identity: IDENTITY, number: 9, salt: 4 };
+const HEADER: FileHeader = FileHeader { identity: IDENTITY, number: 9, salt: 4 };
 
 fn block(number: u8) -> Block {
     let bytes = [vec![number; 1_000], (0..number).collect()].concat();
-    Block::seal(number, 3, bytes, Compression::Lz4).expect("a short one")
+    Block::encode(number, 3, bytes, Compression::Lz4).expect("a short one")
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn blocks_come_back_and_can_be_opened_by_several_threads() {
     let storage = FaultyStorage::new(1);
     let mut writer = SnapshotWriter::create(storage.clone(), HEADER).expect("a good disk");
     (0..50).for_each(|number| writer.add(&block(number)).expect("a good disk"));
-    let totals = Totals { blocks: 50, entries: 150 };
+    let totals = SnapshotTotals { blocks: 50, entries: 150 };
     assert_eq!(writer.finish().expect("a good disk"), totals);
 
     let file = file_name(FileKind::Snapshot, 9);

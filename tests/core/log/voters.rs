@@ -4,19 +4,19 @@
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
 use headcount_base::Name;
-use headcount_consensus::{Limits, Store};
-use headcount_log::{FileKind, Settings, Storage, parse_name};
+use headcount_consensus::{VoterLog, VoterLogLimits};
+use headcount_log::{FileKind, LogSettings, Storage, parse_name};
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::{Entry, Record};
+use headcount_paxos::message::{AcceptEntry, Record};
 use headcount_paxos::operation::Reply;
-use headcount_paxos::register::{Change, Delta, State};
-use headcount_paxos::tokens::{Remembered, Token};
+use headcount_paxos::register::{Change, State, StateDelta};
+use headcount_paxos::tokens::{Token, UsedToken};
 use headcount_paxos::{Ballot, Engine, NodeId, ProcessId, Range, Version, settings};
 use std::sync::Arc;
 
 /// The limits are so small that the log is truncated many times.
-const LIMITS: Limits = Limits {
-    log: Settings { segment_bytes: 2048, buffer_bytes_max: 1 << 20 },
+const LIMITS: VoterLogLimits = VoterLogLimits {
+    log: LogSettings { segment_bytes: 2048, buffer_bytes_max: 1 << 20 },
     log_bytes_min: 6000,
 };
 const PLEDGE: u64 = 5;
@@ -34,9 +34,9 @@ fn memory(engine: &Engine) -> Vec<Record> {
     engine.records().into_iter().chain(ranges).collect()
 }
 
-fn open(storage: &FaultyStorage, seed: u64) -> Result<(Store<FaultyStorage>, Engine), String> {
+fn open(storage: &FaultyStorage, seed: u64) -> Result<(VoterLog<FaultyStorage>, Engine), String> {
     let mut random = Random::new(seed, 3);
-    let (store, records) = Store::open_in(storage.clone(), LIMITS, PLEDGE, || random.next())?;
+    let (store, records) = VoterLog::open_in(storage.clone(), LIMITS, PLEDGE, || random.next())?;
     let mut engine = nobody();
     records.into_iter().for_each(|record| engine.restore(record));
     Ok((store, engine))
@@ -75,11 +75,11 @@ impl Writer {
                 let base = held.map_or(Version::default(), |(version, _)| *version);
                 let token = Token { name: number.to_le_bytes()[..].into(), command_hash: number };
                 let reply = Reply::Integer(number.cast_signed());
-                let delta = Delta {
+                let delta = StateDelta {
                     value: Some(Some(number.to_string().into_bytes().into())),
                     stamp_ms: number,
-                    tokens_new: vec![Remembered { token, reply, stamp_ms: number }],
-                    ..Delta::default()
+                    tokens_new: vec![UsedToken { token, reply, stamp_ms: number }],
+                    ..StateDelta::default()
                 };
                 self.accepted(range, key, Change::Since { base, delta: Arc::new(delta) })
             }
@@ -93,7 +93,7 @@ impl Writer {
 
     fn accepted(&mut self, range: Range, key: Name, change: Change) -> Record {
         self.version.seq += 1;
-        let entry = Entry { key, seq: self.version.seq, change };
+        let entry = AcceptEntry { key, seq: self.version.seq, change };
         Record::Accepted { range, ballot: self.version.ballot, entry }
     }
 }
@@ -101,7 +101,7 @@ impl Writer {
 /// Writes up to the given number of records while snapshots are taken. Returns the record at which
 /// the disk stopped.
 fn write(
-    (store, engine): (&mut Store<FaultyStorage>, &mut Engine),
+    (store, engine): (&mut VoterLog<FaultyStorage>, &mut Engine),
     storage: &FaultyStorage,
     writer: &mut Writer,
     count: usize,

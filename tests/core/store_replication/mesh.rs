@@ -3,7 +3,7 @@
 use crate::drains::Drains;
 use crate::store_replication::commands::DATABASES;
 use headcount_base::{KEY_SLOTS, Name, Replica, key_slot};
-use headcount_crdt::{Incarnation, Key, Taken, Tombstones};
+use headcount_crdt::{HeldAmounts, Incarnation, Key, Tombstones};
 use headcount_store::{ChangeHistory, Keyspace, Mode, Scope, SlotSet};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
@@ -50,7 +50,7 @@ impl Mesh {
                     // A node that has collected a set no longer knows what it had seen of it, and
                     // reports a gap. So does one that has dropped a limit, because all of it had
                     // ended.
-                    let has_limit = |part: &Incarnation| part.members::<Taken>().is_some();
+                    let has_limit = |part: &Incarnation| part.members::<HeldAmounts>().is_some();
                     let is_limit = state.incarnations().iter().any(has_limit);
                     assert!(self.collected || is_limit, "nothing was left out or missed");
                     let state = self.nodes[from].state(db, &name).unwrap_or_default();

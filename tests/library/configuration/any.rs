@@ -2,7 +2,7 @@
 //! redis.conf.
 
 use headcount_config::Config;
-use headcount_config::table::{self, Directive, Kind};
+use headcount_config::table::{self, Directive, ValueKind};
 use proptest::prelude::*;
 
 /// Generates arguments that are valid for a directive, split into words as in redis.conf.
@@ -13,50 +13,52 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
         return Just(vec![directive.show(&Config::default())]).boxed();
     }
     match &directive.kind {
-        Kind::YesNo { .. } | Kind::Choice { .. } => {
+        ValueKind::YesNo { .. } | ValueKind::Choice { .. } => {
             let accepted: Vec<String> = directive.syntax().split('|').map(str::to_owned).collect();
             proptest::sample::select(accepted).prop_map(one).boxed()
         }
-        Kind::Number { unit, range, .. } => {
+        ValueKind::Number { unit, range, .. } => {
             range.clone().prop_map(move |number| one(unit.show(number))).boxed()
         }
-        Kind::Text { .. } if directive.name == "dbfilename" => "[^/\\\\\0]*".prop_map(one).boxed(),
-        Kind::Text { .. } if directive.name == "bind-source-addr" => {
+        ValueKind::Text { .. } if directive.name == "dbfilename" => {
+            "[^/\\\\\0]*".prop_map(one).boxed()
+        }
+        ValueKind::Text { .. } if directive.name == "bind-source-addr" => {
             proptest::option::of(any::<std::net::IpAddr>())
                 .prop_map(move |address| one(address.map(|it| it.to_string()).unwrap_or_default()))
                 .boxed()
         }
-        Kind::Text { .. } if directive.name == "cluster-announce" => {
+        ValueKind::Text { .. } if directive.name == "cluster-announce" => {
             "([a-z.-]{1,9}:[1-9][0-9]{0,3})?".prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "cluster-announce-ip" => {
+        ValueKind::Text { .. } if directive.name == "cluster-announce-ip" => {
             "[a-z0-9.:-]{0,9}".prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "cluster-group" => {
+        ValueKind::Text { .. } if directive.name == "cluster-group" => {
             "[a-zA-Z0-9_-]{1,32}".prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "cluster-node-id" => {
+        ValueKind::Text { .. } if directive.name == "cluster-node-id" => {
             "(0{0,7}[1-9a-f])?".prop_map(one).boxed()
         }
-        Kind::Text { .. } if matches!(directive.name, "cluster-secret" | "syslog-ident") => {
+        ValueKind::Text { .. } if matches!(directive.name, "cluster-secret" | "syslog-ident") => {
             any::<String>().prop_map(one).boxed()
         }
         // The class `n` is left out. As in Redis, a value with all classes of `A` is shown without
         // it, and would not read back.
-        Kind::Text { .. } if directive.name == "notify-keyspace-events" => {
+        ValueKind::Text { .. } if directive.name == "notify-keyspace-events" => {
             "[KEg$lshzxetdm]*".prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "maxmemory-clients" => {
+        ValueKind::Text { .. } if directive.name == "maxmemory-clients" => {
             "0|[1-9][0-9]{0,9}|[1-9][0-9]?%".prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "tls-ciphersuites" => {
+        ValueKind::Text { .. } if directive.name == "tls-ciphersuites" => {
             any::<String>().prop_map(one).boxed()
         }
-        Kind::Text { .. } if directive.name == "tls-protocols" => {
+        ValueKind::Text { .. } if directive.name == "tls-protocols" => {
             "(TLSv1 )?(TLSv1\\.[123])?".prop_map(one).boxed()
         }
-        Kind::Text { .. } => any::<Vec<u8>>().prop_map(|bytes| vec![bytes]).boxed(),
-        Kind::Words(_) => match directive.name {
+        ValueKind::Text { .. } => any::<Vec<u8>>().prop_map(|bytes| vec![bytes]).boxed(),
+        ValueKind::Words(_) => match directive.name {
             "http-allow-origin" => proptest::collection::vec("https?://[a-z]{1,9}(:[1-9])?", 1..4)
                 .prop_map(words)
                 .boxed(),
@@ -101,7 +103,7 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
                 .boxed(),
             other => panic!("no values are known for {other}"),
         },
-        Kind::Inert { .. } => any::<Vec<u8>>().prop_map(|bytes| vec![bytes]).boxed(),
+        ValueKind::Inert { .. } => any::<Vec<u8>>().prop_map(|bytes| vec![bytes]).boxed(),
     }
 }
 

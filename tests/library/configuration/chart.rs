@@ -1,6 +1,6 @@
 //! Generates the list of directives by which the Helm chart checks and renders its `config`.
 
-use headcount_config::table::{self, Directive, Kind, Visibility};
+use headcount_config::table::{self, Directive, ValueKind, Visibility};
 
 const HEAD: &str = "\
 # Generated from the table of directives: UPDATE_EXPECT=1 cargo test --test library configuration
@@ -20,13 +20,13 @@ const DECIMAL: [&str; 2] = ["latency-tracking-info-percentiles", "maxmemory-clie
 
 fn kind(directive: &Directive) -> &'static str {
     match &directive.kind {
-        Kind::Inert { .. } => "inert",
-        Kind::YesNo { .. } => "switch",
-        Kind::Choice { names, .. } if names.contains(&"no") => "switch",
+        ValueKind::Inert { .. } => "inert",
+        ValueKind::YesNo { .. } => "switch",
+        ValueKind::Choice { names, .. } if names.contains(&"no") => "switch",
         // A file mode is octal, so YAML's value of its digits is not what they mean.
-        Kind::Number { unit, .. } if unit.parse(b"10") == Ok(10) => "number",
-        Kind::Number { .. } => "mode",
-        Kind::Words(_) if directive.visibility == Visibility::FilesOnly => "lines",
+        ValueKind::Number { unit, .. } if unit.parse(b"10") == Ok(10) => "number",
+        ValueKind::Number { .. } => "mode",
+        ValueKind::Words(_) if directive.visibility == Visibility::FilesOnly => "lines",
         _ if DECIMAL.contains(&directive.name) => "number",
         _ if REPEATED.contains(&directive.name) => "list",
         _ => "string",

@@ -1,8 +1,8 @@
 //! Each directive, as people, shells and templates write it: it is read as it was meant, or refused
 //! with its name.
 
-use headcount_config::table::{self, Change, Directive, Kind, Visibility};
-use headcount_config::{Config, Extent, Permission, quote};
+use headcount_config::table::{self, Directive, Mutability, ValueKind, Visibility};
+use headcount_config::{Config, Permission, RewriteScope, quote};
 use headcount_tools::cli::{self, Invocation};
 use std::ffi::OsString;
 
@@ -48,8 +48,8 @@ fn sample(directive: &Directive) -> Vec<String> {
         (_, "save") => "60 1 5 9",
         (_, "shutdown-on-sigint" | "shutdown-on-sigterm") => "nosave now",
         (_, "user") => "ann on",
-        (Kind::Words(_), name) if default.is_empty() => panic!("{name} needs a sample"),
-        (Kind::Words(_) | Kind::Inert { is_list: true, .. }, _) => &default,
+        (ValueKind::Words(_), name) if default.is_empty() => panic!("{name} needs a sample"),
+        (ValueKind::Words(_) | ValueKind::Inert { is_list: true, .. }, _) => &default,
         _ => return vec![default],
     };
     text.split(' ').map(str::to_owned).collect()
@@ -81,7 +81,7 @@ fn everywhere(directive: &Directive, value: &str) -> Vec<Result<Config, String>>
         read("", &[&format!("--{}={value}", directive.name)]),
         file(directive, &quote(value.as_bytes())),
     ];
-    results.extend((directive.change != Change::AtStart).then(|| config_set(directive, value)));
+    results.extend((directive.change != Mutability::AtStart).then(|| config_set(directive, value)));
     results
 }
 
@@ -170,7 +170,7 @@ fn missing_and_surplus_arguments_are_refused() {
         if directive.name != "save" {
             assert_refused(directive, flag(directive, &["--port", "7001"]));
         }
-        if !matches!(directive.kind, Kind::Words(_) | Kind::Inert { is_list: true, .. }) {
+        if !matches!(directive.kind, ValueKind::Words(_) | ValueKind::Inert { is_list: true, .. }) {
             assert_refused(directive, flag(directive, &[]));
             assert_refused(directive, flag(directive, &[words, words].concat()));
             assert_refused(directive, file(directive, &quoted(&[words, words].concat(), " ")));
@@ -184,7 +184,7 @@ fn missing_and_surplus_arguments_are_refused() {
 
 #[test]
 fn numbers_refuse_other_notations_and_overflow() {
-    let is_number = |directive: &&Directive| matches!(directive.kind, Kind::Number { .. });
+    let is_number = |directive: &&Directive| matches!(directive.kind, ValueKind::Number { .. });
     for directive in table::directives().filter(is_number) {
         for value in
             ["", "1s", "1,000", "2e+09", "1.5", "1Gi", "18446744073709551617", "17179869185gb"]
@@ -203,7 +203,7 @@ fn a_prefix_that_looks_like_a_mistake_needs_quotes() {
         assert_refused(prefix, flag(prefix, &["a:", word]));
         let config = file(prefix, &quoted(&["a:", word], " ")).expect(word);
         assert_eq!(config.linearizable.prefixes, [b"a:", word.as_bytes()]);
-        let rewritten = headcount_config::rewrite(b"", &config, Extent::Changed);
+        let rewritten = headcount_config::rewrite(b"", &config, RewriteScope::Changed);
         assert!(read(&String::from_utf8_lossy(&rewritten), &[]) == Ok(config), "{word}");
     }
     assert_eq!(flag(prefix, &["#"]).expect("it stands alone").linearizable.prefixes, [b"#"]);
@@ -221,7 +221,7 @@ fn a_prefix_that_looks_like_a_pattern_or_a_list_needs_an_escape() {
         assert!(error.contains(escaped), "{error}");
         let config = file(prefix, escaped).expect(escaped);
         assert_eq!(config.linearizable.prefixes, [word.as_bytes()]);
-        let rewritten = headcount_config::rewrite(b"", &config, Extent::Changed);
+        let rewritten = headcount_config::rewrite(b"", &config, RewriteScope::Changed);
         assert!(read(&String::from_utf8_lossy(&rewritten), &[]) == Ok(config), "{word}");
     }
 }

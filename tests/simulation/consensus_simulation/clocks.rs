@@ -4,7 +4,7 @@ use crate::consensus_simulation::node::{Node, START_UNIX_MS};
 use crate::consensus_simulation::plan::{Asked, Do, Fault, NodeIndex, Setting, Step};
 use crate::consensus_simulation::profiles::Profile;
 use crate::random::Random;
-use headcount_paxos::operation::{Deadline, Operation};
+use headcount_paxos::operation::{DeadlineChange, Operation};
 use headcount_replication::message::Ack;
 use std::collections::BTreeSet;
 
@@ -79,8 +79,8 @@ pub fn with_deadline(mut asked: Asked, node: &Node, now_ms: u64) -> Asked {
     let end_ms = node.clock.now(now_ms).unix_ms + lives_ms;
     match &mut asked.operation {
         Operation::Expire { at_ms, .. } => *at_ms = end_ms,
-        Operation::Set { deadline, .. } => *deadline = Deadline::At(end_ms),
-        Operation::AddWithin(add) => add.deadline = Deadline::At(end_ms),
+        Operation::Set { deadline, .. } => *deadline = DeadlineChange::At(end_ms),
+        Operation::AddWithin(add) => add.deadline = DeadlineChange::At(end_ms),
         other => panic!("{other:?} has no deadline"),
     }
     asked
@@ -90,9 +90,9 @@ pub fn with_deadline(mut asked: Asked, node: &Node, now_ms: u64) -> Asked {
 pub fn deadline_of(operation: &Operation) -> Option<u64> {
     match operation {
         Operation::Expire { at_ms, .. } => Some(*at_ms),
-        Operation::Set { deadline: Deadline::At(at_ms), .. } => Some(*at_ms),
+        Operation::Set { deadline: DeadlineChange::At(at_ms), .. } => Some(*at_ms),
         Operation::AddWithin(add) => match add.deadline {
-            Deadline::At(at_ms) => Some(at_ms),
+            DeadlineChange::At(at_ms) => Some(at_ms),
             _ => None,
         },
         _ => None,

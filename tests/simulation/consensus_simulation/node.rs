@@ -8,13 +8,14 @@ use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
 use headcount_base::Name;
 use headcount_base::clock::{CheckedClock, MedianClock};
-use headcount_consensus::{Limits, Runtime, Store, run_effects};
+use headcount_consensus::{Runtime, VoterLog, VoterLogLimits, run_effects};
 use headcount_log::ZeroFilled;
 use headcount_paxos::configuration::Configuration;
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::operation::Request;
 use headcount_paxos::router::{
-    BatchId, BootstrapConfig, Identity, MembershipChange, MembershipChangeError, PeerId, Router,
+    BatchId, BootstrapConfig, MembershipChange, MembershipChangeError, PeerId, Router,
+    RouterIdentity,
 };
 use headcount_paxos::settings::{Now, Settings, TokenLimits};
 use headcount_paxos::wire::{decode_envelope, encode_envelope};
@@ -89,7 +90,7 @@ pub type Requests = Vec<(Name, Request)>;
 /// One run of the server process.
 pub struct Process {
     pub router: Router,
-    pub store: Store<ZeroFilled<FaultyStorage>>,
+    pub store: VoterLog<ZeroFilled<FaultyStorage>>,
     /// Whether writing the log has failed.
     pub has_failed: bool,
     /// The messages of other nodes that have arrived.
@@ -190,8 +191,8 @@ impl Node {
         }
         let faults = self.disk_faults.map(|(faults, _)| faults);
         self.storage.set_faults(faults.unwrap_or_default());
-        let limits = Limits {
-            log: headcount_log::Settings {
+        let limits = VoterLogLimits {
+            log: headcount_log::LogSettings {
                 segment_bytes: setting.segment_bytes,
                 buffer_bytes_max: 1 << 20,
             },
@@ -199,7 +200,7 @@ impl Node {
         };
         let random = &mut self.random;
         let storage = ZeroFilled::with_step(self.storage.clone(), ZERO_FILL_BYTES);
-        let opened = Store::open_in(storage, limits, RULES, || random.next());
+        let opened = VoterLog::open_in(storage, limits, RULES, || random.next());
         let (store, records) = match opened {
             Ok(opened) => opened,
             Err(_) if faults.is_some() => {
@@ -211,7 +212,7 @@ impl Node {
         };
         let process = ProcessId { node: NodeId(store.voter.node), start: self.random.next() };
         self.id = Some(process.node);
-        let identity = Identity { process, address: address(self.index), rules: RULES };
+        let identity = RouterIdentity { process, address: address(self.index), rules: RULES };
         let mut router =
             Router::new(identity, bootstrap_config(setting), settings(setting), self.random.next());
         router.restore(records, self.clock.now(now_ms));

@@ -5,7 +5,7 @@ use crate::consensus_simulation::clocks;
 use crate::consensus_simulation::node::START_UNIX_MS;
 use crate::consensus_simulation::plan::{Asked, Do, Fault, Plan, Setting, Step};
 use crate::random::Random;
-use headcount_paxos::operation::{AddWithin, Deadline, ExpireIf, Operation, SetIf};
+use headcount_paxos::operation::{AddWithin, DeadlineChange, ExpireIf, Operation, SetIf};
 use headcount_paxos::register::Value;
 
 /// The relative weight of each kind of fault.
@@ -237,14 +237,14 @@ impl Profile {
                 lower: 0,
                 upper: 5,
                 saturates: random.chance(300),
-                deadline: Deadline::Keep,
+                deadline: DeadlineChange::Keep,
                 only_without_deadline: false,
             }),
             6 => Operation::Set {
                 value: text(random),
                 condition: [SetIf::Always, SetIf::Missing, SetIf::Present][random.index(3)].clone(),
                 returns_old: random.chance(300),
-                deadline: Deadline::Clear,
+                deadline: DeadlineChange::Clear,
             },
             7 | 8 => Operation::Append { value: text(random) },
             9 => Operation::Del,
@@ -265,14 +265,14 @@ impl Profile {
                 value: Value::from(random.below(1_000).to_string().as_bytes()),
                 condition: SetIf::Always,
                 returns_old: false,
-                deadline: Deadline::Keep,
+                deadline: DeadlineChange::Keep,
             },
             1 => Operation::AddWithin(AddWithin {
                 by: 1,
                 lower: 0,
                 upper: 5,
                 saturates: false,
-                deadline: Deadline::Keep,
+                deadline: DeadlineChange::Keep,
                 only_without_deadline: true,
             }),
             _ => Operation::Expire { at_ms: 0, condition: ExpireIf::Always },

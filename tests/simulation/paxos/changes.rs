@@ -87,9 +87,9 @@ fn rule_12_what_cannot_be_is_refused() {
     assert_eq!(refused(&add(A)), Some(ChangeError::AlreadyVoter));
     assert_eq!(refused(&remove(B)), Some(ChangeError::NoSuchVoter));
     assert_eq!(refused(&add(B)), None);
-    assert_eq!(refused(&remove(A)), Some(ChangeError::UnderWay));
+    assert_eq!(refused(&remove(A)), Some(ChangeError::InProgress));
     let mut rig = joint(UNLEASED);
-    assert_eq!(rig.engine.change(&remove(A), 2000), Err(ChangeError::UnderWay));
+    assert_eq!(rig.engine.change(&remove(A), 2000), Err(ChangeError::InProgress));
     let alone = configuration(&[1], 1, 1);
     assert_eq!(alone.changed(&remove(ME)), Err(ChangeError::LastVoter));
     let many: Vec<u64> = (1..=16).collect();

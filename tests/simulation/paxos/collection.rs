@@ -4,7 +4,7 @@ use crate::paxos::rig::{A, B, ME, Rig, ballot, key, range};
 use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, promised, values, verdict, version,
 };
-use headcount_paxos::collection::Step;
+use headcount_paxos::collection::CollectionStep;
 use headcount_paxos::message::{Part, Verdict};
 use headcount_paxos::operation::Operation;
 use headcount_paxos::register::{Change, State};
@@ -15,11 +15,11 @@ fn tombstone() -> Change {
     Change::Whole(Arc::new(State { stamp_ms: 1_000_000, ..State::default() }))
 }
 
-fn collect(step: Step, version: Version) -> Part {
+fn collect(step: CollectionStep, version: Version) -> Part {
     Part::Collect { range: range(), step, keys: vec![(key(), version)] }
 }
 
-fn collected(step: Step, version: Version) -> Part {
+fn collected(step: CollectionStep, version: Version) -> Part {
     Part::Collected { range: range(), step, keys: vec![(key(), version)] }
 }
 
@@ -35,16 +35,19 @@ fn rule_10_a_marked_tombstone_is_read_as_absent_and_a_dropped_one_is() {
     rig.handle(A, accept(at.ballot, 3, tombstone()));
     rig.said_to(A);
     assert_ne!(read(&mut rig), [values(REQUEST, None)]);
-    rig.handle(A, collect(Step::Mark, other));
-    rig.handle(A, collect(Step::Drop, other));
+    rig.handle(A, collect(CollectionStep::Mark, other));
+    rig.handle(A, collect(CollectionStep::Drop, other));
     assert_eq!(rig.said_to(A), [], "another version");
-    rig.handle(A, collect(Step::Mark, at));
-    assert_eq!(rig.said_to(A), [collected(Step::Mark, at)]);
+    rig.handle(A, collect(CollectionStep::Mark, at));
+    assert_eq!(rig.said_to(A), [collected(CollectionStep::Mark, at)]);
     assert_eq!(read(&mut rig), [values(REQUEST, None)]);
     assert_eq!((rig.engine.registers(), rig.engine.tombstones()), (1, 1));
-    rig.handle(A, collect(Step::Drop, at));
-    rig.handle(A, collect(Step::Drop, at));
-    assert_eq!(rig.said_to(A), [collected(Step::Drop, at), collected(Step::Drop, at)]);
+    rig.handle(A, collect(CollectionStep::Drop, at));
+    rig.handle(A, collect(CollectionStep::Drop, at));
+    assert_eq!(
+        rig.said_to(A),
+        [collected(CollectionStep::Drop, at), collected(CollectionStep::Drop, at)]
+    );
     assert_eq!((rig.engine.registers(), rig.engine.tombstones()), (0, 0));
 }
 
@@ -53,7 +56,7 @@ fn rule_10_the_floor_gates_accepts_and_is_there_after_a_start() {
     let mut rig = Rig::new();
     let at = ballot(5, A);
     rig.handle(A, accept(at, 3, tombstone()));
-    rig.handle(A, collect(Step::Drop, version(at, 3)));
+    rig.handle(A, collect(CollectionStep::Drop, version(at, 3)));
     let snapshot: Vec<_> = rig.engine.records_of(range()).collect();
     for records in [rig.records.clone(), snapshot] {
         let mut rig = Rig::new();
@@ -81,7 +84,7 @@ fn deleter() -> (Rig, Ballot) {
     (rig, own)
 }
 
-fn steps(rig: &mut Rig, node: NodeId) -> Vec<Step> {
+fn steps(rig: &mut Rig, node: NodeId) -> Vec<CollectionStep> {
     let step = |part| match part {
         Part::Collect { step, .. } => Some(step),
         _ => None,
@@ -98,14 +101,14 @@ fn rule_10_only_what_all_voters_hold_is_collected_and_in_two_steps() {
     assert!(rig.said_to(B).iter().any(|part| matches!(part, Part::Accept { .. })), "so it is sent");
     rig.handle(B, verdict(own, 2, Verdict::Ack));
     rig.pass(110);
-    assert_eq!(steps(&mut rig, A)[0], Step::Mark);
-    rig.handle(A, collected(Step::Mark, last));
+    assert_eq!(steps(&mut rig, A)[0], CollectionStep::Mark);
+    rig.handle(A, collected(CollectionStep::Mark, last));
     rig.pass(200);
-    assert!(!steps(&mut rig, A).contains(&Step::Drop), "B has not marked it");
-    rig.handle(B, collected(Step::Mark, last));
+    assert!(!steps(&mut rig, A).contains(&CollectionStep::Drop), "B has not marked it");
+    rig.handle(B, collected(CollectionStep::Mark, last));
     rig.pass(10);
-    assert_eq!((steps(&mut rig, A), rig.engine.registers()), (vec![Step::Drop], 0));
-    rig.handle_both(&collected(Step::Drop, last));
+    assert_eq!((steps(&mut rig, A), rig.engine.registers()), (vec![CollectionStep::Drop], 0));
+    rig.handle_both(&collected(CollectionStep::Drop, last));
     assert_eq!(rig.engine.counts().collected, 1);
     assert_eq!(own.process.node, ME);
 }
@@ -117,9 +120,9 @@ fn rule_10_a_key_that_is_written_again_is_not_collected() {
     rig.pass(10);
     increment(&mut rig, 3);
     rig.handle_both(&verdict(own, 3, Verdict::Ack));
-    rig.handle_both(&collected(Step::Mark, version(own, 2)));
+    rig.handle_both(&collected(CollectionStep::Mark, version(own, 2)));
     rig.pass(300);
-    assert!(!steps(&mut rig, A).contains(&Step::Drop));
+    assert!(!steps(&mut rig, A).contains(&CollectionStep::Drop));
     assert_eq!(rig.engine.registers(), 1);
 }
 

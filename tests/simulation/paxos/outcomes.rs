@@ -6,7 +6,7 @@ use crate::paxos::said::{
     asked, done, increment, nack, promised, proposer, state, values, verdict, version,
 };
 use headcount_paxos::message::{Part, RequestId, Verdict};
-use headcount_paxos::operation::{Error, Operation, Reply, Request};
+use headcount_paxos::operation::{Operation, OperationError, Reply, Request};
 use headcount_paxos::register::{Change, LINEAGE_MAX, Lineage, State};
 use headcount_paxos::settings::{Settings, TokenLimits};
 use headcount_paxos::tokens::Token;
@@ -255,8 +255,9 @@ fn rule_11_a_token_runs_once_and_names_one_command() {
     );
     let error = Reply::Error;
     let one = Reply::Integer(1);
-    let first = [one.clone(), one.clone(), error(Error::TokenOfAnotherCommand), one.clone()];
-    assert_eq!(replies, [&first[..], &[one, error(Error::TokensFull)]].concat());
+    let first =
+        [one.clone(), one.clone(), error(OperationError::TokenOfAnotherCommand), one.clone()];
+    assert_eq!(replies, [&first[..], &[one, error(OperationError::TokensFull)]].concat());
     assert_eq!((state.value, state.tokens.len()), (None, 2), "a tombstone keeps them");
 }
 
@@ -274,7 +275,7 @@ fn rule_11_a_refused_command_is_remembered_too() {
         limits,
         &[("a", 1, set("x")), ("b", 2, add.clone()), ("c", 3, set("1")), ("b", 2, add)],
     );
-    let refused = Reply::Error(Error::NotInteger);
+    let refused = Reply::Error(OperationError::NotInteger);
     assert_eq!(replies, [Reply::Ok, refused.clone(), Reply::Ok, refused]);
 }
 

@@ -5,7 +5,9 @@ use headcount_paxos::configuration::{Configuration, VoterSet};
 use headcount_paxos::message::{Message, Part, Record};
 use headcount_paxos::operation::{Operation, Request};
 use headcount_paxos::settings::{Now, Settings, TokenLimits};
-use headcount_paxos::{Ballot, Engine, NodeId, OperationId, Outcome, Position, ProcessId, Range};
+use headcount_paxos::{
+    Ballot, Engine, NodeId, OperationId, Outcome, ProcessId, Range, RecordBatch,
+};
 
 pub const ME: NodeId = NodeId(1);
 pub const A: NodeId = NodeId(2);
@@ -19,7 +21,7 @@ pub struct Rig {
     pub outcomes: Vec<(u64, Outcome)>,
     /// Whether records are durable as soon as they are written.
     pub is_durable: bool,
-    position: Position,
+    position: RecordBatch,
     settings: Settings,
     first: Configuration,
 }
@@ -71,7 +73,7 @@ impl Rig {
             records: Vec::new(),
             outcomes: Vec::new(),
             is_durable: true,
-            position: Position(0),
+            position: RecordBatch(0),
             settings,
             first: configuration,
         }

@@ -7,7 +7,7 @@ use crate::paxos::said::{
 };
 use headcount_paxos::NodeId;
 use headcount_paxos::message::{Message, Part, Record, Verdict};
-use headcount_paxos::register::{Change, Delta, Fate};
+use headcount_paxos::register::{Change, Fate, StateDelta};
 use std::sync::Arc;
 
 #[test]
@@ -107,7 +107,7 @@ fn rule_5_only_later_versions_are_stored() {
 fn rule_5_a_delta_needs_what_it_is_based_on() {
     let mut rig = Rig::new();
     let at = ballot(5, A);
-    let delta = Arc::new(Delta::between(&state("1"), &state("2")));
+    let delta = Arc::new(StateDelta::between(&state("1"), &state("2")));
     let since = |seq| Change::Since { base: version(at, seq), delta: delta.clone() };
     rig.handle(A, accept(at, 2, since(1)));
     assert_eq!(rig.said_to(A), [verdict(at, 2, Verdict::NeedFull)]);

@@ -1,7 +1,7 @@
 //! Short constructors for the messages of voters and proposers.
 
 use crate::paxos::rig::{A, Rig, key, range};
-use headcount_paxos::message::{Entry, Held, Part, RequestId, Verdict};
+use headcount_paxos::message::{AcceptEntry, Part, RequestId, StoredState, Verdict};
 use headcount_paxos::operation::{Operation, Reply};
 use headcount_paxos::register::{Change, State};
 use headcount_paxos::{Ballot, Outcome, Version};
@@ -22,7 +22,7 @@ pub fn prepare(ballot: Ballot) -> Part {
 }
 
 pub fn accept(ballot: Ballot, seq: u64, change: Change) -> Part {
-    let entries = vec![Entry { key: key(), seq, change }];
+    let entries = vec![AcceptEntry { key: key(), seq, change }];
     Part::Accept { range: range(), ballot, entries }
 }
 
@@ -38,12 +38,12 @@ pub fn nack(ballot: Ballot, promise: Ballot) -> Part {
     Part::Nack { range: range(), ballot, promise, wait_ms: 0 }
 }
 
-pub fn promised(ballot: Ballot, request: RequestId, held: Held) -> Part {
+pub fn promised(ballot: Ballot, request: RequestId, held: StoredState) -> Part {
     let (floor, held) = (Version::NONE, vec![(key(), held)]);
     Part::Promised { range: range(), ballot, request, floor, held }
 }
 
-pub fn values(request: RequestId, held: Held) -> Part {
+pub fn values(request: RequestId, held: StoredState) -> Part {
     Part::Values { range: range(), request, held: vec![(key(), held)] }
 }
 

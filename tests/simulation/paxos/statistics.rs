@@ -4,7 +4,7 @@ use crate::paxos::rig::{A, Rig, UNLEASED, configuration};
 use crate::paxos::said::{asked, increment, promised, verdict};
 use headcount_paxos::Outcome;
 use headcount_paxos::message::Verdict;
-use headcount_paxos::operation::{Error, Operation, Reply, Request};
+use headcount_paxos::operation::{Operation, OperationError, Reply, Request};
 use headcount_paxos::settings::{Settings, TokenLimits};
 use headcount_paxos::tokens::Token;
 
@@ -53,7 +53,7 @@ fn tokens_are_counted_as_they_come_and_go() {
     };
     rig.submit_request(4, other);
     rig.handle(A, verdict(own, 4, Verdict::Ack));
-    let refused = Outcome::Done(Reply::Error(Error::TokenOfAnotherCommand));
+    let refused = Outcome::Done(Reply::Error(OperationError::TokenOfAnotherCommand));
     assert_eq!(rig.ended(), [(4, refused)]);
     assert_eq!(rig.engine.counts().tokens_refused, 1, "there was room");
 }

@@ -6,7 +6,7 @@ use headcount_paxos::configuration::{Configuration, VoterSet};
 use headcount_paxos::message::{Message, Record};
 use headcount_paxos::settings::{Now, Settings};
 use headcount_paxos::wire;
-use headcount_paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId};
+use headcount_paxos::{Engine, NodeId, OperationId, Outcome, ProcessId, RecordBatch};
 use std::collections::{BTreeMap, VecDeque};
 
 /// What a schedule is drawn from. Probabilities are in thousandths.
@@ -48,7 +48,7 @@ struct Node {
     starts: u64,
     durable: Vec<Record>,
     /// Batches that are being written, with the time at which each is durable.
-    writing: VecDeque<(u64, Position, Vec<Record>)>,
+    writing: VecDeque<(u64, RecordBatch, Vec<Record>)>,
     cut_until_ms: u64,
     starts_at_ms: u64,
 }

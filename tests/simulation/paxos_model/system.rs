@@ -8,7 +8,7 @@ use headcount_paxos::message::Record;
 use headcount_paxos::operation::{Operation, Reply, Request};
 use headcount_paxos::settings::{Now, Settings, TokenLimits};
 use headcount_paxos::tokens::Token;
-use headcount_paxos::{Engine, NodeId, OperationId, Outcome, Position, ProcessId, wire};
+use headcount_paxos::{Engine, NodeId, OperationId, Outcome, ProcessId, RecordBatch, wire};
 use stateright::{Model, Property};
 use std::collections::{BTreeSet, VecDeque};
 
@@ -49,7 +49,7 @@ struct Node {
     engine: Engine,
     starts: u64,
     durable: Vec<Record>,
-    writing: VecDeque<(Position, Vec<Record>)>,
+    writing: VecDeque<(RecordBatch, Vec<Record>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -5,8 +5,8 @@ use super::snapshot::{STATES_BLOCK, Snapshot};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
 use headcount_log::{
-    Found, Identity, RecordKind, Recovered, Refused, Settings, SnapshotReader, Writer, find,
-    remove_unfinished, replay,
+    AppendError, LogFiles, LogIdentity, LogSettings, LogWriter, RecordKind, Recovered,
+    SnapshotReader, find, remove_unfinished, replay,
 };
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
@@ -25,7 +25,7 @@ pub struct Disk {
 
 /// What a starting process has read from its disk.
 pub struct Loaded {
-    found: Found,
+    found: LogFiles,
     recovered: Recovered,
     pub memory: Option<ReplicaState>,
 }
@@ -33,7 +33,7 @@ pub struct Loaded {
 /// The log that a running process writes.
 pub struct Log {
     pub storage: FaultyStorage,
-    pub writer: Writer<FaultyStorage>,
+    pub writer: LogWriter<FaultyStorage>,
     /// Records of the last group for which the writer had no room yet.
     rest: VecDeque<JournalRecord>,
     /// Groups that were taken from the engine and are not durable yet.
@@ -108,17 +108,17 @@ impl Disk {
 impl Log {
     /// Opens the log to append to what was read. Peers must not be told of anything in it before
     /// the next commit.
-    pub fn open(disk: &Disk, written_by: Identity, loaded: &Loaded, mut random: Random) -> Log {
-        let Found { snapshot, segments, .. } = &loaded.found;
+    pub fn open(disk: &Disk, written_by: LogIdentity, loaded: &Loaded, mut random: Random) -> Log {
+        let LogFiles { snapshot, segments, .. } = &loaded.found;
         let snapshot = snapshot.iter().map(|snapshot| snapshot.header.identity);
         let mut kept = snapshot.chain(segments.iter().map(|segment| segment.header.identity));
         let identity = kept.next().unwrap_or(written_by);
-        let settings = Settings {
+        let settings = LogSettings {
             segment_bytes: random.pick(&[600, 5_000, 100_000]),
             buffer_bytes_max: random.pick(&[2_000, 100_000]),
         };
         let (storage, seed) = (disk.storage.clone(), random.next());
-        let writer = Writer::open(storage.clone(), settings, identity, seed, &loaded.recovered);
+        let writer = LogWriter::open(storage.clone(), settings, identity, seed, &loaded.recovered);
         let writer = writer.expect("what was just read");
         let (rest, groups, logged) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
         Log { storage, writer, rest, groups, logged, snapshot: None, random }
@@ -152,7 +152,7 @@ impl Log {
             let kind = RecordKind::new(*kind).expect("a kind of the journal's");
             match self.writer.append(kind, payload) {
                 Ok(_) => drop(self.rest.pop_front()),
-                Err(Refused::Full { .. }) => return,
+                Err(AppendError::Full { .. }) => return,
                 Err(error) => panic!("{error}"),
             }
         }

@@ -9,7 +9,7 @@ use crate::random::Random;
 use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
-use headcount_log::Identity;
+use headcount_log::LogIdentity;
 use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace, Retries};
 
@@ -171,7 +171,7 @@ impl Node {
         };
         if let (Some(disk), Some(loaded)) = (&self.disk, &loaded) {
             let stream = Random::new(random.next(), 0);
-            let identity = Identity { node: self.id(), incarnation };
+            let identity = LogIdentity { node: self.id(), incarnation };
             process.log = Some(Log::open(disk, identity, loaded, stream));
             if random.chance(200) {
                 let fuse = random.chance(700).then(|| 1 + random.below(12));

@@ -1,7 +1,7 @@
 //! A snapshot that is taken step by step while its node serves clients.
 
 use crate::faulty_storage::FaultyStorage;
-use headcount_log::{Block, Compression, Header, SnapshotWriter, remove_covered};
+use headcount_log::{Block, Compression, FileHeader, SnapshotWriter, remove_covered};
 use headcount_replication::{DrainProgress, JournalRecord, Saving, StateBlock};
 use headcount_store::Keyspace;
 use std::collections::VecDeque;
@@ -41,7 +41,7 @@ impl Snapshot {
     /// header's number had been taken.
     pub fn begin(
         storage: &FaultyStorage,
-        header: Header,
+        header: FileHeader,
         memory: JournalRecord,
         keyspace: &Keyspace,
     ) -> Option<Snapshot> {
@@ -115,7 +115,7 @@ impl Snapshot {
     }
 
     fn add(&mut self, kind: u8, entries: u32, bytes: Vec<u8>) -> bool {
-        let block = Block::seal(kind, entries, bytes, Compression::Lz4).expect("a short one");
+        let block = Block::encode(kind, entries, bytes, Compression::Lz4).expect("a short one");
         self.writer.add(&block).is_ok()
     }
 }

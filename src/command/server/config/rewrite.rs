@@ -3,22 +3,22 @@
 use crate::request::users::user_lines;
 use crate::server::replace_file::{failure, replace_file};
 use crate::{Call, CommandError};
-use headcount_config::{Config, Extent};
+use headcount_config::{Config, RewriteScope};
 use headcount_node::Node;
 use std::path::Path;
 use std::{fs, io};
 
 /// Implements CONFIG REWRITE.
 pub fn rewrite(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    write(call, Extent::Changed)
+    write(call, RewriteScope::Changed)
 }
 
 /// Implements DEBUG CONFIG-REWRITE-FORCE-ALL.
 pub fn rewrite_all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    write(call, Extent::All)
+    write(call, RewriteScope::All)
 }
 
-fn write(call: &mut Call<'_, '_>, extent: Extent) -> Result<(), CommandError> {
+fn write(call: &mut Call<'_, '_>, extent: RewriteScope) -> Result<(), CommandError> {
     let Some(path) = call.node.config_file.as_deref() else {
         return Err(CommandError::fixed("ERR The server is running without a config file"));
     };
@@ -40,7 +40,7 @@ fn with_users(node: &Node) -> Config {
     config
 }
 
-fn rewrite_file(path: &Path, config: &Config, extent: Extent) -> io::Result<()> {
+fn rewrite_file(path: &Path, config: &Config, extent: RewriteScope) -> io::Result<()> {
     let old = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         old => old?,

@@ -1,9 +1,9 @@
 //! Changes of a long sequence, and the deltas that report them.
 
-use super::super::tracking::{Chain, Tracking};
-use super::super::wire::{Head, encode_member};
+use super::super::tracking::{DeltaTracking, DotRange};
+use super::super::wire::{CollectionHead, encode_member};
 use super::super::{Collection, MemberRemoval, Packed, Value};
-use super::{Chunked, Member, RESTATED, plain_bytes};
+use super::{Chunked, Member, REWRITTEN, plain_bytes};
 use crate::wire::Encoder;
 use crate::{Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
@@ -17,9 +17,9 @@ impl<V: Value> Chunked<V> {
             self.created = self.created.max(write.stamp());
         }
         self.track(write.tombstones);
-        self.begin_chain(write.replica());
-        let spot = self.spot(index).unwrap_or_else(|| self.end());
-        let is_in = self.put(spot, write.tag, name, bytes);
+        self.begin_dot_range(write.replica());
+        let position = self.position(index).unwrap_or_else(|| self.end());
+        let is_in = self.put(position, write.tag, name, bytes);
         if let Some(tracking) = self.tracking.as_mut().filter(|_| is_in) {
             tracking.raise_seen(write.replica(), write.stamp());
         }
@@ -28,21 +28,21 @@ impl<V: Value> Chunked<V> {
 
     /// Removes the member at an index and leaves no tombstone.
     pub fn remove_at(&mut self, index: usize) {
-        if let Some(spot) = self.spot(index) {
-            self.take(spot);
+        if let Some(position) = self.position(index) {
+            self.take(position);
         }
     }
 
     /// As [`Chunked::remove_at`], on a node whose log records such removals.
     pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
-        let Some(spot) = self.spot(index) else { return MemberRemoval::Absent };
-        self.take(spot);
-        if self.removals == RESTATED {
+        let Some(position) = self.position(index) else { return MemberRemoval::Absent };
+        self.take(position);
+        if self.removals == REWRITTEN {
             return MemberRemoval::Done;
         }
         // As in a packed collection, it is shorter then to log the whole collection again.
         if self.removals >= self.len / 2 {
-            self.restate();
+            self.mark_rewritten();
             return MemberRemoval::Restated;
         }
         self.removals += 1;
@@ -51,9 +51,9 @@ impl<V: Value> Chunked<V> {
 
     /// Removes a member; returns whether it existed.
     pub fn remove(&mut self, name: &[u8]) -> bool {
-        let (spot, is_in) = self.spot_of(name);
+        let (position, is_in) = self.position_of(name);
         if is_in {
-            self.take(spot);
+            self.take(position);
         }
         is_in
     }
@@ -70,25 +70,25 @@ impl<V: Value> Chunked<V> {
             self.drop_chunk_or(0, before);
             before -= len - self.len;
         }
-        self.restate();
+        self.mark_rewritten();
     }
 
     /// Removes the member at an end, and all others in its chunk if `most` allows that.
     fn drop_chunk_or(&mut self, index: usize, most: usize) {
-        let Some(spot) = self.spot(index) else { return };
-        let run = &mut self.runs[spot.run];
-        let len = run.chunks[spot.chunk].members.len();
+        let Some(position) = self.position(index) else { return };
+        let run = &mut self.runs[position.run];
+        let len = run.chunks[position.chunk].members.len();
         if len > most {
-            return self.take(spot);
+            return self.take(position);
         }
-        run.chunks[spot.chunk].members = Packed::default();
+        run.chunks[position.chunk].members = Packed::default();
         run.len -= len;
         self.len -= len;
-        self.drop_if_empty(spot);
+        self.drop_if_empty(position);
     }
 
-    fn restate(&mut self) {
-        self.removals = RESTATED;
+    fn mark_rewritten(&mut self) {
+        self.removals = REWRITTEN;
         self.mark_all_unsent();
     }
 
@@ -109,11 +109,11 @@ impl<V: Value> Chunked<V> {
         }
         for (name, member) in theirs.in_order() {
             let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
-            let (spot, is_in) = self.spot_of(&name);
-            let is_same = || self.member(spot).is_some_and(|mine| mine == *member);
+            let (position, is_in) = self.position_of(&name);
+            let is_same = || self.member(position).is_some_and(|mine| mine == *member);
             match is_in {
                 true => is_same().then_some(())?,
-                false => self.put(spot, tag, &name, &bytes).then_some(())?,
+                false => self.put(position, tag, &name, &bytes).then_some(())?,
             }
         }
         self.track(tombstones);
@@ -135,11 +135,11 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// As [`Collection::begin_chain`].
-    fn begin_chain(&mut self, me: Replica) {
+    /// As [`Collection::begin_dot_range`].
+    fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
             let latest = self.latest_of(me);
-            self.tracking.iter_mut().for_each(|tracking| tracking.begin_chain(me, latest));
+            self.tracking.iter_mut().for_each(|tracking| tracking.begin_dot_range(me, latest));
         }
     }
 
@@ -166,11 +166,11 @@ impl<V: Value> Chunked<V> {
             return self.to_collection();
         }
         let mut part = Collection { created: self.created, ..Collection::default() };
-        let mut context = Tracking::default();
+        let mut context = DeltaTracking::default();
         if let Some(tracking) = self.tracking.as_ref().filter(|tracking| tracking.is_all_unsent()) {
             context.seen = tracking.seen.clone();
         } else {
-            context.chain = self.chain();
+            context.dot_range = self.dot_range();
         }
         part.tracking = Some(Box::new(context));
         self.unsent().for_each(|(name, member)| part.put(&name, member));
@@ -180,16 +180,23 @@ impl<V: Value> Chunked<V> {
 
     /// As [`Members::begin_delta`](crate::Members::begin_delta).
     pub fn begin_delta(&mut self, me: Replica) -> bool {
-        self.begin_chain(me);
+        self.begin_dot_range(me);
         self.tracking.is_some()
     }
 
     pub fn encode_delta(&self, out: &mut Encoder) {
         let all = self.tracking.as_ref().filter(|tracking| tracking.is_all_unsent());
         let seen = all.map(|tracking| &tracking.seen);
-        let chain = self.chain().filter(|_| all.is_none());
+        let dot_range = self.dot_range().filter(|_| all.is_none());
         let members = if all.is_some() { self.len } else { self.unsent().count() };
-        Head { created: self.created, seen, chain, members, ..Head::default() }.encode(out);
+        CollectionHead {
+            created: self.created,
+            seen,
+            dot_range,
+            members,
+            ..CollectionHead::default()
+        }
+        .encode(out);
         self.unsent().for_each(|(name, member)| encode_member(out, &name, &member));
     }
 
@@ -203,15 +210,15 @@ impl<V: Value> Chunked<V> {
     /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
     pub fn reports_nothing(&self) -> bool {
         let is_restated = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
-        !is_restated && self.chain().is_some_and(|chain| chain.since == chain.upto)
+        !is_restated && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)
     }
 
     /// The range of dots that the next delta covers.
-    fn chain(&self) -> Option<Chain> {
+    fn dot_range(&self) -> Option<DotRange> {
         let tracking = self.tracking.as_ref()?;
         let drained = tracking.drained();
         let upto = tracking.seen(drained.replica).max(drained.stamp);
-        Some(Chain { replica: drained.replica, since: drained.stamp, upto })
+        Some(DotRange { replica: drained.replica, since: drained.stamp, upto })
     }
 
     /// The members of the next delta.

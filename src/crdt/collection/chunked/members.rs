@@ -2,14 +2,14 @@
 
 use super::super::tracking::digest_of;
 use super::super::{Collection, Value};
-use super::{Chunk, Chunked, Member};
+use super::{Chunked, Member, SequenceChunk};
 use crate::members::fingerprint_alone;
 use crate::wire::Encoder;
 use crate::{Collections, DeadlineRegister, Kind, LocalContribution, Members, Tombstones};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Chunked<V> {
-    fn chunks(&self) -> impl Iterator<Item = &Chunk<V>> {
+    fn chunks(&self) -> impl Iterator<Item = &SequenceChunk<V>> {
         self.runs.iter().flat_map(|run| &run.chunks)
     }
 
@@ -76,8 +76,8 @@ impl<V: Value> Members for Chunked<V> {
             self.chunks().take(SAMPLE).map(|chunk| chunk.members.heap_bytes()).sum();
         let tracking = self.tracking.as_ref().map_or(0, |tracking| tracking.heap_bytes());
         size_of::<Chunked<V>>()
-            + self.runs.capacity() * size_of::<super::Run<V>>()
-            + chunks * size_of::<Chunk<V>>()
+            + self.runs.capacity() * size_of::<super::ChunkRun<V>>()
+            + chunks * size_of::<SequenceChunk<V>>()
             + sample * chunks / chunks.clamp(1, SAMPLE)
             + tracking
     }
@@ -86,8 +86,8 @@ impl<V: Value> Members for Chunked<V> {
         self.len > 0
     }
 
-    fn fingerprint(&self, ends: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, ends, name, now_ms)
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        fingerprint_alone(self, deadline, name, now_ms)
     }
 
     fn purge_expired(&mut self, _now_ms: u64, _tombstones: Tombstones) -> usize {

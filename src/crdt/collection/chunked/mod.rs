@@ -13,7 +13,7 @@ mod values;
 pub use values::ChunkedValues;
 
 use super::member::Member;
-use super::tracking::Tracking;
+use super::tracking::DeltaTracking;
 use super::{BLOCK_BYTES_MAX, Collection, Packed, Value, plain_bytes};
 use headcount_base::{Name, Stamp, Tag};
 use std::cmp::Ordering;
@@ -27,46 +27,46 @@ const CHUNK_BYTES: usize = 2 << 10;
 /// A long sequence that has become short is packed again at this length.
 const PACKED_AGAIN: usize = Packed::<()>::MAX_LEN / 4;
 
-const RESTATED: usize = usize::MAX;
+const REWRITTEN: usize = usize::MAX;
 
 /// A long sequence without tombstones and deadlines.
 #[derive(Clone, Debug)]
 pub struct Chunked<V> {
     created: Stamp,
     len: usize,
-    runs: VecDeque<Run<V>>,
+    runs: VecDeque<ChunkRun<V>>,
     /// `None` if neither peers nor a log receive changes. The names of changed members are not
     /// noted: their stamps tell which they are.
-    tracking: Option<Box<Tracking>>,
+    tracking: Option<Box<DeltaTracking>>,
     /// Number of members that were removed since the last delta, each of which the log records.
-    /// [`RESTATED`] if it has recorded the removal of the whole key instead.
+    /// [`REWRITTEN`] if it has recorded the removal of the whole key instead.
     removals: usize,
 }
 
 #[derive(Clone, Debug)]
-struct Run<V> {
+struct ChunkRun<V> {
     len: usize,
     /// No member has a later stamp.
     latest: Stamp,
-    chunks: VecDeque<Chunk<V>>,
+    chunks: VecDeque<SequenceChunk<V>>,
 }
 
 #[derive(Clone, Debug)]
-struct Chunk<V> {
+struct SequenceChunk<V> {
     latest: Stamp,
     members: Packed<V>,
 }
 
 /// The place of a member, or between two members.
 #[derive(Clone, Copy, Debug)]
-struct Spot {
+struct ChunkedPosition {
     run: usize,
     chunk: usize,
     at: usize,
 }
 
 impl<V: Value> Chunked<V> {
-    fn new(created: Stamp, tracking: Option<Box<Tracking>>) -> Chunked<V> {
+    fn new(created: Stamp, tracking: Option<Box<DeltaTracking>>) -> Chunked<V> {
         Chunked { created, len: 0, runs: VecDeque::new(), tracking, removals: 0 }
     }
 
@@ -78,7 +78,7 @@ impl<V: Value> Chunked<V> {
             return None;
         }
         let mut tracking = full.tracking.clone();
-        tracking.iter_mut().for_each(|tracking| tracking.reset_sums());
+        tracking.iter_mut().for_each(|tracking| tracking.clear_sums());
         let mut all = Chunked::new(full.created, tracking);
         for (name, member) in full.in_order() {
             let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
@@ -140,41 +140,41 @@ impl<V: Value> Chunked<V> {
 
     /// The name of the member at an index.
     pub fn name_at(&self, index: usize) -> Option<Name> {
-        let spot = self.spot(index)?;
-        self.runs[spot.run].chunks[spot.chunk].members.name_at(spot.at)
+        let position = self.position(index)?;
+        self.runs[position.run].chunks[position.chunk].members.name_at(position.at)
     }
 
     /// The packed value of the member at an index.
     pub fn value_at(&self, index: usize) -> Option<&[u8]> {
-        let spot = self.spot(index)?;
-        self.runs[spot.run].chunks[spot.chunk].members.value_at(spot.at)
+        let position = self.position(index)?;
+        self.runs[position.run].chunks[position.chunk].members.value_at(position.at)
     }
 
     /// The place of the member at an index.
-    fn spot(&self, index: usize) -> Option<Spot> {
+    fn position(&self, index: usize) -> Option<ChunkedPosition> {
         let (run, index) = find(&self.runs, index, self.len, |run| run.len)?;
         let (chunks, len) = (&self.runs[run].chunks, self.runs[run].len);
         let (chunk, at) = find(chunks, index, len, |chunk| chunk.members.len())?;
-        Some(Spot { run, chunk, at })
+        Some(ChunkedPosition { run, chunk, at })
     }
 
     /// The place behind the last member.
-    fn end(&self) -> Spot {
+    fn end(&self) -> ChunkedPosition {
         let run = self.runs.len().saturating_sub(1);
         let chunks = self.runs.back().map(|run| &run.chunks);
         let chunk = chunks.map_or(0, |chunks| chunks.len() - 1);
         let at = chunks.and_then(VecDeque::back).map_or(0, |chunk| chunk.members.len());
-        Spot { run, chunk, at }
+        ChunkedPosition { run, chunk, at }
     }
 
     /// The place of a name, and whether there is such a member.
-    fn spot_of(&self, name: &[u8]) -> (Spot, bool) {
+    fn position_of(&self, name: &[u8]) -> (ChunkedPosition, bool) {
         let end = self.end();
         let last = self.len.checked_sub(1).and_then(|last| self.name_at(last));
         if last.is_none_or(|last| *last < *name) {
             return (end, false);
         }
-        let is_before = |chunk: &Chunk<V>| {
+        let is_before = |chunk: &SequenceChunk<V>| {
             let first = chunk.members.name_at(0);
             first.is_some_and(|first| *first <= *name)
         };
@@ -185,37 +185,37 @@ impl<V: Value> Chunked<V> {
         let orders = members.names().map(|known| (*known).cmp(name));
         let order = orders.enumerate().find(|(_, order)| order.is_ge());
         let (at, order) = order.unwrap_or((members.len(), Ordering::Greater));
-        (Spot { run, chunk, at }, order.is_eq())
+        (ChunkedPosition { run, chunk, at }, order.is_eq())
     }
 
-    fn member(&self, spot: Spot) -> Option<Member<V>> {
-        self.chunk(spot)?.members.members().nth(spot.at).map(|(_, member)| member)
+    fn member(&self, position: ChunkedPosition) -> Option<Member<V>> {
+        self.chunk(position)?.members.members().nth(position.at).map(|(_, member)| member)
     }
 
-    fn chunk(&self, spot: Spot) -> Option<&Chunk<V>> {
-        self.runs.get(spot.run)?.chunks.get(spot.chunk)
+    fn chunk(&self, position: ChunkedPosition) -> Option<&SequenceChunk<V>> {
+        self.runs.get(position.run)?.chunks.get(position.chunk)
     }
 
     /// Inserts a member that was written with `tag`. Returns false if it is too long.
-    fn put(&mut self, mut spot: Spot, tag: Tag, name: &[u8], bytes: &[u8]) -> bool {
-        let has_room = |spot: &Spot| {
-            self.chunk(*spot).is_some_and(|Chunk { members, .. }| {
+    fn put(&mut self, mut position: ChunkedPosition, tag: Tag, name: &[u8], bytes: &[u8]) -> bool {
+        let has_room = |position: &ChunkedPosition| {
+            self.chunk(*position).is_some_and(|SequenceChunk { members, .. }| {
                 members.len() < CHUNK_MEMBERS
                     && members.heap_bytes() + bytes.len() <= CHUNK_BYTES
                     && members.has_room_for(tag.replica)
             })
         };
-        if has_room(&spot) {
+        if has_room(&position) {
             // As usual.
-        } else if let Some(before) = self.before(spot).filter(has_room) {
-            spot = before;
+        } else if let Some(before) = self.before(position).filter(has_room) {
+            position = before;
         } else {
-            spot = self.add_chunk(spot, tag.stamp);
+            position = self.add_chunk(position, tag.stamp);
         }
-        let run = &mut self.runs[spot.run];
-        let chunk = &mut run.chunks[spot.chunk];
-        if !chunk.members.put_at(tag, spot.at, name, bytes) {
-            self.drop_if_empty(spot);
+        let run = &mut self.runs[position.run];
+        let chunk = &mut run.chunks[position.chunk];
+        if !chunk.members.put_at(tag, position.at, name, bytes) {
+            self.drop_if_empty(position);
             return false;
         }
         chunk.latest = chunk.latest.max(tag.stamp);
@@ -226,18 +226,18 @@ impl<V: Value> Chunked<V> {
     }
 
     /// The place behind the last member of the chunk before, for a place at the start of a chunk.
-    fn before(&self, spot: Spot) -> Option<Spot> {
-        let Spot { run, chunk, at: 0 } = spot else { return None };
+    fn before(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
+        let ChunkedPosition { run, chunk, at: 0 } = position else { return None };
         let (run, chunk) = match chunk.checked_sub(1) {
             Some(chunk) => (run, chunk),
             None => (run.checked_sub(1)?, self.runs[run - 1].chunks.len() - 1),
         };
-        Some(Spot { run, chunk, at: self.runs[run].chunks[chunk].members.len() })
+        Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].members.len() })
     }
 
     /// Adds an empty chunk at a place, where one chunk becomes two if need be. Returns its place.
-    fn add_chunk(&mut self, spot: Spot, created: Stamp) -> Spot {
-        let Spot { mut run, mut chunk, at } = spot;
+    fn add_chunk(&mut self, position: ChunkedPosition, created: Stamp) -> ChunkedPosition {
+        let ChunkedPosition { mut run, mut chunk, at } = position;
         if let Some(parted) = self.runs.get_mut(run)
             && let Some(left) = parted.chunks.get_mut(chunk)
             && at > 0
@@ -245,15 +245,15 @@ impl<V: Value> Chunked<V> {
             let (latest, members) = (left.latest, left.members.split_off(at));
             chunk += 1;
             if !members.is_empty() {
-                parted.chunks.insert(chunk, Chunk { latest, members });
+                parted.chunks.insert(chunk, SequenceChunk { latest, members });
             }
         }
         if self.runs.get(run).is_none_or(|run| run.chunks.len() >= RUN_CHUNKS) {
             (run, chunk) = self.add_run(run, chunk);
         }
         let members = Packed::new(created, false);
-        self.runs[run].chunks.insert(chunk, Chunk { latest: created, members });
-        Spot { run, chunk, at: 0 }
+        self.runs[run].chunks.insert(chunk, SequenceChunk { latest: created, members });
+        ChunkedPosition { run, chunk, at: 0 }
     }
 
     /// Makes room for a chunk in a run that is full. Returns the run and the index for the chunk.
@@ -264,10 +264,10 @@ impl<V: Value> Chunked<V> {
             return (before, self.runs[before].chunks.len());
         }
         let Some(left) = self.runs.get_mut(run) else {
-            self.runs.push_back(Run::of(VecDeque::new()));
+            self.runs.push_back(ChunkRun::of(VecDeque::new()));
             return (run, 0);
         };
-        let right = Run::of(left.chunks.split_off(chunk));
+        let right = ChunkRun::of(left.chunks.split_off(chunk));
         left.len -= right.len;
         let run = run + usize::from(chunk > 0);
         match (chunk, right.len) {
@@ -276,35 +276,35 @@ impl<V: Value> Chunked<V> {
             (_, 0) => self.runs.insert(run, right),
             _ => {
                 self.runs.insert(run, right);
-                self.runs.insert(run, Run::of(VecDeque::new()));
+                self.runs.insert(run, ChunkRun::of(VecDeque::new()));
             }
         }
         (run, 0)
     }
 
     /// Removes the member at a place.
-    fn take(&mut self, spot: Spot) {
-        let run = &mut self.runs[spot.run];
-        run.chunks[spot.chunk].members.remove_at(spot.at);
+    fn take(&mut self, position: ChunkedPosition) {
+        let run = &mut self.runs[position.run];
+        run.chunks[position.chunk].members.remove_at(position.at);
         run.len -= 1;
         self.len -= 1;
-        self.drop_if_empty(spot);
+        self.drop_if_empty(position);
     }
 
-    fn drop_if_empty(&mut self, spot: Spot) {
-        let run = &mut self.runs[spot.run];
-        if run.chunks[spot.chunk].members.is_empty() {
-            run.chunks.remove(spot.chunk);
+    fn drop_if_empty(&mut self, position: ChunkedPosition) {
+        let run = &mut self.runs[position.run];
+        if run.chunks[position.chunk].members.is_empty() {
+            run.chunks.remove(position.chunk);
         }
         if run.chunks.is_empty() {
-            self.runs.remove(spot.run);
+            self.runs.remove(position.run);
         }
     }
 }
 
-impl<V: Value> Run<V> {
-    fn of(chunks: VecDeque<Chunk<V>>) -> Run<V> {
-        Run {
+impl<V: Value> ChunkRun<V> {
+    fn of(chunks: VecDeque<SequenceChunk<V>>) -> ChunkRun<V> {
+        ChunkRun {
             len: chunks.iter().map(|chunk| chunk.members.len()).sum(),
             latest: chunks.iter().map(|chunk| chunk.latest).max().unwrap_or_default(),
             chunks,

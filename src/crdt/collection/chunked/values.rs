@@ -28,9 +28,9 @@ impl<V: Value> Chunked<V> {
 
     /// The values in the chunk that has the one at `index`, and how many precede that.
     fn around(&self, index: usize) -> Option<(impl Iterator<Item = &[u8]>, usize)> {
-        let spot = self.spot(index)?;
-        let values = self.chunk(spot)?.members.values();
-        Some((values.map(|(_, value)| value.bytes), spot.at))
+        let position = self.position(index)?;
+        let values = self.chunk(position)?.members.values();
+        Some((values.map(|(_, value)| value.bytes), position.at))
     }
 }
 

@@ -12,7 +12,7 @@
 //! drain has reported needs a byte for each. They grow when a later stamp does not fit.
 
 use super::super::Value;
-use super::record::Header;
+use super::record::PackedHeader;
 use super::{FLAGS, Packed};
 use headcount_base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
 use smallvec::SmallVec;
@@ -131,10 +131,10 @@ impl<V: Value> Packed<V> {
         written.enumerate().fold(0, |bits, (index, is_own)| bits | u8::from(is_own) << index)
     }
 
-    pub(super) fn header(&self) -> Header {
+    pub(super) fn header(&self) -> PackedHeader {
         let replicas: SmallVec<[Replica; 2]> =
             self.replicas().map(|(replica, _)| replica).collect();
-        Header { base: self.created(), replicas }
+        PackedHeader { base: self.created(), replicas }
     }
 
     /// Offset of the first record in the block.

@@ -26,13 +26,13 @@ impl<V: Value> Packed<V> {
         bytes: &[u8],
     ) -> Option<bool> {
         let by = self.writer(write.replica())?;
-        let (place, known) = match self.locate(name) {
-            Ok((place, record)) => {
+        let (span, known) = match self.locate(name) {
+            Ok((span, record)) => {
                 let (head, _) = record.simple(self.created())?;
                 if head.by != by || head.kind != 0 {
                     return None;
                 }
-                (Ok(place), Some(head.deadline_ms))
+                (Ok(span), Some(head.deadline_ms))
             }
             Err(end) => (Err(end), None),
         };
@@ -43,7 +43,7 @@ impl<V: Value> Packed<V> {
             out.extend_from_slice(bytes);
             Some(())
         })?;
-        self.put_simple(place, &head, &record);
+        self.put_simple(span, &head, &record);
         Some(known.is_none())
     }
 
@@ -56,17 +56,17 @@ impl<V: Value> Packed<V> {
         edit: impl FnOnce(u8, PackedValue<'_>, &mut Vec<u8>) -> Option<R>,
     ) -> Option<R> {
         let by = self.writer(write.replica())?;
-        let (place, record) = self.locate(name).ok()?;
+        let (span, record) = self.locate(name).ok()?;
         let (head, value) = record.simple(self.created())?;
         let was_drained = || self.drained().stamp >= head.stamp;
         if head.by != by || self.needs_baselines() && was_drained() {
             return None;
         }
         let head = SimpleHead { stamp: write.stamp(), ..head };
-        let mut record = Vec::with_capacity(2 * HEAD_BYTES + place.len());
+        let mut record = Vec::with_capacity(2 * HEAD_BYTES + span.len());
         let edit = |out: &mut Vec<u8>| edit(by, value, out);
         let result = record::append_simple::<V, _>(&mut record, name, &head, self.created(), edit)?;
-        self.put_simple(Ok(place), &head, &record);
+        self.put_simple(Ok(span), &head, &record);
         Some(result)
     }
 
@@ -80,8 +80,8 @@ impl<V: Value> Packed<V> {
         (!self.is_tracked() || self.drained_by() == index).then_some(index as u8)
     }
 
-    fn put_simple(&mut self, place: Result<Range<usize>, usize>, head: &SimpleHead, record: &[u8]) {
-        self.put_record(place, record);
+    fn put_simple(&mut self, span: Result<Range<usize>, usize>, head: &SimpleHead, record: &[u8]) {
+        self.put_record(span, record);
         self.note_written(head.by.into(), head.stamp, head.deadline_ms.is_some());
     }
 }

@@ -7,7 +7,7 @@
 //! | bytes | contents |
 //! |---|---|
 //! | 1 | number of members |
-//! | 1 | flags: [`DEADLINES`], [`RESTATED`], [`LOGGED`]; and [`REMOVALS`] |
+//! | 1 | flags: [`DEADLINES`], [`REWRITTEN`], [`LOGGED`]; and [`REMOVALS`] |
 //! | 10 or more | stamps and replicas ([`header`]) |
 //! | | the members, in the order of their positions ([`record`]) |
 //!
@@ -26,11 +26,11 @@ pub use value::{PackedValue, Packer, Unpacker};
 
 use super::dots::Dot;
 use super::member::Member;
-use super::tracking::{self, Tracking};
+use super::tracking::{self, DeltaTracking};
 use super::{Collection, Index, Value};
 use crate::LocalContribution;
 use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag};
-use record::{Record, Records};
+use record::{PackedRecord, PackedRecords};
 use std::hint::black_box;
 use std::marker::PhantomData;
 
@@ -46,11 +46,11 @@ const FLAGS: usize = 1;
 /// Some member may have a deadline.
 const DEADLINES: u8 = 2;
 /// A member was removed without a tombstone, so the next delta is the whole collection.
-const RESTATED: u8 = 4;
+const REWRITTEN: u8 = 4;
 /// Only a log takes the deltas, and it needs no baselines.
 const LOGGED: u8 = 8;
 /// Number of members that were removed without tombstones since the last delta, each of which the
-/// log records. If there are more, the collection is [`RESTATED`].
+/// log records. If there are more, the collection is [`REWRITTEN`].
 const REMOVALS: u8 = 0xF0;
 const ONE_REMOVAL: u8 = 0x10;
 
@@ -132,8 +132,8 @@ impl<V: Value> Packed<V> {
     }
 
     /// What peers and the log know, without the names of changed members.
-    pub(super) fn tracking(&self) -> Option<Box<Tracking>> {
-        let mut tracking = self.is_tracked().then(Box::<Tracking>::default)?;
+    pub(super) fn tracking(&self) -> Option<Box<DeltaTracking>> {
+        let mut tracking = self.is_tracked().then(Box::<DeltaTracking>::default)?;
         for (replica, seen) in self.replicas() {
             tracking.raise_seen(replica, seen);
         }
@@ -145,7 +145,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// Takes over what [`Packed::tracking`] returns. Returns `None` if there are too many replicas.
-    pub(super) fn set_tracking(&mut self, tracking: &Tracking) -> Option<()> {
+    pub(super) fn set_tracking(&mut self, tracking: &DeltaTracking) -> Option<()> {
         for (replica, seen) in tracking.seen.iter() {
             let index = self.index_of(replica)?;
             self.put_seen(index, *seen);
@@ -156,7 +156,7 @@ impl<V: Value> Packed<V> {
             self.put_drained(by, drained.stamp);
         }
         if tracking.is_all_unsent() {
-            self.block[FLAGS] |= RESTATED;
+            self.block[FLAGS] |= REWRITTEN;
         }
         Some(())
     }
@@ -177,8 +177,9 @@ impl<V: Value> Packed<V> {
     /// As [`Collection::has_added`].
     pub fn has_added(&self, name: &[u8], by: Replica) -> bool {
         let Some(index) = self.known_index_of(by) else { return false };
-        let is_by =
-            |record: Record<'_>| record.is_written_after(Stamp::NEVER, 1 << index, self.created());
+        let is_by = |record: PackedRecord<'_>| {
+            record.is_written_after(Stamp::NEVER, 1 << index, self.created())
+        };
         self.find(name).is_some_and(is_by)
     }
 
@@ -267,7 +268,7 @@ impl<V: Value> Packed<V> {
         })
     }
 
-    fn deadline_of(&self, record: Record<'_>) -> Option<u64> {
+    fn deadline_of(&self, record: PackedRecord<'_>) -> Option<u64> {
         match record.simple(self.created()) {
             Some((head, _)) => head.deadline_ms,
             None => record.deadline_ms::<V>(&self.header()),
@@ -275,15 +276,15 @@ impl<V: Value> Packed<V> {
     }
 
     fn is_restated(&self) -> bool {
-        self.byte_at(FLAGS) & RESTATED != 0
+        self.byte_at(FLAGS) & REWRITTEN != 0
     }
 
-    fn records(&self) -> Records<'_> {
+    fn records(&self) -> PackedRecords<'_> {
         let rest = self.block.get(self.records_at()..).unwrap_or_default();
-        Records::new(rest, self.len())
+        PackedRecords::new(rest, self.len())
     }
 
-    fn find(&self, name: &[u8]) -> Option<Record<'_>> {
+    fn find(&self, name: &[u8]) -> Option<PackedRecord<'_>> {
         self.locate(name).ok().map(|(_, record)| record)
     }
 

@@ -41,7 +41,7 @@ const LONG_MAX: usize = 15 << 20;
 
 /// The parts of the collection's header that its records refer to.
 #[derive(Clone, Debug, Default)]
-pub struct Header {
+pub struct PackedHeader {
     /// Stamp of the collection.
     pub base: Stamp,
     pub replicas: SmallVec<[Replica; 2]>,
@@ -49,7 +49,7 @@ pub struct Header {
 
 /// The bytes of one member, after the length with which they begin.
 #[derive(Clone, Copy)]
-pub(super) struct Record<'a>(&'a [u8]);
+pub(super) struct PackedRecord<'a>(&'a [u8]);
 
 /// What precedes the value in a record with a single dot and without a baseline.
 pub(super) struct SimpleHead {
@@ -61,13 +61,13 @@ pub(super) struct SimpleHead {
 }
 
 /// A record without its name.
-struct Parts<'a> {
+struct RecordParts<'a> {
     dots: Dots,
     value: PackedValue<'a>,
     baseline: Option<PackedValue<'a>>,
 }
 
-impl<'a> Record<'a> {
+impl<'a> PackedRecord<'a> {
     #[inline]
     pub fn name(&self) -> &'a [u8] {
         let (len, rest) = self.0.split_first().unwrap_or((&0, &[]));
@@ -75,12 +75,12 @@ impl<'a> Record<'a> {
     }
 
     /// The name as other collections have it.
-    pub fn full_name<V: Value>(&self, header: &Header) -> Either<&'a [u8], Name> {
+    pub fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
         V::unpack_name(self.name(), || self.latest(header))
     }
 
     /// The tag of the latest dot.
-    fn latest(&self, header: &Header) -> Tag {
+    fn latest(&self, header: &PackedHeader) -> Tag {
         let (mut reader, mut latest) = (self.after_name(), Tag::default());
         loop {
             let head = reader.byte().unwrap_or_default();
@@ -147,24 +147,24 @@ impl<'a> Record<'a> {
     }
 
     /// When the member expires.
-    pub fn deadline_ms<V: Value>(&self, header: &Header) -> Option<u64> {
+    pub fn deadline_ms<V: Value>(&self, header: &PackedHeader) -> Option<u64> {
         Member::new(self.parts(header).dots, V::default()).deadline_ms()
     }
 
-    pub fn member<V: Value>(&self, header: &Header) -> Member<V> {
-        let Parts { dots, value, .. } = self.parts(header);
+    pub fn member<V: Value>(&self, header: &PackedHeader) -> Member<V> {
+        let RecordParts { dots, value, .. } = self.parts(header);
         let latest = tag_of(&dots);
         Member::new(dots, V::unpack(&Unpacker { value, latest, header }))
     }
 
     /// The baseline, if the record has one.
-    pub fn baseline<V: Value>(&self, header: &Header) -> Option<V> {
+    pub fn baseline<V: Value>(&self, header: &PackedHeader) -> Option<V> {
         let value = self.parts(header).baseline?;
         Some(V::unpack(&Unpacker { value, latest: Tag::default(), header }))
     }
 
     /// The baseline that the record needs once this node has counted on the value again.
-    pub fn next_baseline(&self, header: &Header) -> PackedValue<'a> {
+    pub fn next_baseline(&self, header: &PackedHeader) -> PackedValue<'a> {
         let parts = self.parts(header);
         parts.baseline.unwrap_or(parts.value)
     }
@@ -177,7 +177,7 @@ impl<'a> Record<'a> {
         Reader::new(self.0.get(1 + self.name().len()..).unwrap_or_default())
     }
 
-    fn parts(&self, header: &Header) -> Parts<'a> {
+    fn parts(&self, header: &PackedHeader) -> RecordParts<'a> {
         let mut reader = self.after_name();
         let mut dots = Dots::default();
         let first = reader.byte().unwrap_or_default();
@@ -193,11 +193,11 @@ impl<'a> Record<'a> {
             head = reader.byte().unwrap_or_default();
         }
         let (value, baseline) = values(first, reader);
-        Parts { dots, value, baseline }
+        RecordParts { dots, value, baseline }
     }
 }
 
-impl Header {
+impl PackedHeader {
     pub fn replica(&self, index: u8) -> Replica {
         self.replicas.get(usize::from(index)).copied().unwrap_or_default()
     }
@@ -238,32 +238,32 @@ pub(super) fn tag_of(dots: &[Dot]) -> Tag {
 }
 
 #[derive(Clone)]
-pub(super) struct Records<'a> {
+pub(super) struct PackedRecords<'a> {
     rest: &'a [u8],
     left: usize,
 }
 
-impl<'a> Records<'a> {
-    pub fn new(rest: &'a [u8], left: usize) -> Records<'a> {
-        Records { rest, left }
+impl<'a> PackedRecords<'a> {
+    pub fn new(rest: &'a [u8], left: usize) -> PackedRecords<'a> {
+        PackedRecords { rest, left }
     }
 }
 
-impl<'a> Iterator for Records<'a> {
-    type Item = Record<'a>;
+impl<'a> Iterator for PackedRecords<'a> {
+    type Item = PackedRecord<'a>;
 
     #[inline]
-    fn next(&mut self) -> Option<Record<'a>> {
+    fn next(&mut self) -> Option<PackedRecord<'a>> {
         let (len, mut rest) = self.rest.split_first()?;
         let mut len = usize::from(*len);
         if len == usize::from(LONG) {
-            let (long, behind) = rest.split_first_chunk()?;
-            (len, rest) = (u32::from_le_bytes(*long) as usize, behind);
+            let (long, after) = rest.split_first_chunk()?;
+            (len, rest) = (u32::from_le_bytes(*long) as usize, after);
         }
         let (record, rest) = rest.split_at_checked(len)?;
         self.rest = rest;
         self.left -= 1;
-        Some(Record(record))
+        Some(PackedRecord(record))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
@@ -271,7 +271,7 @@ impl<'a> Iterator for Records<'a> {
     }
 }
 
-impl ExactSizeIterator for Records<'_> {}
+impl ExactSizeIterator for PackedRecords<'_> {}
 
 /// Appends the record of a member with a single dot and without a baseline. The name is as
 /// [`Value::pack_name`] writes it, and `value` appends the bytes of the value. Returns `None` if
@@ -303,7 +303,7 @@ pub(super) fn append<V: Value>(
     name: &[u8],
     member: &Member<V>,
     baseline: Option<PackedValue<'_>>,
-    header: &Header,
+    header: &PackedHeader,
 ) -> Option<()> {
     let (begin, latest) = (out.len(), tag_of(member.dots()));
     out.extend([0, 0]);

@@ -38,7 +38,7 @@ impl<V: Value> Packed<V> {
             let created = self.created().max(write.stamp());
             *self = Packed::new(created, write.tombstones != Tombstones::Drop);
         }
-        let is_in = self.begin_chain(write.replica()).is_some()
+        let is_in = self.begin_dot_range(write.replica()).is_some()
             && self.put_at(write.tag, index, name, bytes);
         if is_in && let Some(me) = self.known_index_of(write.replica()) {
             self.note_written(me, write.stamp(), false);
@@ -68,36 +68,36 @@ impl<V: Value> Packed<V> {
             return false;
         }
         let end = self.block.len();
-        let place = match index < self.len() {
-            true => self.place_of(index).map_or(end, |place| place.start),
+        let span = match index < self.len() {
+            true => self.span_of(index).map_or(end, |span| span.start),
             false => end,
         };
-        self.put_record(Err(place), &record);
+        self.put_record(Err(span), &record);
         true
     }
 
     /// Removes the member at an index and leaves no tombstone.
     pub fn remove_at(&mut self, index: usize) {
-        if let Some(place) = self.place_of(index) {
-            self.remove_record(place);
+        if let Some(span) = self.span_of(index) {
+            self.remove_record(span);
         }
     }
 
     /// As [`Packed::remove_at`], on a node whose log records such removals.
     pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
-        let Some(place) = self.place_of(index) else { return MemberRemoval::Absent };
-        self.remove_record(place);
+        let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
+        self.remove_record(span);
         self.note_removal()
     }
 
     /// Moves the members from `index` on to another block, without what peers or the log know of
     /// them.
     pub(in super::super) fn split_off(&mut self, index: usize) -> Packed<V> {
-        let Some(place) = self.place_of(index) else { return Packed::default() };
+        let Some(span) = self.span_of(index) else { return Packed::default() };
         let mut right = self.block[..self.records_at()].to_vec();
-        right.extend_from_slice(&self.block[place.start..]);
+        right.extend_from_slice(&self.block[span.start..]);
         right[MEMBERS] -= index as u8;
-        self.edit_block(|block| block.truncate(place.start));
+        self.edit_block(|block| block.truncate(span.start));
         self.block[MEMBERS] = index as u8;
         Packed { block: SlimBytes::new(right.into()), values: PhantomData }
     }
@@ -128,7 +128,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// The place of a record in the block.
-    fn place_of(&self, index: usize) -> Option<Range<usize>> {
+    fn span_of(&self, index: usize) -> Option<Range<usize>> {
         let mut records = self.records();
         let before: usize = records.by_ref().take(index).map(|record| record.len()).sum();
         let start = self.records_at() + before;

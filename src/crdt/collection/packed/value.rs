@@ -1,7 +1,7 @@
 //! Values of members as bytes in a packed collection.
 
 use super::super::Value;
-use super::record::{self, Header};
+use super::record::{self, PackedHeader};
 use headcount_base::codec::{Reader, put_signed, put_varint};
 use headcount_base::{Stamp, Tag};
 
@@ -17,25 +17,25 @@ pub struct PackedValue<'a> {
 pub struct Packer<'p> {
     pub(super) out: &'p mut Vec<u8>,
     pub(super) latest: Tag,
-    pub(super) header: &'p Header,
+    pub(super) header: &'p PackedHeader,
 }
 
 /// Reads the value of a member.
 pub struct Unpacker<'p> {
     pub(super) value: PackedValue<'p>,
     pub(super) latest: Tag,
-    pub(super) header: &'p Header,
+    pub(super) header: &'p PackedHeader,
 }
 
 /// The bytes of a value that is packed as kind 0 and names no replica.
 pub fn plain_bytes<V: Value>(value: &V) -> Option<Vec<u8>> {
-    let (mut out, header) = (Vec::new(), Header::default());
+    let (mut out, header) = (Vec::new(), PackedHeader::default());
     let kind = value.pack(&mut Packer::new(&mut out, Tag::default(), &header))?;
     (kind == 0).then_some(out)
 }
 
 impl<'p> Packer<'p> {
-    pub(super) fn new(out: &'p mut Vec<u8>, latest: Tag, header: &'p Header) -> Packer<'p> {
+    pub(super) fn new(out: &'p mut Vec<u8>, latest: Tag, header: &'p PackedHeader) -> Packer<'p> {
         Packer { out, latest, header }
     }
 
@@ -85,7 +85,11 @@ impl<'p> Packer<'p> {
 }
 
 impl<'p> Unpacker<'p> {
-    pub(super) fn new(value: PackedValue<'p>, latest: Tag, header: &'p Header) -> Unpacker<'p> {
+    pub(super) fn new(
+        value: PackedValue<'p>,
+        latest: Tag,
+        header: &'p PackedHeader,
+    ) -> Unpacker<'p> {
         Unpacker { value, latest, header }
     }
 

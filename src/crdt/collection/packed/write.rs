@@ -2,12 +2,12 @@
 
 use super::super::dots::{Dot, DotState};
 use super::super::member::Member;
-use super::super::tracking::{Chain, Tracking};
-use super::super::wire::{Head, encode_member};
+use super::super::tracking::{DeltaTracking, DotRange};
+use super::super::wire::{CollectionHead, encode_member};
 use super::super::{Collection, MemberDeadline, MemberRemoval, Value};
-use super::record::{self, Header, Record, Records};
+use super::record::{self, PackedHeader, PackedRecord, PackedRecords};
 use super::{
-    DEADLINES, FLAGS, LOGGED, MEMBERS, ONE_REMOVAL, Packed, REMOVALS, RESTATED, is_changed,
+    DEADLINES, FLAGS, LOGGED, MEMBERS, ONE_REMOVAL, Packed, REMOVALS, REWRITTEN, is_changed,
 };
 use crate::wire::Encoder;
 use crate::{LocalContribution, Tombstones, Write};
@@ -39,16 +39,16 @@ impl<V: Value> Packed<V> {
             let created = self.created().max(write.stamp());
             *self = Packed::new(created, write.tombstones != Tombstones::Drop);
         }
-        let me = self.begin_chain(write.replica());
+        let me = self.begin_dot_range(write.replica());
         let writer = deadline.writer::<V>(write);
         if writer != write.replica() {
             // Without an index, the member cannot be packed.
             let _ = self.index_of(writer);
         }
         let (header, drained) = (self.header(), self.drained());
-        let (place, known) = match self.locate(name) {
-            Ok((place, record)) => (Ok(place), Some(record)),
-            Err(place) => (Err(place), None),
+        let (span, known) = match self.locate(name) {
+            Ok((span, record)) => (Ok(span), Some(record)),
+            Err(span) => (Err(span), None),
         };
         let mut member: Member<V> = known.map(|record| record.member(&header)).unwrap_or_default();
         let present = known.map(|_| member.deadline_ms());
@@ -70,7 +70,7 @@ impl<V: Value> Packed<V> {
         let mut changed = Vec::with_capacity(64 + name.len());
         let is_packed = record::append(&mut changed, name, &member, baseline, &header).is_some();
         let (Some(me), true) = (me, is_packed) else { return Err(member.value) };
-        self.put_record(place, &changed);
+        self.put_record(span, &changed);
         self.note_written(me, write.stamp(), deadline.is_some());
         Ok(present.is_none())
     }
@@ -92,46 +92,46 @@ impl<V: Value> Packed<V> {
 
     /// Removes a member and leaves no tombstone; returns whether it existed.
     pub fn remove(&mut self, name: &[u8]) -> bool {
-        let place = self.locate(name).ok().map(|(place, _)| place);
-        place.map(|place| self.remove_record(place)).is_some()
+        let span = self.locate(name).ok().map(|(span, _)| span);
+        span.map(|span| self.remove_record(span)).is_some()
     }
 
     /// Removes up to `max` expired members, and leaves no tombstones. Returns their number.
     pub fn drop_expired(&mut self, now_ms: u64, max: usize) -> usize {
         let (mut at, mut expired) = (self.records_at(), 0);
         while expired < max {
-            let rest = Records::new(self.block.get(at..).unwrap_or_default(), self.len());
+            let rest = PackedRecords::new(self.block.get(at..).unwrap_or_default(), self.len());
             let mut rest = rest.map(|record| {
                 let begin = at;
                 at += record.len();
                 (begin, record)
             });
-            let is_past = |record: &Record<'_>| {
+            let is_past = |record: &PackedRecord<'_>| {
                 self.deadline_of(*record).is_some_and(|at_ms| at_ms <= now_ms)
             };
             let Some((begin, record)) = rest.find(|(_, record)| is_past(record)) else { break };
-            let place = begin..begin + record.len();
-            self.remove_record(place);
+            let span = begin..begin + record.len();
+            self.remove_record(span);
             // Another member may have taken the place.
             (at, expired) = (begin, expired + 1);
         }
         expired
     }
 
-    pub(super) fn remove_record(&mut self, place: Range<usize>) {
+    pub(super) fn remove_record(&mut self, span: Range<usize>) {
         // The last member moves into the gap, as in a table, so that scans miss no member.
         let last = if V::IS_SEQUENCE { None } else { self.records().last() };
         let last = last.map_or(0, |record| record.len());
         self.block[MEMBERS] -= 1;
         self.edit_block(|block| {
             if V::IS_SEQUENCE {
-                return drop(block.drain(place));
+                return drop(block.drain(span));
             }
-            let (len, last_at) = (block.len() - place.len(), block.len() - last);
-            if place.end <= last_at {
+            let (len, last_at) = (block.len() - span.len(), block.len() - last);
+            if span.end <= last_at {
                 let moved: SmallVec<[u8; 64]> = SmallVec::from_slice(&block[last_at..]);
-                block.copy_within(place.end..last_at, place.start + last);
-                block[place.start..][..last].copy_from_slice(&moved);
+                block.copy_within(span.end..last_at, span.start + last);
+                block[span.start..][..last].copy_from_slice(&moved);
             }
             block.truncate(len);
         });
@@ -157,7 +157,7 @@ impl<V: Value> Packed<V> {
             self.block[FLAGS] += ONE_REMOVAL;
             return MemberRemoval::Logged;
         }
-        self.block[FLAGS] |= RESTATED;
+        self.block[FLAGS] |= REWRITTEN;
         MemberRemoval::Restated
     }
 
@@ -170,18 +170,18 @@ impl<V: Value> Packed<V> {
             self.block
                 .get_mut(FLAGS)
                 .into_iter()
-                .for_each(|flags| *flags &= !(RESTATED | REMOVALS));
+                .for_each(|flags| *flags &= !(REWRITTEN | REMOVALS));
             return Some(whole);
         }
-        self.begin_chain(me)?;
+        self.begin_dot_range(me)?;
         if self.is_restated() {
             let part = self.to_collection().take_delta(me);
             self.finish_delta();
             return Some(part);
         }
         let header = self.header();
-        let mut tracking = Tracking::default();
-        tracking.chain = Some(self.chain());
+        let mut tracking = DeltaTracking::default();
+        tracking.dot_range = Some(self.dot_range());
         let baselines = self.baselines();
         tracking.baselines = baselines.map(|(name, own)| (Name::from_slice(name), own)).collect();
         tracking.baselines.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -197,7 +197,7 @@ impl<V: Value> Packed<V> {
     /// Prepares [`Packed::encode_delta`] for a log whose node has no peers. Returns false if the
     /// delta has to be taken by [`Packed::take_delta`].
     pub fn begin_delta(&mut self, me: Replica) -> bool {
-        if !self.is_tracked() || self.begin_chain(me).is_none() {
+        if !self.is_tracked() || self.begin_dot_range(me).is_none() {
             return false;
         }
         self.block[FLAGS] |= LOGGED;
@@ -206,7 +206,7 @@ impl<V: Value> Packed<V> {
 
     /// Makes the next delta the whole collection, because no peer has received any of it.
     pub fn mark_all_unsent(&mut self) {
-        self.block.get_mut(FLAGS).into_iter().for_each(|flags| *flags |= RESTATED);
+        self.block.get_mut(FLAGS).into_iter().for_each(|flags| *flags |= REWRITTEN);
     }
 
     /// Encodes what [`Packed::take_delta`] would return, without building it.
@@ -214,18 +214,18 @@ impl<V: Value> Packed<V> {
     pub fn encode_delta(&self, out: &mut Encoder) {
         let header = self.header();
         if self.is_restated() {
-            let mut tracking = Tracking::default();
+            let mut tracking = DeltaTracking::default();
             self.replicas().for_each(|(replica, seen)| tracking.raise_seen(replica, seen));
             let (created, seen, members) = (self.created(), Some(&tracking.seen), self.len());
-            Head { created, seen, members, ..Head::default() }.encode(out);
+            CollectionHead { created, seen, members, ..CollectionHead::default() }.encode(out);
             for record in self.records() {
                 encode_member::<V>(out, &record.full_name::<V>(&header), &record.member(&header));
             }
             return;
         }
-        let changed: SmallVec<[Record<'_>; 16]> = self.changed().collect();
-        let (created, chain, members) = (self.created(), Some(self.chain()), changed.len());
-        Head { created, chain, members, ..Head::default() }.encode(out);
+        let changed: SmallVec<[PackedRecord<'_>; 16]> = self.changed().collect();
+        let (created, dot_range, members) = (self.created(), Some(self.dot_range()), changed.len());
+        CollectionHead { created, dot_range, members, ..CollectionHead::default() }.encode(out);
         for record in changed {
             encode_member::<V>(out, &record.full_name::<V>(&header), &record.member(&header));
         }
@@ -233,9 +233,9 @@ impl<V: Value> Packed<V> {
 
     /// Notes that all changes so far are in a delta.
     pub fn finish_delta(&mut self) {
-        let upto = self.chain().upto;
+        let upto = self.dot_range().upto;
         self.put_drained(self.drained_by(), upto);
-        self.block[FLAGS] &= !(RESTATED | REMOVALS);
+        self.block[FLAGS] &= !(REWRITTEN | REMOVALS);
         if V::COUNTS && self.records().any(|record| record.has_baseline()) {
             self.drop_baselines();
         }
@@ -243,20 +243,20 @@ impl<V: Value> Packed<V> {
 
     /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
     pub fn reports_nothing(&self) -> bool {
-        let chain = self.chain();
-        self.is_tracked() && !self.is_restated() && chain.since == chain.upto
+        let dot_range = self.dot_range();
+        self.is_tracked() && !self.is_restated() && dot_range.since == dot_range.upto
     }
 
     /// The range of dots that the next delta covers.
-    fn chain(&self) -> Chain {
+    fn dot_range(&self) -> DotRange {
         let drained = self.drained();
         let seen = self.seen(self.drained_by());
         // `drained` is above `seen` if a crash has taken earlier dots, but not the latest one.
-        Chain { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
+        DotRange { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
     }
 
     /// The members that were changed after the last delta was taken.
-    fn changed(&self) -> impl Iterator<Item = Record<'_>> {
+    fn changed(&self) -> impl Iterator<Item = PackedRecord<'_>> {
         let (base, drained) = (self.created(), self.drained());
         let own = self.indexes_of(drained.replica);
         self.records().filter(move |record| record.is_written_after(drained.stamp, own, base))
@@ -280,7 +280,7 @@ impl<V: Value> Packed<V> {
 
     /// Prepares the chain of deltas of `me`, as [`Collection::take_delta`] does, and returns the
     /// index of that replica. Returns `None` if the table of replicas is full.
-    pub(super) fn begin_chain(&mut self, me: Replica) -> Option<usize> {
+    pub(super) fn begin_dot_range(&mut self, me: Replica) -> Option<usize> {
         let index = self.index_of(me)?;
         if self.is_tracked() && self.drained_by() != index {
             let drained = self.latest_of(me).max(self.seen(index));
@@ -291,8 +291,8 @@ impl<V: Value> Packed<V> {
 
     /// The record of a member, and its place in the block. If there is no such member, returns the
     /// offset at which to add it.
-    pub(super) fn locate(&self, name: &[u8]) -> Result<(Range<usize>, Record<'_>), usize> {
-        let header = if V::IS_SEQUENCE { self.header() } else { Header::default() };
+    pub(super) fn locate(&self, name: &[u8]) -> Result<(Range<usize>, PackedRecord<'_>), usize> {
+        let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
         let mut at = self.records_at();
         for record in self.records() {
             let order = match V::IS_SEQUENCE {
@@ -309,21 +309,21 @@ impl<V: Value> Packed<V> {
         Err(at)
     }
 
-    /// Writes a record over the one at `place`, or adds it at an offset.
-    pub(super) fn put_record(&mut self, place: Result<Range<usize>, usize>, record: &[u8]) {
-        match place {
-            Ok(place) if place.len() == record.len() => {
-                self.block[place].copy_from_slice(record);
+    /// Writes a record over the one at `span`, or adds it at an offset.
+    pub(super) fn put_record(&mut self, span: Result<Range<usize>, usize>, record: &[u8]) {
+        match span {
+            Ok(span) if span.len() == record.len() => {
+                self.block[span].copy_from_slice(record);
             }
-            Ok(place) => self.edit_block(|block| {
-                let (before, end) = (block.len(), place.start + record.len());
-                let len = before - place.len() + record.len();
+            Ok(span) => self.edit_block(|block| {
+                let (before, end) = (block.len(), span.start + record.len());
+                let len = before - span.len() + record.len();
                 if len > before {
                     block.reserve_exact(len - before);
                     block.resize(len, 0);
                 }
-                block.copy_within(place.end..before, end);
-                block[place.start..end].copy_from_slice(record);
+                block.copy_within(span.end..before, end);
+                block[span.start..end].copy_from_slice(record);
                 block.truncate(len);
             }),
             Err(at) => {

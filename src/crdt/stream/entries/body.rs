@@ -7,10 +7,10 @@
 use headcount_base::codec::Reader;
 
 /// Splits off a text, together with its length.
-fn split(texts: &[u8]) -> Option<(&[u8], &[u8])> {
-    let mut reader = Reader::new(texts);
+fn split(strings: &[u8]) -> Option<(&[u8], &[u8])> {
+    let mut reader = Reader::new(strings);
     reader.bytes().ok()?;
-    texts.split_at_checked(texts.len() - reader.rest().len())
+    strings.split_at_checked(strings.len() - reader.rest().len())
 }
 
 /// The names of the fields of a body; empty if it has no pairs of fields and values.
@@ -18,9 +18,9 @@ pub fn names(body: &[u8]) -> Vec<u8> {
     let (mut names, mut rest) = (Vec::new(), body);
     while !rest.is_empty() {
         let pair = split(rest).and_then(|(name, rest)| Some((name, split(rest)?.1)));
-        let Some((name, behind)) = pair else { return Vec::new() };
+        let Some((name, after)) = pair else { return Vec::new() };
         names.extend_from_slice(name);
-        rest = behind;
+        rest = after;
     }
     names
 }
@@ -30,21 +30,21 @@ pub fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
     let mut values = Vec::with_capacity(body.len().checked_sub(names.len())?);
     let mut rest = body;
     while !names.is_empty() {
-        let (name, behind) = split(names)?;
+        let (name, after) = split(names)?;
         let (value, left) = split(rest.strip_prefix(name)?)?;
         values.extend_from_slice(value);
-        (names, rest) = (behind, left);
+        (names, rest) = (after, left);
     }
     rest.is_empty().then_some(values)
 }
 
 /// The fields and values of a body, in turn.
-pub fn texts<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + Clone {
+pub fn strings<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + Clone {
     let mut readers = [names, values].map(Reader::new);
     std::iter::from_fn(move || {
-        let text = readers[0].bytes().ok();
+        let string = readers[0].bytes().ok();
         readers.reverse();
-        text
+        string
     })
 }
 

@@ -1,7 +1,7 @@
 //! Entries that follow each other, in one piece of memory.
 
 use super::body;
-use super::record::{Contents, Mark, Record, Records};
+use super::record::{EntryAnchor, EntryContents, EntryRecord, EntryRecords};
 use crate::EntryId;
 use headcount_base::{Replica, Stamp};
 
@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 4 << 10;
 
 /// Up to [`ENTRIES_MAX`] entries.
 #[derive(Clone, Debug, Default)]
-pub struct Chunk {
+pub struct EntryChunk {
     /// The names of the first entry's fields, then the records. Between them may be a gap that
     /// removed entries have left.
     bytes: Vec<u8>,
@@ -21,8 +21,8 @@ pub struct Chunk {
     start: usize,
     len: usize,
     /// The entry to which the first record refers.
-    before: Mark,
-    last: Mark,
+    before: EntryAnchor,
+    last: EntryAnchor,
 }
 
 /// How much a chunk holds.
@@ -35,20 +35,20 @@ pub struct ChunkSize {
     pub name_bytes: usize,
 }
 
-impl Chunk {
+impl EntryChunk {
     /// An empty chunk for entries with the fields of this body.
-    pub fn for_fields_of(body: &[u8]) -> Chunk {
+    pub fn for_fields_of(body: &[u8]) -> EntryChunk {
         let bytes = body::names(body);
-        Chunk { names: bytes.len(), start: bytes.len(), bytes, ..Chunk::default() }
+        EntryChunk { names: bytes.len(), start: bytes.len(), bytes, ..EntryChunk::default() }
     }
 
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// `apart_bytes` is the size of the entries that the stream holds elsewhere.
-    pub fn size(&self, apart_bytes: usize) -> ChunkSize {
-        let entry_bytes = (self.bytes.len() - self.start + apart_bytes) / self.len.max(1);
+    /// `out_of_line_bytes` is the size of the entries that the stream holds elsewhere.
+    pub fn size(&self, out_of_line_bytes: usize) -> ChunkSize {
+        let entry_bytes = (self.bytes.len() - self.start + out_of_line_bytes) / self.len.max(1);
         ChunkSize { entries: self.len, entry_bytes, name_bytes: self.names }
     }
 
@@ -75,9 +75,9 @@ impl Chunk {
         self.bytes.shrink_to_fit();
     }
 
-    pub fn records<'c>(&'c self, writers: &'c [Replica]) -> Records<'c> {
+    pub fn records<'c>(&'c self, writers: &'c [Replica]) -> EntryRecords<'c> {
         let (names, rest) = (&self.bytes[..self.names], &self.bytes[self.start..]);
-        Records { writers, names, rest, before: self.before }
+        EntryRecords { writers, names, rest, before: self.before }
     }
 
     /// Adds an entry, or replaces the one with its id. `body` is `None` if the stream holds the
@@ -93,11 +93,11 @@ impl Chunk {
         let names = &self.bytes[..self.names];
         let values = body.and_then(|body| body::values(names, body));
         let contents = match (&values, body) {
-            (Some(values), _) => Contents::Values { names: &[], values },
-            (None, Some(body)) => Contents::Whole(body),
-            (None, None) => Contents::Apart,
+            (Some(values), _) => EntryContents::Values { names: &[], values },
+            (None, Some(body)) => EntryContents::Whole(body),
+            (None, None) => EntryContents::OutOfLine,
         };
-        let record = Record { id, stamp, writer, contents };
+        let record = EntryRecord { id, stamp, writer, contents };
         if self.len > 0 && id <= self.last.id {
             return self.splice(id, Some(&record), writers);
         }
@@ -120,11 +120,12 @@ impl Chunk {
     }
 
     /// Moves the second half of the entries to another chunk. Returns it with its first id.
-    pub fn split(&mut self, writers: &[Replica]) -> (EntryId, Chunk) {
+    pub fn split(&mut self, writers: &[Replica]) -> (EntryId, EntryChunk) {
         let (mut records, left) = (self.records(writers), self.len / 2);
         let last = records.by_ref().take(left).last().map(|record| record.mark());
         let end = self.bytes.len() - records.rest.len();
-        let mut right = Chunk { names: self.names, start: self.names, ..Chunk::default() };
+        let mut right =
+            EntryChunk { names: self.names, start: self.names, ..EntryChunk::default() };
         right.bytes.extend_from_slice(records.names);
         let first = records.next();
         first.iter().for_each(|first| first.put(&mut right.bytes, right.before, writers));
@@ -138,9 +139,9 @@ impl Chunk {
 
     /// Puts a record in the place of the one with this id, or removes that one. The record behind
     /// it refers to another one then, so it is written anew.
-    fn splice(&mut self, id: EntryId, new: Option<&Record<'_>>, writers: &[Replica]) {
+    fn splice(&mut self, id: EntryId, new: Option<&EntryRecord<'_>>, writers: &[Replica]) {
         let mut records = self.records(writers);
-        let offset = |records: &Records<'_>| self.bytes.len() - records.rest.len();
+        let offset = |records: &EntryRecords<'_>| self.bytes.len() - records.rest.len();
         let (mut start, mut before) = (offset(&records), records.before);
         let mut next = records.next();
         while let Some(record) = next.filter(|record| record.id < id) {

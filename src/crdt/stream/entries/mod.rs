@@ -11,11 +11,11 @@ mod record;
 mod writers;
 
 pub use chunk::ChunkSize;
-pub use range::{Entry, Range};
+pub use range::{EntryRange, StreamEntry};
 
 use super::{EntryId, PartKind, PartName, StreamPart};
 use crate::{Member, Series};
-use chunk::Chunk;
+use chunk::EntryChunk;
 use either::{Left, Right};
 use headcount_base::{Name, Replica, Tag};
 use std::collections::BTreeMap;
@@ -25,13 +25,13 @@ use writers::Writers;
 
 /// The live entries of a stream.
 #[derive(Clone, Debug, Default)]
-pub struct Entries {
+pub struct StreamEntries {
     /// The chunks, by an id that precedes all their entries or is that of the first one.
-    chunks: BTreeMap<EntryId, Chunk>,
+    chunks: BTreeMap<EntryId, EntryChunk>,
     len: usize,
     writers: Writers,
     /// Entries that several replicas have written, or of which a part is forgotten.
-    apart: BTreeMap<EntryId, Member<StreamPart>>,
+    out_of_line: BTreeMap<EntryId, Member<StreamPart>>,
 }
 
 /// The id of an entry whose part has this name.
@@ -41,14 +41,14 @@ fn id_of(name: &[u8]) -> Option<EntryId> {
 }
 
 /// The key of the chunk into which an id falls, or the id itself if it precedes all chunks.
-fn key_of(chunks: &BTreeMap<EntryId, Chunk>, id: EntryId) -> EntryId {
+fn key_of(chunks: &BTreeMap<EntryId, EntryChunk>, id: EntryId) -> EntryId {
     chunks.range(..=id).next_back().map_or(id, |(key, _)| *key)
 }
 
-impl Entries {
+impl StreamEntries {
     /// The entries within a range of ids, from either end.
-    pub fn range(&self, ids: RangeInclusive<EntryId>) -> Range<'_> {
-        Range::new(self, ids)
+    pub fn range(&self, ids: RangeInclusive<EntryId>) -> EntryRange<'_> {
+        EntryRange::new(self, ids)
     }
 
     /// The entries of one writer within a range of ids, which must not be empty. Chunks without
@@ -57,7 +57,7 @@ impl Entries {
         &self,
         writer: Replica,
         ids: RangeInclusive<EntryId>,
-    ) -> impl Iterator<Item = Entry<'_>> {
+    ) -> impl Iterator<Item = StreamEntry<'_>> {
         let candidates = match self.writers.chunks_of(writer) {
             None => Left(self.range(ids)),
             Some(keys) => {
@@ -65,7 +65,7 @@ impl Entries {
                 let chunks = keys.filter_map(|key| self.chunks.get(key));
                 let records = chunks.flat_map(|chunk| chunk.records(self.writers.all()));
                 let records = records.filter(move |record| ids.contains(&record.id));
-                Right(records.map(|record| Entry { entries: self, record }))
+                Right(records.map(|record| StreamEntry { entries: self, record }))
             }
         };
         candidates.filter(move |entry| entry.tag().replica == writer)
@@ -74,12 +74,12 @@ impl Entries {
     /// The sizes of the chunks, from the oldest on.
     pub fn chunk_sizes(&self) -> impl Iterator<Item = ChunkSize> {
         self.chunks.iter().map(|(key, chunk)| {
-            let apart = self.apart.range(*key..=chunk.last_id());
-            chunk.size(apart.map(|(_, member)| member.value.body().len()).sum())
+            let out_of_line = self.out_of_line.range(*key..=chunk.last_id());
+            chunk.size(out_of_line.map(|(_, member)| member.value.body().len()).sum())
         })
     }
 
-    pub fn find(&self, id: EntryId) -> Option<Entry<'_>> {
+    pub fn find(&self, id: EntryId) -> Option<StreamEntry<'_>> {
         // Most commands look for recent entries.
         let (first, last) = self.chunks.last_key_value()?;
         let chunk = match *first <= id {
@@ -91,7 +91,7 @@ impl Entries {
         }
         let mut records = chunk.records(self.writers.all());
         let record = records.find(|record| record.id >= id).filter(|record| record.id == id)?;
-        Some(Entry { entries: self, record })
+        Some(StreamEntry { entries: self, record })
     }
 
     /// Number of entries with higher ids than this one. The chunks are counted from the nearer end.
@@ -137,8 +137,8 @@ impl Entries {
             Some(chunk) if !chunk.is_full() => chunk,
             Some(chunk) if id <= chunk.last_id() => chunk,
             full => {
-                full.into_iter().for_each(Chunk::shrink);
-                self.chunks.entry(id).or_insert(Chunk::for_fields_of(body.unwrap_or_default()))
+                full.into_iter().for_each(EntryChunk::shrink);
+                self.chunks.entry(id).or_insert(EntryChunk::for_fields_of(body.unwrap_or_default()))
             }
         };
         let len = chunk.len();
@@ -153,7 +153,7 @@ impl Entries {
     }
 }
 
-impl Series<StreamPart> for Entries {
+impl Series<StreamPart> for StreamEntries {
     fn takes(name: &[u8]) -> bool {
         id_of(name).is_some()
     }
@@ -172,8 +172,8 @@ impl Series<StreamPart> for Entries {
 
     fn put(&mut self, name: &[u8], member: Member<StreamPart>) {
         let Some(id) = id_of(name) else { return };
-        if !self.apart.is_empty() {
-            self.apart.remove(&id);
+        if !self.out_of_line.is_empty() {
+            self.out_of_line.remove(&id);
         }
         let tag = member.only_tag();
         let tag = tag.filter(|tag| member.value.has_one_writer() && *tag == member.value.tag());
@@ -181,7 +181,7 @@ impl Series<StreamPart> for Entries {
             Some(tag) => self.put_record(id, tag, Some(member.value.body())),
             None => {
                 self.put_record(id, member.value.tag(), None);
-                self.apart.insert(id, member);
+                self.out_of_line.insert(id, member);
             }
         }
     }
@@ -196,11 +196,11 @@ impl Series<StreamPart> for Entries {
             self.chunks.remove(&first);
             self.writers.note_removal(first);
         }
-        if !self.apart.is_empty() {
-            self.apart.remove(&id);
+        if !self.out_of_line.is_empty() {
+            self.out_of_line.remove(&id);
         }
         if self.len == 0 {
-            *self = Entries::default();
+            *self = StreamEntries::default();
         }
     }
 
@@ -209,19 +209,19 @@ impl Series<StreamPart> for Entries {
         all.map(|entry| (PartName::Entry(entry.id()).to_name(), entry.member()))
     }
 
-    fn partly_forgotten(&self) -> Vec<Name> {
-        self.apart.keys().map(|id| PartName::Entry(*id).to_name()).collect()
+    fn partly_reset(&self) -> Vec<Name> {
+        self.out_of_line.keys().map(|id| PartName::Entry(*id).to_name()).collect()
     }
 
     /// The length of the chunks is estimated from the first ones.
     fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
         let chunks = self.chunks.len();
-        let sample: usize = self.chunks.values().take(SAMPLE).map(Chunk::heap_bytes).sum();
-        let apart = size_of::<(EntryId, Member<StreamPart>)>();
-        chunks * size_of::<(EntryId, Chunk)>()
+        let sample: usize = self.chunks.values().take(SAMPLE).map(EntryChunk::heap_bytes).sum();
+        let out_of_line = size_of::<(EntryId, Member<StreamPart>)>();
+        chunks * size_of::<(EntryId, EntryChunk)>()
             + sample * chunks / chunks.clamp(1, SAMPLE)
-            + self.apart.len() * apart
+            + self.out_of_line.len() * out_of_line
             + self.writers.heap_bytes()
     }
 }

@@ -1,8 +1,8 @@
 //! Reading entries in their order.
 
-use super::chunk::Chunk;
-use super::record::{Contents, Record, Records};
-use super::{Entries, body};
+use super::chunk::EntryChunk;
+use super::record::{EntryContents, EntryRecord, EntryRecords};
+use super::{StreamEntries, body};
 use crate::{EntryId, Member, StreamPart, fields};
 use either::{Left, Right};
 use headcount_base::Tag;
@@ -11,55 +11,55 @@ use std::ops::RangeInclusive;
 
 /// An entry of a stream.
 #[derive(Clone, Copy, Debug)]
-pub struct Entry<'s> {
-    pub(super) entries: &'s Entries,
-    pub(super) record: Record<'s>,
+pub struct StreamEntry<'s> {
+    pub(super) entries: &'s StreamEntries,
+    pub(super) record: EntryRecord<'s>,
 }
 
-impl<'s> Entry<'s> {
+impl<'s> StreamEntry<'s> {
     pub fn id(&self) -> EntryId {
         self.record.id
     }
 
     /// The write that the entry comes from.
     pub fn tag(&self) -> Tag {
-        match self.apart() {
+        match self.out_of_line() {
             Some(member) => member.value.tag(),
             None => self.record.tag(self.entries.writers.all()),
         }
     }
 
     pub fn part(&self) -> StreamPart {
-        match (self.record.contents, self.apart()) {
+        match (self.record.contents, self.out_of_line()) {
             (_, Some(member)) => member.value.clone(),
-            (Contents::Values { names, values }, _) => {
+            (EntryContents::Values { names, values }, _) => {
                 StreamPart::new(self.tag(), body::join(names, values).into())
             }
-            (Contents::Whole(body), _) => StreamPart::new(self.tag(), body.into()),
-            (Contents::Apart, None) => StreamPart::default(),
+            (EntryContents::Whole(body), _) => StreamPart::new(self.tag(), body.into()),
+            (EntryContents::OutOfLine, None) => StreamPart::default(),
         }
     }
 
     /// The fields and values of the entry, in turn.
-    pub fn texts(&self) -> impl Iterator<Item = &'s [u8]> + Clone + use<'s> {
-        match (self.record.contents, self.apart()) {
-            (Contents::Values { names, values }, _) => Left(body::texts(names, values)),
-            (Contents::Whole(body), _) => Right(fields(body)),
-            (Contents::Apart, Some(member)) => Right(fields(member.value.body())),
-            (Contents::Apart, None) => Right(fields(&[])),
+    pub fn strings(&self) -> impl Iterator<Item = &'s [u8]> + Clone + use<'s> {
+        match (self.record.contents, self.out_of_line()) {
+            (EntryContents::Values { names, values }, _) => Left(body::strings(names, values)),
+            (EntryContents::Whole(body), _) => Right(fields(body)),
+            (EntryContents::OutOfLine, Some(member)) => Right(fields(member.value.body())),
+            (EntryContents::OutOfLine, None) => Right(fields(&[])),
         }
     }
 
     pub(super) fn member(&self) -> Member<StreamPart> {
-        match self.apart() {
+        match self.out_of_line() {
             Some(member) => member.clone(),
             None => Member::written(self.tag(), self.part()),
         }
     }
 
-    fn apart(&self) -> Option<&'s Member<StreamPart>> {
+    fn out_of_line(&self) -> Option<&'s Member<StreamPart>> {
         match self.record.contents {
-            Contents::Apart => self.entries.apart.get(&self.record.id),
+            EntryContents::OutOfLine => self.entries.out_of_line.get(&self.record.id),
             _ => None,
         }
     }
@@ -67,18 +67,18 @@ impl<'s> Entry<'s> {
 
 /// Entries within a range of ids, from either end.
 #[derive(Clone, Debug)]
-pub struct Range<'s> {
-    entries: &'s Entries,
+pub struct EntryRange<'s> {
+    entries: &'s StreamEntries,
     ids: RangeInclusive<EntryId>,
     /// The chunks that neither end has reached yet.
-    chunks: btree_map::Range<'s, EntryId, Chunk>,
-    front: Records<'s>,
+    chunks: btree_map::Range<'s, EntryId, EntryChunk>,
+    front: EntryRecords<'s>,
     /// The rest of the chunk that the back has reached. Records can only be read forwards.
-    back: VecDeque<Record<'s>>,
+    back: VecDeque<EntryRecord<'s>>,
 }
 
-impl<'s> Range<'s> {
-    pub(super) fn new(entries: &'s Entries, ids: RangeInclusive<EntryId>) -> Range<'s> {
+impl<'s> EntryRange<'s> {
+    pub(super) fn new(entries: &'s StreamEntries, ids: RangeInclusive<EntryId>) -> EntryRange<'s> {
         let is_empty = ids.start() > ids.end();
         // The first chunk may begin before the range.
         let first = entries.chunks.range(..=*ids.start()).next_back().map(|(first, _)| *first);
@@ -87,18 +87,18 @@ impl<'s> Range<'s> {
             true => Default::default(),
             false => entries.chunks.range(first..=*ids.end()),
         };
-        Range { entries, ids, chunks, front: Records::default(), back: VecDeque::new() }
+        EntryRange { entries, ids, chunks, front: EntryRecords::default(), back: VecDeque::new() }
     }
 
-    fn entry(&self, record: Record<'s>) -> Option<Entry<'s>> {
-        self.ids.contains(&record.id).then_some(Entry { entries: self.entries, record })
+    fn entry(&self, record: EntryRecord<'s>) -> Option<StreamEntry<'s>> {
+        self.ids.contains(&record.id).then_some(StreamEntry { entries: self.entries, record })
     }
 }
 
-impl<'s> Iterator for Range<'s> {
-    type Item = Entry<'s>;
+impl<'s> Iterator for EntryRange<'s> {
+    type Item = StreamEntry<'s>;
 
-    fn next(&mut self) -> Option<Entry<'s>> {
+    fn next(&mut self) -> Option<StreamEntry<'s>> {
         loop {
             let record = match self.front.next() {
                 Some(record) => record,
@@ -117,7 +117,7 @@ impl<'s> Iterator for Range<'s> {
     }
 }
 
-impl DoubleEndedIterator for Range<'_> {
+impl DoubleEndedIterator for EntryRange<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
         loop {
             let record = match self.back.pop_back() {

@@ -27,46 +27,46 @@ const NODE_NUMBER: u8 = 1 << 4;
 const STAMP: u8 = 1 << 5;
 const FIELDS: u8 = 1 << 6;
 /// The record only marks the place of an entry that stands apart.
-const APART: u8 = 1 << 7;
+const OUT_OF_LINE: u8 = 1 << 7;
 
 /// What the record of an entry refers to: the entry before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct EntryAnchor {
     pub id: EntryId,
     pub stamp: Stamp,
 }
 
 /// An entry in a chunk.
 #[derive(Clone, Copy, Debug)]
-pub struct Record<'c> {
+pub struct EntryRecord<'c> {
     pub id: EntryId,
     pub stamp: Stamp,
     /// Index of the writer in the stream's list.
     pub writer: usize,
-    pub contents: Contents<'c>,
+    pub contents: EntryContents<'c>,
 }
 
 /// The fields and values of an entry.
 #[derive(Clone, Copy, Debug)]
-pub enum Contents<'c> {
+pub enum EntryContents<'c> {
     /// The values of these fields.
     Values { names: &'c [u8], values: &'c [u8] },
     /// Fields and values.
     Whole(&'c [u8]),
     /// The stream holds the entry elsewhere.
-    Apart,
+    OutOfLine,
 }
 
-impl Mark {
+impl EntryAnchor {
     /// The lowest number that the next id can have at a time.
     fn next_number(self, ms: u64) -> u64 {
         if ms == self.id.ms { self.id.seq.wrapping_add(1) } else { 0 }
     }
 }
 
-impl Record<'_> {
-    pub fn mark(&self) -> Mark {
-        Mark { id: self.id, stamp: self.stamp }
+impl EntryRecord<'_> {
+    pub fn mark(&self) -> EntryAnchor {
+        EntryAnchor { id: self.id, stamp: self.stamp }
     }
 
     pub fn tag(&self, writers: &[Replica]) -> Tag {
@@ -74,7 +74,7 @@ impl Record<'_> {
     }
 
     /// Appends the record of an entry that follows the one of `before`.
-    pub fn put(&self, out: &mut Vec<u8>, before: Mark, writers: &[Replica]) {
+    pub fn put(&self, out: &mut Vec<u8>, before: EntryAnchor, writers: &[Replica]) {
         let head = out.len();
         out.push(self.writer.min(FAR_WRITER.into()) as u8);
         if self.writer >= FAR_WRITER.into() {
@@ -102,9 +102,9 @@ impl Record<'_> {
             put_signed(out, self.stamp.0.wrapping_sub(expected.0) as i64);
         }
         match self.contents {
-            Contents::Apart => out[head] |= APART,
-            Contents::Values { values, .. } => put_contents(out, values),
-            Contents::Whole(body) => {
+            EntryContents::OutOfLine => out[head] |= OUT_OF_LINE,
+            EntryContents::Values { values, .. } => put_contents(out, values),
+            EntryContents::Whole(body) => {
                 out[head] |= FIELDS;
                 put_contents(out, body);
             }
@@ -123,18 +123,18 @@ fn writer(writers: &[Replica], index: usize) -> Replica {
 
 /// The records of a chunk, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Records<'c> {
+pub struct EntryRecords<'c> {
     pub writers: &'c [Replica],
     /// The names of the fields that most entries have.
     pub names: &'c [u8],
     pub rest: &'c [u8],
-    pub before: Mark,
+    pub before: EntryAnchor,
 }
 
-impl<'c> Iterator for Records<'c> {
-    type Item = Record<'c>;
+impl<'c> Iterator for EntryRecords<'c> {
+    type Item = EntryRecord<'c>;
 
-    fn next(&mut self) -> Option<Record<'c>> {
+    fn next(&mut self) -> Option<EntryRecord<'c>> {
         let mut reader = Reader::new(self.rest);
         let head = reader.byte().ok()?;
         let writer = match head & WRITER_MASK {
@@ -153,13 +153,13 @@ impl<'c> Iterator for Records<'c> {
         if head & STAMP != 0 {
             stamp = Stamp(stamp.0.wrapping_add_signed(reader.signed().ok()?));
         }
-        let contents = match head & (FIELDS | APART) {
-            0 => Contents::Values { names: self.names, values: reader.bytes().ok()? },
-            FIELDS => Contents::Whole(reader.bytes().ok()?),
-            _ => Contents::Apart,
+        let contents = match head & (FIELDS | OUT_OF_LINE) {
+            0 => EntryContents::Values { names: self.names, values: reader.bytes().ok()? },
+            FIELDS => EntryContents::Whole(reader.bytes().ok()?),
+            _ => EntryContents::OutOfLine,
         };
         self.rest = reader.rest();
-        let record = Record { id: EntryId { ms, seq }, stamp, writer, contents };
+        let record = EntryRecord { id: EntryId { ms, seq }, stamp, writer, contents };
         self.before = record.mark();
         Some(record)
     }

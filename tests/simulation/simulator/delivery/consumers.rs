@@ -4,7 +4,7 @@ use super::entries::{edit, number_of, present, stream};
 use super::{Deliveries, Turn, text};
 use crate::simulator::oracle::{EventId, History, Origin};
 use crate::simulator::world::World;
-use headcount_crdt::{PartName, Progress};
+use headcount_crdt::{GroupProgress, PartName};
 use headcount_store::Keys;
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ impl Deliveries {
         let (count, now) = (turn.random.between(1, 4) as usize, turn.keys.gc_epoch());
         let numbers = edit(turn.keys, |stream| {
             if !stream.view().all().has_group(GROUP) {
-                stream.put(PartName::Group { group: GROUP }, &Progress::default().to_body());
+                stream.put(PartName::Group { group: GROUP }, &GroupProgress::default().to_body());
             }
             let (numbers, progress) = {
                 let view = stream.view();

@@ -4,7 +4,7 @@ use super::{Deliveries, Turn, key, text};
 use crate::simulator::generate::NEVER_REACHED_MS;
 use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
-use headcount_crdt::{Entry, PartName};
+use headcount_crdt::{PartName, StreamEntry};
 use headcount_store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ pub(super) fn stream() -> KeyRef<'static> {
     key("{pair:0}stream")
 }
 
-pub(super) fn number_of(entry: &Entry<'_>) -> usize {
+pub(super) fn number_of(entry: &StreamEntry<'_>) -> usize {
     entry.part().body().try_into().map_or(usize::MAX, usize::from_be_bytes)
 }
 

@@ -2,7 +2,7 @@
 //! Entries are also delivered to the consumers of a group.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount_crdt::{PartName, Pending, Progress};
+use headcount_crdt::{GroupProgress, PartName, PendingEntry};
 use headcount_store::{EntryId, KeyRef, Keys, Missing, StreamEdit};
 
 const GROUP: &[u8] = b"group";
@@ -79,9 +79,12 @@ fn deliver(task: &mut Task<'_, '_>, id: EntryId, is_acknowledged: bool) -> Acted
             return;
         }
         if stream.view().all().group(GROUP).is_none() {
-            stream.put(PartName::Group { group: GROUP }, &Progress::default().to_body());
+            stream.put(PartName::Group { group: GROUP }, &GroupProgress::default().to_body());
         }
-        stream.put(pending, &Pending { delivered_ms, count: 1, ..Pending::default() }.to_body());
+        stream.put(
+            pending,
+            &PendingEntry { delivered_ms, count: 1, ..PendingEntry::default() }.to_body(),
+        );
     })?;
     Ok(Some(Change::default()))
 }

@@ -2,9 +2,9 @@
 
 use super::super::super::Value;
 use super::super::super::member::Member;
-use super::super::record::Header;
+use super::super::record::PackedHeader;
 use super::super::{PackedValue, Unpacker};
-use super::record::{self, Record, mark_of};
+use super::record::{self, TableRecord, mark_of};
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, SlimBox, SlimBytes};
@@ -14,7 +14,7 @@ use std::slice;
 
 /// A few members. Nearly all are records in one piece of memory.
 #[derive(Clone, Debug)]
-pub(super) struct Block<V> {
+pub(super) struct MemberBlock<V> {
     records: SlimBytes,
     /// Members that are very long, or partly forgotten.
     others: Option<SlimBox<Vec<Unpacked<V>>>>,
@@ -29,7 +29,7 @@ pub struct Unpacked<V> {
 
 /// Where a block has a member.
 #[derive(Clone, Debug)]
-pub(super) enum Spot {
+pub(super) enum BlockPosition {
     Record(Range<usize>),
     Other(usize),
     Absent,
@@ -38,7 +38,7 @@ pub(super) enum Spot {
 /// A member in a table.
 #[derive(Debug)]
 pub enum MemberRef<'a, V> {
-    Packed(Record<'a>, &'a Header),
+    Packed(TableRecord<'a>, &'a PackedHeader),
     Unpacked(&'a Unpacked<V>),
 }
 
@@ -107,65 +107,69 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 }
 
-impl<V> Default for Block<V> {
+impl<V> Default for MemberBlock<V> {
     fn default() -> Self {
-        Block { records: SlimBytes::default(), others: None, len: 0 }
+        MemberBlock { records: SlimBytes::default(), others: None, len: 0 }
     }
 }
 
-impl<V: Value> Block<V> {
+impl<V: Value> MemberBlock<V> {
     /// Finds the member whose name `is_it` accepts and has this hash.
     #[inline]
-    pub fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> Spot {
-        if let Some(place) = Record::find(&self.records, mark_of(hash), &is_it) {
-            return Spot::Record(place);
+    pub fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
+        if let Some(span) = TableRecord::find(&self.records, mark_of(hash), &is_it) {
+            return BlockPosition::Record(span);
         }
         let other = self.others().iter().position(|other| is_it(&other.name));
-        other.map_or(Spot::Absent, Spot::Other)
+        other.map_or(BlockPosition::Absent, BlockPosition::Other)
     }
 
     pub fn len(&self) -> usize {
         self.len as usize
     }
 
-    pub fn get<'a>(&'a self, spot: &Spot, header: &'a Header) -> Option<MemberRef<'a, V>> {
-        match spot {
-            Spot::Record(place) => {
-                Some(MemberRef::Packed(Record::at(&self.records, place.start).0, header))
+    pub fn get<'a>(
+        &'a self,
+        position: &BlockPosition,
+        header: &'a PackedHeader,
+    ) -> Option<MemberRef<'a, V>> {
+        match position {
+            BlockPosition::Record(span) => {
+                Some(MemberRef::Packed(TableRecord::at(&self.records, span.start).0, header))
             }
-            Spot::Other(at) => self.others().get(*at).map(MemberRef::Unpacked),
-            Spot::Absent => None,
+            BlockPosition::Other(at) => self.others().get(*at).map(MemberRef::Unpacked),
+            BlockPosition::Absent => None,
         }
     }
 
-    /// As [`Block::get`], but the member may be left without its contents.
-    pub fn open(&mut self, spot: &Spot, header: &Header) -> Option<Member<V>> {
-        match spot {
-            Spot::Other(at) => {
+    /// As [`MemberBlock::get`], but the member may be left without its contents.
+    pub fn open(&mut self, position: &BlockPosition, header: &PackedHeader) -> Option<Member<V>> {
+        match position {
+            BlockPosition::Other(at) => {
                 self.others_mut().get_mut(*at).map(|other| std::mem::take(&mut other.member))
             }
-            _ => self.get(spot, header).map(|member| member.member().into_owned()),
+            _ => self.get(position, header).map(|member| member.member().into_owned()),
         }
     }
 
-    pub fn iter<'a>(&'a self, header: &'a Header) -> Members<'a, V> {
-        Members { records: &self.records, next: 0, others: self.others().iter(), header }
+    pub fn iter<'a>(&'a self, header: &'a PackedHeader) -> BlockIter<'a, V> {
+        BlockIter { records: &self.records, next: 0, others: self.others().iter(), header }
     }
 
-    /// Adds a member, or replaces the one at `spot`.
+    /// Adds a member, or replaces the one at `position`.
     pub fn put(
         &mut self,
-        spot: &Spot,
+        position: &BlockPosition,
         hash: u64,
         name: &[u8],
         member: Member<V>,
-        header: &mut Header,
+        header: &mut PackedHeader,
     ) {
         let record = record::encode(mark_of(hash), name, &member, header);
-        if let (Some(record), Spot::Record(place)) = (&record, spot) {
-            return self.splice(place.clone(), record);
+        if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
+            return self.splice(span.clone(), record);
         }
-        self.remove(spot);
+        self.remove(position);
         self.len += 1;
         match record {
             Some(record) => self.splice(self.records.len()..self.records.len(), &record),
@@ -173,28 +177,28 @@ impl<V: Value> Block<V> {
         }
     }
 
-    pub fn remove(&mut self, spot: &Spot) {
-        if !matches!(spot, Spot::Absent) {
+    pub fn remove(&mut self, position: &BlockPosition) {
+        if !matches!(position, BlockPosition::Absent) {
             self.len -= 1;
         }
-        match spot {
-            Spot::Record(place) => self.splice(place.clone(), &[]),
-            Spot::Other(at) => {
+        match position {
+            BlockPosition::Record(span) => self.splice(span.clone(), &[]),
+            BlockPosition::Other(at) => {
                 if let Some(others) = &mut self.others {
                     others.remove(*at);
                     self.others.take_if(|others| others.is_empty());
                 }
             }
-            Spot::Absent => {}
+            BlockPosition::Absent => {}
         }
     }
 
     /// Moves the members out of the block for whose hashes `is_out` holds.
-    pub fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> Block<V> {
-        let (mut kept, mut out) = (Vec::new(), Block::default());
+    pub fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> MemberBlock<V> {
+        let (mut kept, mut out) = (Vec::new(), MemberBlock::default());
         let (mut out_records, mut at) = (Vec::new(), 0);
         while at < self.records.len() {
-            let (record, end) = Record::at(&self.records, at);
+            let (record, end) = TableRecord::at(&self.records, at);
             let is_out = is_out(hash_name(record.name()));
             out.len += u32::from(is_out);
             let part = if is_out { &mut out_records } else { &mut kept };
@@ -216,7 +220,7 @@ impl<V: Value> Block<V> {
     }
 
     /// Adds the members of another block.
-    pub fn join(&mut self, other: Block<V>) {
+    pub fn join(&mut self, other: MemberBlock<V>) {
         self.len += other.len;
         self.splice(self.records.len()..self.records.len(), &other.records);
         self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
@@ -252,23 +256,23 @@ impl<V: Value> Block<V> {
     }
 
     /// Replaces a part of the records.
-    fn splice(&mut self, place: Range<usize>, by: &[u8]) {
-        if place.len() == by.len() {
-            return self.records[place].copy_from_slice(by);
+    fn splice(&mut self, span: Range<usize>, by: &[u8]) {
+        if span.len() == by.len() {
+            return self.records[span].copy_from_slice(by);
         }
         let mut records = std::mem::take(&mut self.records).into_box().into_vec();
-        if place.start == records.len() {
+        if span.start == records.len() {
             records.reserve_exact(by.len());
             records.extend_from_slice(by);
             self.records = SlimBytes::new(records.into());
             return;
         }
-        let (before, end) = (records.len(), place.start + by.len());
-        let len = before - place.len() + by.len();
+        let (before, end) = (records.len(), span.start + by.len());
+        let len = before - span.len() + by.len();
         records.reserve_exact(len.saturating_sub(before));
         records.resize(len.max(before), 0);
-        records.copy_within(place.end..before, end);
-        records[place.start..end].copy_from_slice(by);
+        records.copy_within(span.end..before, end);
+        records[span.start..end].copy_from_slice(by);
         records.truncate(len);
         self.records = SlimBytes::new(records.into());
     }
@@ -276,21 +280,21 @@ impl<V: Value> Block<V> {
 
 /// The members of a block.
 #[derive(Debug)]
-pub struct Members<'a, V> {
+pub struct BlockIter<'a, V> {
     records: &'a [u8],
     /// Where the next record begins.
     next: usize,
     others: slice::Iter<'a, Unpacked<V>>,
-    header: &'a Header,
+    header: &'a PackedHeader,
 }
 
-impl<V> Clone for Members<'_, V> {
+impl<V> Clone for BlockIter<'_, V> {
     fn clone(&self) -> Self {
-        Members { others: self.others.clone(), ..*self }
+        BlockIter { others: self.others.clone(), ..*self }
     }
 }
 
-impl<'a, V> Iterator for Members<'a, V> {
+impl<'a, V> Iterator for BlockIter<'a, V> {
     type Item = MemberRef<'a, V>;
 
     #[inline]
@@ -298,7 +302,7 @@ impl<'a, V> Iterator for Members<'a, V> {
         if self.next == self.records.len() {
             return self.others.next().map(MemberRef::Unpacked);
         }
-        let (record, end) = Record::at(self.records, self.next);
+        let (record, end) = TableRecord::at(self.records, self.next);
         self.next = end;
         Some(MemberRef::Packed(record, self.header))
     }
@@ -311,6 +315,6 @@ mod tests {
     /// A large set has such a block for each few members.
     #[test]
     fn a_block_takes_little_besides_its_members() {
-        assert_eq!(size_of::<Block<()>>(), 24);
+        assert_eq!(size_of::<MemberBlock<()>>(), 24);
     }
 }

@@ -7,14 +7,14 @@
 //! about equally full. There is no index besides: a member takes little more than its bytes.
 
 mod block;
-mod scan;
 mod record;
+mod scan;
 
 use super::super::Value;
 use super::super::member::Member;
-use super::record::Header;
+use super::record::PackedHeader;
 pub use block::MemberRef;
-use block::{Block, Members, Spot};
+use block::{BlockIter, BlockPosition, MemberBlock};
 use headcount_base::Name;
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
@@ -28,31 +28,36 @@ const IN_ORDER_MAX: usize = 128;
 /// Members by name.
 #[derive(Clone, Debug)]
 pub struct MemberTable<V> {
-    blocks: Chunks<Block<V>>,
+    blocks: Chunks<MemberBlock<V>>,
     len: usize,
     /// No block has ever had more members.
     longest: usize,
-    header: Header,
+    header: PackedHeader,
 }
 
 /// Where a member is, or would be. Every change of the table ends its use.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct TableLocation {
     hash: u64,
     block: usize,
-    spot: Spot,
+    position: BlockPosition,
 }
 
 impl<V> Default for MemberTable<V> {
     fn default() -> Self {
-        MemberTable { blocks: Chunks::default(), len: 0, longest: 0, header: Header::default() }
+        MemberTable {
+            blocks: Chunks::default(),
+            len: 0,
+            longest: 0,
+            header: PackedHeader::default(),
+        }
     }
 }
 
-impl Place {
+impl TableLocation {
     /// Whether there is a member at the place.
     pub fn is_taken(&self) -> bool {
-        !matches!(self.spot, Spot::Absent)
+        !matches!(self.position, BlockPosition::Absent)
     }
 }
 
@@ -78,35 +83,36 @@ impl<V: Value> MemberTable<V> {
         self.at(&self.locate(name))
     }
 
-    pub fn locate(&self, name: &[u8]) -> Place {
+    pub fn locate(&self, name: &[u8]) -> TableLocation {
         self.search(hash_name(name), |known| known == name)
     }
 
     /// The place of the member whose name has this hash.
-    pub fn locate_hash(&self, hash: u64) -> Place {
+    pub fn locate_hash(&self, hash: u64) -> TableLocation {
         self.search(hash, |known| hash_name(known) == hash)
     }
 
     /// The place of a member that is not in the table yet, which spares the search.
-    pub fn place_for(&self, name: &[u8]) -> Place {
-        Place { hash: hash_name(name), block: 0, spot: Spot::Absent }
+    pub fn location_for(&self, name: &[u8]) -> TableLocation {
+        TableLocation { hash: hash_name(name), block: 0, position: BlockPosition::Absent }
     }
 
-    fn search(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> Place {
+    fn search(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> TableLocation {
         let block = self.block_of(hash);
-        let spot = self.blocks.get(block).map_or(Spot::Absent, |block| block.find(hash, is_it));
-        Place { hash, block, spot }
+        let position =
+            self.blocks.get(block).map_or(BlockPosition::Absent, |block| block.find(hash, is_it));
+        TableLocation { hash, block, position }
     }
 
     /// The member at a place; `None` if it is absent.
-    pub fn at(&self, place: &Place) -> Option<MemberRef<'_, V>> {
-        self.blocks.get(place.block)?.get(&place.spot, &self.header)
+    pub fn at(&self, location: &TableLocation) -> Option<MemberRef<'_, V>> {
+        self.blocks.get(location.block)?.get(&location.position, &self.header)
     }
 
     /// Hands the member at a place out for a change. [`MemberTable::put`] or
     /// [`MemberTable::remove`] has to follow.
-    pub fn open(&mut self, place: &Place) -> Option<Member<V>> {
-        self.blocks.get_mut(place.block)?.open(&place.spot, &self.header)
+    pub fn open(&mut self, location: &TableLocation) -> Option<Member<V>> {
+        self.blocks.get_mut(location.block)?.open(&location.position, &self.header)
     }
 
     /// All members, in no particular order.
@@ -115,24 +121,24 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// Adds a member at the place where [`MemberTable::locate`] did not find it, or replaces it.
-    pub fn put(&mut self, place: Place, name: &[u8], member: Member<V>) {
-        let Place { hash, mut block, spot } = place;
+    pub fn put(&mut self, location: TableLocation, name: &[u8], member: Member<V>) {
+        let TableLocation { hash, mut block, position } = location;
         if self.is_empty() {
             self.header.base = member.latest().map_or(self.header.base, |dot| dot.stamp);
         }
-        if let Spot::Absent = spot {
+        if let BlockPosition::Absent = position {
             self.len += 1;
             self.grow();
             block = self.block_of(hash);
         }
         let block = &mut self.blocks[block];
-        block.put(&spot, hash, name, member, &mut self.header);
+        block.put(&position, hash, name, member, &mut self.header);
         self.longest = self.longest.max(block.len());
     }
 
-    pub fn remove(&mut self, place: &Place) {
-        if let (false, Some(block)) = (!place.is_taken(), self.blocks.get_mut(place.block)) {
-            block.remove(&place.spot);
+    pub fn remove(&mut self, location: &TableLocation) {
+        if let (false, Some(block)) = (!location.is_taken(), self.blocks.get_mut(location.block)) {
+            block.remove(&location.position);
             self.len -= 1;
             self.join_sparse();
         }
@@ -171,11 +177,17 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// Changes all members of which anything may be forgotten.
-    pub fn edit_partly_forgotten(&mut self, edit: impl Fn(&mut Member<V>)) {
+    pub fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
         for block in self.blocks.iter_mut() {
             for (name, mut member) in block.take_others() {
                 edit(&mut member);
-                block.put(&Spot::Absent, hash_name(&name), &name, member, &mut self.header);
+                block.put(
+                    &BlockPosition::Absent,
+                    hash_name(&name),
+                    &name,
+                    member,
+                    &mut self.header,
+                );
             }
         }
     }
@@ -184,7 +196,7 @@ impl<V: Value> MemberTable<V> {
     /// blocks.
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
-        let sampled: usize = self.blocks.iter().take(SAMPLE).map(Block::heap_bytes).sum();
+        let sampled: usize = self.blocks.iter().take(SAMPLE).map(MemberBlock::heap_bytes).sum();
         let blocks = self.blocks.len();
         self.blocks.heap_bytes() + sampled * blocks / blocks.clamp(1, SAMPLE)
     }
@@ -208,7 +220,7 @@ impl<V: Value> MemberTable<V> {
         }
         for blocks in before..wanted {
             let new = match blocks {
-                0 => Block::default(),
+                0 => MemberBlock::default(),
                 _ => {
                     let bit = next_bit(blocks);
                     self.blocks[blocks - bit].split_off(|hash| hash as usize & bit != 0)
@@ -218,7 +230,7 @@ impl<V: Value> MemberTable<V> {
         }
         if before == 1 {
             // The only block was much longer than those into which it was split.
-            self.longest = self.blocks.iter().map(Block::len).max().unwrap_or_default();
+            self.longest = self.blocks.iter().map(MemberBlock::len).max().unwrap_or_default();
         }
     }
 
@@ -245,7 +257,7 @@ pub struct Iter<'a, V> {
     table: &'a MemberTable<V>,
     /// The next block.
     next: usize,
-    members: Option<Members<'a, V>>,
+    members: Option<BlockIter<'a, V>>,
     left: usize,
 }
 

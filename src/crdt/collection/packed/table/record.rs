@@ -15,7 +15,7 @@
 use super::super::super::Value;
 use super::super::super::dots::{Dot, DotState, Dots};
 use super::super::super::member::Member;
-use super::super::record::{Header, put_stamp, read_stamp, tag_of};
+use super::super::record::{PackedHeader, put_stamp, read_stamp, tag_of};
 use super::super::{PackedValue, Packer, Unpacker};
 use headcount_base::Tag;
 use headcount_base::codec::{Reader, put_signed};
@@ -36,7 +36,7 @@ const KIND_SHIFT: u32 = 6;
 
 /// The bytes of a member after its mark and its length.
 #[derive(Clone, Copy, Debug)]
-pub struct Record<'a>(&'a [u8]);
+pub struct TableRecord<'a>(&'a [u8]);
 
 /// Eight bits of a name's hash. The number of a block has others.
 pub(super) fn mark_of(hash: u64) -> u8 {
@@ -63,12 +63,12 @@ fn put_len(out: &mut Vec<u8>, at: usize, len: usize) {
     }
 }
 
-impl<'a> Record<'a> {
+impl<'a> TableRecord<'a> {
     /// The record that begins at `at` in a block, and where it ends.
     #[inline]
-    pub(super) fn at(block: &'a [u8], at: usize) -> (Record<'a>, usize) {
-        let place = part_at(block, at + 1);
-        (Record(&block[place.start..place.end]), place.end)
+    pub(super) fn at(block: &'a [u8], at: usize) -> (TableRecord<'a>, usize) {
+        let span = part_at(block, at + 1);
+        (TableRecord(&block[span.start..span.end]), span.end)
     }
 
     /// Finds a record by its mark and its name.
@@ -81,7 +81,7 @@ impl<'a> Record<'a> {
         let (mut at, len) = (0, block.len());
         while at < len {
             let end = part_at(block, at + 1).end;
-            if block[at] == mark && is_it(Record::at(block, at).0.name()) {
+            if block[at] == mark && is_it(TableRecord::at(block, at).0.name()) {
                 return Some(at..end);
             }
             at = end;
@@ -91,8 +91,8 @@ impl<'a> Record<'a> {
 
     #[inline]
     pub fn name(self) -> &'a [u8] {
-        let place = part_at(self.0, 0);
-        &self.0[place.start..place.end]
+        let span = part_at(self.0, 0);
+        &self.0[span.start..span.end]
     }
 
     /// The value, without the dots before it.
@@ -117,7 +117,7 @@ impl<'a> Record<'a> {
     }
 
     /// The dots, and the value with what is needed to unpack it.
-    pub fn parts(self, header: &'a Header) -> (Dots, Unpacker<'a>) {
+    pub fn parts(self, header: &'a PackedHeader) -> (Dots, Unpacker<'a>) {
         let mut reader = self.after_name();
         let first = reader.byte().unwrap_or_default();
         let dot = read_dot(&mut reader, first, header);
@@ -135,7 +135,7 @@ impl<'a> Record<'a> {
         (dots, Unpacker::new(value, latest, header))
     }
 
-    pub fn member<V: Value>(self, header: &Header) -> Member<V> {
+    pub fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
         let (dots, value) = self.parts(header);
         Member::new(dots, V::unpack(&value))
     }
@@ -146,7 +146,7 @@ impl<'a> Record<'a> {
 }
 
 /// Reads the rest of a dot that begins with `head`.
-fn read_dot(reader: &mut Reader<'_>, head: u8, header: &Header) -> Dot {
+fn read_dot(reader: &mut Reader<'_>, head: u8, header: &PackedHeader) -> Dot {
     let mut index = head & REPLICA_MASK;
     if index == FAR_REPLICA {
         index = reader.byte().unwrap_or_default();
@@ -163,7 +163,7 @@ pub(super) fn encode<V: Value>(
     mark: u8,
     name: &[u8],
     member: &Member<V>,
-    header: &mut Header,
+    header: &mut PackedHeader,
 ) -> Option<Vec<u8>> {
     if name.len() > MAX_LEN {
         return None;

@@ -1,6 +1,6 @@
 //! Scans of a table, and numbers by which to draw its members at random.
 
-use super::{Block, MemberRef, MemberTable};
+use super::{MemberBlock, MemberRef, MemberTable};
 use crate::{CURSOR_BITS, Value};
 use headcount_base::hash::hash_name;
 
@@ -39,7 +39,7 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// The block with the members at a place in the order, and the end of its part of the order.
-    fn block_at(&self, order: u64) -> (Option<&Block<V>>, u64) {
+    fn block_at(&self, order: u64) -> (Option<&MemberBlock<V>>, u64) {
         let at = self.block_of(order.reverse_bits() >> (u64::BITS - CURSOR_BITS));
         let (blocks, all) = (self.blocks.len(), self.blocks.len().next_power_of_two());
         // A block that was not split yet has the members of two.

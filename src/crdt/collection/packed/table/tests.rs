@@ -26,8 +26,8 @@ fn member(stamp: u64, kind: u8) -> Member<Field> {
     };
     let mut value = Field::default();
     let latest = dots.last().expect("a dot");
-    let text = vec![b'x'; if stamp.is_multiple_of(50) { 3_000 } else { stamp as usize % 200 }];
-    value.write(headcount_base::Tag::new(latest.stamp, latest.replica), &text);
+    let string = vec![b'x'; if stamp.is_multiple_of(50) { 3_000 } else { stamp as usize % 200 }];
+    value.write(headcount_base::Tag::new(latest.stamp, latest.replica), &string);
     Member::new(dots.into_iter().collect(), value)
 }
 
@@ -80,9 +80,9 @@ proptest! {
                 put(&mut table, number, member(stamp, kind));
                 model.insert(name, member(stamp, kind));
             } else {
-                let place = table.locate(&name);
-                prop_assert_eq!(table.open(&place), model.remove(&name));
-                table.remove(&place);
+                let location = table.locate(&name);
+                prop_assert_eq!(table.open(&location), model.remove(&name));
+                table.remove(&location);
             }
         }
         check(&table, &model);
