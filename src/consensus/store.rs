@@ -70,8 +70,8 @@ impl LogContents {
         Ok(())
     }
 
-    /// Refuses a log with missing records: a voter that has forgotten a promise must not vote under
-    /// its old identity.
+    /// Refuses a log with missing records: a voter that has lost a promise must not vote under its
+    /// old identity.
     fn check_complete(&self, recovered: &headcount_log::Recovered) -> Result<(), String> {
         if recovered.left_out > 0 {
             return Err(format!("{} records are missing since a repair", recovered.left_out));
@@ -130,8 +130,8 @@ impl VoterLog {
 }
 
 impl<S: Storage + Clone> VoterLog<S> {
-    /// Opens a log in any storage, like [`VoterLog::open`]. `random` must never return the same number
-    /// twice.
+    /// Opens a log in any storage, like [`VoterLog::open`]. `random` must never return the same
+    /// number twice.
     ///
     /// # Errors
     /// See [`VoterLog::open`].
@@ -276,7 +276,7 @@ fn add<S: Storage>(
     bytes: Vec<u8>,
     count: u32,
 ) -> Result<(), WriteFault> {
-    // A register's state is far smaller than the maximum block, so sealing does not fail.
+    // A register's state is far smaller than the maximum block, so encoding does not fail.
     match Block::encode(kind, count, bytes, Compression::Lz4) {
         Some(block) => writer.add(&block),
         None => Ok(()),

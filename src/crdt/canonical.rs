@@ -6,13 +6,13 @@ use headcount_base::codec::{put_varint, put_varint_128};
 use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The live part of a state in canonical bytes. Forgotten contributions and tombstones are left
-/// out.
+/// The canonical bytes of a state's live part. Everything that is reset or removed is left out.
 pub(super) struct CanonicalForm {
     bytes: Vec<u8>,
 }
 
-/// Tag byte that says which kind of data follows. Collections have the others.
+/// The byte that says which kind of data follows. [`CanonicalForm::collection`] computes the
+/// markers of collections.
 #[derive(Clone, Copy)]
 pub(super) enum Marker {
     Incarnation = 0,
@@ -28,7 +28,7 @@ pub(super) enum Marker {
 
 impl CanonicalForm {
     pub fn new() -> CanonicalForm {
-        // Enough for a counter to which a few replicas contribute.
+        // The capacity is enough for a counter that a few replicas have incremented.
         CanonicalForm { bytes: Vec::with_capacity(192) }
     }
 
@@ -48,12 +48,12 @@ impl CanonicalForm {
         }
     }
 
-    /// Begins an incarnation whose value was `created` or last set at this stamp.
+    /// Begins an incarnation. `created` is the stamp at which its value was created or last set.
     ///
-    /// A later write that has removed the deadline (PERSIST) is included, because it has to win
-    /// over deadlines that are still under way. An earlier one has come with the value. A limit
-    /// has no such stamp, and takes no PERSIST: there such a write is left from a deleted key,
-    /// which other nodes may have collected.
+    /// A PERSIST after that stamp is included, because it has to win over deadlines that are still
+    /// in flight. An earlier removal of the deadline was replicated together with the value, so it
+    /// is left out. Limits have no such stamp and accept no PERSIST: a removed deadline there is
+    /// the remnant of a deleted key, which other nodes may have collected.
     pub fn incarnation(&mut self, id: Tag, deadline: &DeadlineRegister, created: Option<Stamp>) {
         self.mark(Marker::Incarnation);
         self.tag(id);
@@ -117,7 +117,7 @@ impl CanonicalForm {
     /// Writes a collection: the stamp at which the key became this type, and the sum of its
     /// members' digests.
     pub fn collection(&mut self, kind: Kind, created: Stamp, digest: u64) {
-        // Sets, hashes and sorted sets have the marks 6 to 8, and later types those from 11 on.
+        // Sets, hashes and sorted sets have the markers 6 to 8, and later types those from 11 on.
         let first = if kind <= Kind::SortedSet { 5 } else { 7 };
         self.bytes.push(first + kind as u8);
         self.stamp(created);

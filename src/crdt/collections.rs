@@ -31,15 +31,13 @@ macro_rules! collections {
                 [$($(#[$only])* any(&mut self.$field),)*].into_iter().flatten()
             }
 
-            /// Merges each type. Returns false if a delta does not follow on what is known here
-            /// ([`Collection::merge`]).
+            /// Merges each type. Returns false if a delta has a causal gap ([`Collection::merge`]).
             pub(super) fn merge(&mut self, other: &Collections, tombstones: Tombstones) -> bool {
                 let all = [$($(#[$only])* merge(&mut self.$field, &other.$field, tombstones),)*];
                 !all.contains(&false)
             }
 
-            /// The delta of each collection for the replication stream of `me`
-            /// ([`Collection::take_delta`]).
+            /// The delta of each collection for the batch log of `me` ([`Collection::take_delta`]).
             pub(super) fn take_delta(&mut self, me: Replica) -> Collections {
                 Collections {
                     $($(#[$only])* $field: {
@@ -85,7 +83,7 @@ macro_rules! collections {
                 part.without_blank()
             }
 
-            /// Whether `other` has counts of the replica `me` that `mine` lacks.
+            /// Whether `other` has increments of the replica `me` that `mine` lacks.
             pub(super) fn is_behind_on(
                 mine: Option<&Collections>,
                 me: Replica,
@@ -163,7 +161,7 @@ impl Collections {
         each.next().filter(|_| each.next().is_none()).map(|(_, members)| members)
     }
 
-    /// Takes out the collection whose values are of type `V`.
+    /// Removes and returns the collection whose values are of type `V`.
     #[must_use]
     pub fn take<V: Value>(&mut self) -> Option<Box<Collection<V>>> {
         V::among_mut(self).take()
@@ -192,7 +190,7 @@ impl<V: Value> From<Box<Collection<V>>> for Collections {
     }
 }
 
-/// Finds the collections of a type in [`Collections`].
+/// Finds the collection of one type in [`Collections`].
 pub trait InCollections: Sized {
     /// The type of the keys whose members carry such values.
     const KIND: Kind;

@@ -1,4 +1,4 @@
-//! Strings and counters: a base register, and what each replica has counted on top of it.
+//! Strings and counters: a base register, and each replica's increments on top of it.
 
 mod overlays;
 mod undelivered;
@@ -11,51 +11,51 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// A last-writer-wins register as the base, per replica a [`CounterCell`] of integers and a [`FloatSlot`],
-/// and [`Overlays`] of bits or HyperLogLog registers.
+/// A string or counter: a last-writer-wins register as the *base*, a [`CounterCell`] and a
+/// [`FloatCell`] for each replica, and [`Overlays`] of bits or HyperLogLog registers.
 ///
-/// The value is the base plus the sum of all slots, with the overlays on top. SET writes the base
-/// and forgets every slot that it saw; DEL forgets the base and every slot that it saw.
+/// The value is the base plus the sum of all cells, with the overlays on top. SET writes the base
+/// and resets every cell that it has observed. DEL resets the base as well.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counter {
-    /// Stamp at which the key last became a string. Decides which type is visible if several are
-    /// live.
+    /// The stamp at which the key last became a string. If several types are live, it decides which
+    /// one is visible.
     created: Stamp,
     base: Register,
     cells: ReplicaMap<CounterCell>,
     floats: ReplicaMap<FloatSlot>,
-    /// Bits and registers over the text; few keys have any.
+    /// The bits and registers over the string. Few keys have any.
     overlays: Option<Box<Overlays>>,
 }
 
 impl Counter {
-    /// A counter without a base, on which one replica has counted.
+    /// Creates a counter without a base and with the cell of one replica.
     pub fn counted(replica: Replica, cell: CounterCell) -> Counter {
         let mut counter = Counter { created: cell.opened(), ..Counter::default() };
         counter.cells.get_or_insert_with(replica, || cell);
         counter
     }
 
-    /// A counter without a base, on which several replicas have counted.
+    /// Creates a counter without a base and with the cells of several replicas.
     pub fn merged(created: Stamp, cells: impl Iterator<Item = (Replica, CounterCell)>) -> Counter {
         let mut counter = Counter { created, ..Counter::default() };
         cells.for_each(|(replica, cell)| counter.put_slot(replica, cell));
         counter
     }
 
-    /// A counter with a base, if any, and no slots yet.
+    /// Creates a counter with an optional base and no cells.
     pub(super) fn summed(created: Stamp, base: Option<(Tag, &[u8])>) -> Counter {
         let base = base.map(|(tag, string)| Register::written(tag, Some(string.into())));
         Counter { created, base: base.unwrap_or_default(), ..Counter::default() }
     }
 
-    /// A counter that holds only a forgotten base, which was written when the counter was created.
+    /// Creates a counter whose only state is a base that was written with `tag` and then reset.
     pub(super) fn reset(tag: Tag) -> Counter {
         let base = Register::written(tag, None);
         Counter { created: tag.stamp, base, ..Counter::default() }
     }
 
-    /// Stamp at which the key last became a string.
+    /// The stamp at which the key last became a string.
     pub fn created(&self) -> Stamp {
         self.created
     }
@@ -68,7 +68,7 @@ impl Counter {
         self.cells.get(replica)
     }
 
-    /// The integer slots of all replicas.
+    /// The integer cells of all replicas.
     pub fn cells(&self) -> impl ExactSizeIterator<Item = (Replica, &CounterCell)> {
         self.cells.iter()
     }
@@ -77,12 +77,12 @@ impl Counter {
         self.floats.get(replica)
     }
 
-    /// The float slots of all replicas.
+    /// The float cells of all replicas.
     pub fn floats(&self) -> impl ExactSizeIterator<Item = (Replica, &FloatSlot)> {
         self.floats.iter()
     }
 
-    /// Whether there are float slots, including forgotten ones that are not collected yet.
+    /// Whether the counter has float cells, including reset ones that are not collected yet.
     pub fn has_floats(&self) -> bool {
         !self.floats.is_empty()
     }
@@ -95,7 +95,7 @@ impl Counter {
             || self.is_overlaid()
     }
 
-    /// Counts `by` for the replica of `tag`.
+    /// Adds `by` to the integer cell of the replica of `tag`.
     pub fn add(&mut self, tag: Tag, by: i128) {
         self.note_creation(tag.stamp);
         let cell = self.cells.get_or_insert_with(tag.replica, || CounterCell::new(tag.stamp));
@@ -105,7 +105,8 @@ impl Counter {
         cell.add(by);
     }
 
-    /// Adds to the live slot of a replica what the store has counted for it beside the key.
+    /// Adds increments that the store has accumulated outside of the counter to the live cell of a
+    /// replica.
     pub fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
         if let Some(cell) = self.cells.get_mut(replica) {
             cell.add(added);
@@ -118,7 +119,7 @@ impl Counter {
         *self.cells.get_or_insert_with(replica, || CounterCell::new(opened)) = cell;
     }
 
-    /// Counts a decimal for the replica of `tag`.
+    /// Adds `by` to the float cell of the replica of `tag`.
     pub fn add_decimal(&mut self, tag: Tag, by: &Decimal) {
         self.note_creation(tag.stamp);
         let cell = self.floats.get_or_insert_with(tag.replica, || FloatSlot::new(tag.stamp));
@@ -128,34 +129,36 @@ impl Counter {
         cell.add(by);
     }
 
-    /// Writes a new base and forgets all counts that this node has seen (SET).
+    /// Writes a new base and resets all increments that this node has seen (SET).
     pub fn write(&mut self, tag: Tag, value: &[u8]) {
         self.created = self.created.max(tag.stamp);
         self.reset_cells();
         self.base.write(tag, value.into());
     }
 
-    /// Attributes the text of `from` to another writer, if no other node has it yet.
+    /// Changes the writer of the base from `from` to `to`. No other node may have received the base
+    /// yet.
     pub(super) fn attribute_base(&mut self, from: Replica, to: Replica) {
         if self.base.is_live() && self.base.tag().replica == from {
             self.base.attribute_to(to);
         }
     }
 
-    /// Forgets everything that this node has seen (DEL) except overlays, which
-    /// [`Counter::reset_with_overlays`] includes.
+    /// Resets the base and all increments that this node has seen (DEL).
+    /// [`Counter::reset_with_overlays`] resets the overlays too.
     pub fn reset(&mut self) {
         self.base.reset();
         self.reset_cells();
     }
 
-    /// DEL with the planted defect `DelWritesBase`: writes the base instead of forgetting it.
+    /// Runs DEL with the planted defect `DelWritesBase`, which writes the base instead of resetting
+    /// it.
     #[cfg(debug_assertions)]
     pub(super) fn write_nothing(&mut self, tag: Tag) {
         self.base.write_nothing(tag);
     }
 
-    /// Merges everything except overlays, which [`Counter::merge_with_overlays`] includes.
+    /// Merges the base and the cells. [`Counter::merge_with_overlays`] merges the overlays too.
     pub fn merge(&mut self, other: &Counter) {
         self.created = self.created.max(other.created);
         self.base.merge(&other.base);
@@ -163,16 +166,16 @@ impl Counter {
         self.floats.merge_with(&other.floats, FloatSlot::merge);
     }
 
-    /// Drops what is entirely forgotten except overlays, which [`Counter::collect_with_overlays`]
-    /// includes. Sound only once nothing can bring it back.
+    /// Drops a reset base and the cells that are entirely reset. The caller must know that the
+    /// reset is causally stable. [`Counter::collect_with_overlays`] collects the overlays too.
     pub fn collect(&mut self) {
         self.cells.retain(|_, cell| !cell.is_reset());
         self.floats.retain(|_, cell| !cell.is_reset());
         self.base.collect();
     }
 
-    /// Whether [`Counter::collect_with_overlays`] could drop anything, including the tags of fresh
-    /// cells.
+    /// Whether [`Counter::collect_with_overlays`] could drop anything, including the tags of
+    /// unstable overlay cells.
     pub fn has_tombstones(&self) -> bool {
         self.has_reset() || self.has_unstable_cells()
     }
@@ -184,8 +187,7 @@ impl Counter {
             || self.overlays.as_ref().is_some_and(|overlays| overlays.tombstones_hash() != 0)
     }
 
-    /// A hash that changes whenever more of what [`Counter::collect`] could drop is forgotten; 0 if
-    /// nothing is.
+    /// A hash of the reset parts that [`Counter::collect`] could drop. It is 0 if there are none.
     pub(super) fn tombstones_hash(&self) -> u64 {
         if !self.has_reset() {
             return 0;
@@ -209,12 +211,13 @@ impl Counter {
         hasher.digest().max(1)
     }
 
-    /// The forgotten parts only.
+    /// Returns only the reset parts of the counter.
     pub fn only_tombstones(&self) -> Counter {
         let overlays = self.overlays.as_ref().map(|overlays| overlays.only_tombstones());
         let overlays = overlays.filter(|part| !part.is_blank()).map(Box::new);
         let mut part = Counter { base: self.base.tombstone(), overlays, ..Counter::default() };
-        // A slot that an increment by 0 has opened forgets nothing, but replaces an earlier one.
+        // A cell that was opened by an increment of 0 resets nothing, but it replaces the replica's
+        // earlier cell.
         for (replica, cell) in self.cells.iter() {
             if cell.has_reset() || cell.is_reset() {
                 part.put_slot(replica, cell.tombstone());
@@ -231,7 +234,7 @@ impl Counter {
         part
     }
 
-    /// What the replica `me` alone has counted.
+    /// The increments of the replica `me` alone.
     pub fn own(&self, me: Replica) -> LocalContribution {
         let float = self.floats.get(me).map(|cell| {
             let [(seq, sum), _] = cell.sums();
@@ -249,7 +252,8 @@ impl Counter {
         }
     }
 
-    /// What the replicas of a node have written and counted, without overlays.
+    /// The part of the counter that the replicas of `node` have written or incremented, without
+    /// overlays.
     pub fn written_by(&self, node: u32) -> Counter {
         let mut part = Counter::default();
         if self.base.tag().replica.node == node {
@@ -265,7 +269,7 @@ impl Counter {
         part
     }
 
-    /// Whether the visible value has a part that another node than this one has written.
+    /// Whether a node other than `node` has written or incremented the visible value.
     pub fn has_other_writers(&self, node: u32) -> bool {
         let is_other = |replica: Replica| replica.node != node;
         self.base.get().is_some_and(|(tag, _)| is_other(tag.replica))
@@ -273,7 +277,7 @@ impl Counter {
             || self.floats.iter().any(|(replica, cell)| is_other(replica) && !cell.is_reset())
     }
 
-    /// Whether the counter has counts of the replica `me` that `known` lacks.
+    /// Whether the counter has increments of the replica `me` that `known` lacks.
     pub fn exceeds(&self, me: Replica, known: Option<&Counter>) -> bool {
         let cell = self.cells.get(me);
         let float = self.floats.get(me);
@@ -301,7 +305,7 @@ impl Counter {
         *self.floats.get_or_insert_with(replica, || FloatSlot::new(opened)) = cell;
     }
 
-    /// Takes out the float slot of a replica, unless something of the slot is forgotten.
+    /// Removes and returns the float cell of a replica, unless some of it is reset.
     pub fn take_float(&mut self, replica: Replica) -> Option<LocalFloat> {
         let cell = self.floats.get(replica).filter(|cell| !cell.has_reset())?;
         let [(seq, sum), _] = cell.sums();
@@ -310,7 +314,7 @@ impl Counter {
         Some(float)
     }
 
-    /// Puts back what [`Counter::take_float`] has taken out.
+    /// Puts back the float cell that [`Counter::take_float`] has returned.
     pub fn put_float_of(&mut self, replica: Replica, float: LocalFloat) {
         let sums = [(float.seq, float.sum), (0, Decimal::default())];
         self.put_float(replica, FloatSlot::of(float.opened, sums));

@@ -1,14 +1,14 @@
-//! The contribution of one replica to a counter.
+//! Counter cells: one replica's entry in a PN-Counter with observed reset.
 
 use super::PlainSlot;
 use headcount_base::Stamp;
 
-/// `{opened, p, n, p_forgotten, n_forgotten}`: what one replica has added (`p`) and taken away
-/// (`n`) since the slot was opened, and how much of that DEL and SET have forgotten.
+/// One replica's entry in a PN-Counter: what it has added (`p`) and subtracted (`n`) since the cell
+/// was `opened`, and how much of each DEL and SET have reset.
 ///
-/// Only the owning replica raises `p` and `n`. Once everything in the slot is forgotten, the owner
-/// opens a new one, which replaces the old slot as a whole because its `opened` is later. If the
-/// two were merged by maximum, the counts from before a deletion would swallow those after it.
+/// Only the owning replica raises `p` and `n`. Once the whole cell is reset, the owner opens a new
+/// one, which replaces the old cell because its `opened` is later. If the two were merged by
+/// maximum, the increments from before a deletion would swallow those after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CounterCell {
     opened: Stamp,
@@ -39,7 +39,7 @@ impl CounterCell {
         CounterCell { opened, sums: Sums::Narrow([0; 4]) }
     }
 
-    /// A slot with these sums: additions, subtractions, and how much of each is forgotten.
+    /// Creates a cell from four sums: additions, subtractions, and how much of each is reset.
     pub(super) fn of(opened: Stamp, sums: [u128; 4]) -> CounterCell {
         let mut cell = CounterCell::new(opened);
         for (sum, value) in SUMS.into_iter().zip(sums) {
@@ -62,7 +62,7 @@ impl CounterCell {
         self.get(SumKind::Subtracted)
     }
 
-    /// Counts `by`. Only the owning replica may do this.
+    /// Adds `by`. Only the owning replica may do this.
     pub fn add(&mut self, by: i128) {
         if by >= 0 {
             self.set(SumKind::Added, self.added() + by.unsigned_abs());
@@ -71,15 +71,15 @@ impl CounterCell {
         }
     }
 
-    /// The slot in its compact form. Returns `None` if nothing was counted, something is forgotten,
-    /// or a sum takes more than 64 bits.
+    /// The cell in its compact form. Returns `None` if it has no increments, has a reset part, or
+    /// has a sum of more than 64 bits.
     pub fn plain(&self) -> Option<PlainSlot> {
         let Sums::Narrow([added, subtracted, 0, 0]) = self.sums else { return None };
         let (opened, is_counted) = (self.opened, (added, subtracted) != (0, 0));
         is_counted.then_some(PlainSlot { opened, added, subtracted })
     }
 
-    /// The sum of what is not forgotten: (p − p_forgotten) − (n − n_forgotten).
+    /// The sum of the live increments: (p − p_reset) − (n − n_reset).
     pub fn value(&self) -> i128 {
         let added = self.added().saturating_sub(self.get(SumKind::AddedReset));
         let subtracted = self.subtracted().saturating_sub(self.get(SumKind::SubtractedReset));
@@ -87,36 +87,37 @@ impl CounterCell {
         (added as i128).wrapping_sub(subtracted as i128)
     }
 
-    /// Forgets everything that this node has seen of the slot.
+    /// Resets everything that this node has seen of the cell.
     pub fn reset(&mut self) {
         self.set(SumKind::AddedReset, self.added());
         self.set(SumKind::SubtractedReset, self.subtracted());
     }
 
-    /// Whether everything in the slot is forgotten. This includes a slot that never counted.
+    /// Whether the cell has no live increments, because all are reset or it never had any.
     pub fn is_reset(&self) -> bool {
         self.added() == self.get(SumKind::AddedReset)
             && self.subtracted() == self.get(SumKind::SubtractedReset)
     }
 
-    /// The sums of additions and subtractions, then how much of each is forgotten.
+    /// The sums of additions and subtractions, then how much of each is reset.
     pub fn sums(&self) -> [u128; 4] {
         SUMS.map(|sum| self.get(sum))
     }
 
-    /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
+    /// The cell without its live increments. Merging it still replaces a cell that was opened
+    /// earlier.
     pub fn tombstone(&self) -> CounterCell {
         let [_, _, added, subtracted] = self.sums();
         CounterCell::of(self.opened, [added, subtracted, added, subtracted])
     }
 
-    /// Whether anything in the slot is forgotten.
+    /// Whether anything in the cell is reset.
     pub fn has_reset(&self) -> bool {
         self.get(SumKind::AddedReset) > 0 || self.get(SumKind::SubtractedReset) > 0
     }
 
-    /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
-    /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
+    /// Whether a peer that has `known` lacks increments of this cell, because the cell was opened
+    /// later or has higher sums. A peer without the cell lacks nothing if the whole cell is reset.
     pub fn exceeds(&self, known: Option<&CounterCell>) -> bool {
         match known {
             None => !self.is_reset(),
@@ -125,8 +126,8 @@ impl CounterCell {
         }
     }
 
-    /// Merges another state of the slot. The slot that was opened later replaces the other one. Of
-    /// two states of one slot, the maximum of each sum wins.
+    /// Merges another state of the cell. A cell that was opened later replaces the other one.
+    /// Otherwise each sum takes the maximum.
     pub fn merge(&mut self, other: &CounterCell) {
         #[cfg(debug_assertions)]
         if self.merge_wrongly(other) {
@@ -157,7 +158,7 @@ impl CounterCell {
         true
     }
 
-    /// Bytes of heap beyond the slot itself.
+    /// The heap bytes of the cell, without the cell itself.
     pub fn heap_bytes(&self) -> usize {
         match self.sums {
             Sums::Narrow(_) => 0,
@@ -217,6 +218,6 @@ mod tests {
         let mut late = CounterCell::new(Stamp(1));
         late.add(100);
         old.merge(&late);
-        assert_eq!(old.value(), 3, "a late state of the old slot changes nothing");
+        assert_eq!(old.value(), 3, "a late state of the old cell changes nothing");
     }
 }

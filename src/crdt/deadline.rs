@@ -2,11 +2,11 @@
 
 use headcount_base::Tag;
 
-/// A last-writer-wins register of a deadline. EXPIRE, PERSIST and SET write it. A write that
-/// creates a removed key again forgets the deadline that it saw.
+/// A last-writer-wins register of a key's expiry time. EXPIRE, PERSIST and SET write it. A write
+/// that creates a deleted key again resets the deadline that it has observed.
 ///
-/// A forgotten deadline is the same as none: of two states with one tag, the one without a deadline
-/// wins.
+/// A reset deadline is the same as none: of two states with the same tag, the one without a
+/// deadline wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DeadlineRegister {
     tag: Tag,
@@ -14,7 +14,7 @@ pub struct DeadlineRegister {
 }
 
 impl DeadlineRegister {
-    /// A register that was written once.
+    /// Creates a register that was written once.
     pub fn written(tag: Tag, at_ms: Option<u64>) -> DeadlineRegister {
         DeadlineRegister { tag, at_ms }
     }
@@ -40,13 +40,12 @@ impl DeadlineRegister {
         self.at_ms = at_ms;
     }
 
-    /// Forgets the deadline that this node has seen.
+    /// Resets the deadline that this node has seen.
     pub fn reset(&mut self) {
         self.at_ms = None;
     }
 
-    /// The later write wins. At equal tags, the deadline is forgotten if either state has forgotten
-    /// it.
+    /// Merges another state. The later write wins. At equal tags, a reset in either state wins.
     pub fn merge(&mut self, other: &DeadlineRegister) {
         if other.tag > self.tag {
             *self = *other;

@@ -10,17 +10,19 @@ use headcount_base::codec::Malformed;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Name, Replica, Stamp, Tag};
 
-/// No record has room for a longer value, so it is not copied into one only to find that out.
+/// The maximum length of a value that is packed. No record has room for a longer one, and checking
+/// first saves a copy.
 const PACKED_BYTES_MAX: usize = 1 << 10;
 
-/// A hash. HSET writes a field, HINCRBY counts on it, and HDEL forgets what it has seen of it.
+/// A hash. HSET writes a field, HINCRBY increments it, and HDEL resets what it has observed of it.
 pub type Hash = Collection<Field>;
 
 /// The value of a hash field: a [`Counter`], in the smallest form that can hold it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Field(FieldForm);
 
-/// Each counter has exactly one form, the first that can hold it, so equal counters compare equal.
+/// The representations of a field. A counter always has the first form that can hold it, so equal
+/// counters compare equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 enum FieldForm {
     #[default]
@@ -30,12 +32,12 @@ enum FieldForm {
         tag: Tag,
         string: Name,
     },
-    /// Only the counts of one replica, of which nothing is forgotten.
+    /// Only the increments of one replica, none of which are reset.
     Count {
         replica: Replica,
         cell: PlainSlot,
     },
-    /// Only a base that is forgotten.
+    /// Only a base that is reset.
     Reset {
         tag: Tag,
     },
@@ -43,7 +45,7 @@ enum FieldForm {
 }
 
 impl Field {
-    /// Writes a text (HSET).
+    /// Writes the field's value (HSET).
     pub fn write(&mut self, tag: Tag, string: &[u8]) {
         match &mut self.0 {
             FieldForm::Nothing | FieldForm::Written { .. } => {
@@ -53,10 +55,11 @@ impl Field {
         }
     }
 
-    /// Counts an integer (HINCRBY).
+    /// Adds an integer (HINCRBY).
     pub fn add(&mut self, tag: Tag, by: i128) {
         if by == 0 && !self.has_value() {
-            // A slot without counts is not visible, so adding 0 to a missing field writes `0`.
+            // A counter cell without increments is not visible, so adding 0 to a missing field
+            // writes `0`.
             return self.with(|counter| counter.write(tag, b"0"));
         }
         match &mut self.0 {
@@ -68,7 +71,7 @@ impl Field {
         }
     }
 
-    /// Counts a decimal (HINCRBYFLOAT).
+    /// Adds a decimal (HINCRBYFLOAT).
     pub fn add_decimal(&mut self, tag: Tag, by: &Decimal) {
         self.with(|counter| counter.add_decimal(tag, by));
     }
@@ -86,7 +89,7 @@ impl Field {
         }
     }
 
-    /// Adds the field to a [`StringParts`] over several incarnations.
+    /// Adds the field to the [`StringParts`] that are collected from several incarnations.
     pub fn add_to<'a>(&'a self, reading: &mut StringParts<'a>) {
         match &self.0 {
             FieldForm::Nothing | FieldForm::Reset { .. } => {}
@@ -108,12 +111,12 @@ impl Field {
         self.0 = FieldForm::of(counter);
     }
 
-    /// The field that holds a counter without bits or registers.
+    /// Converts a counter, which must have no overlays, into a field.
     pub(super) fn of_counter(counter: Counter) -> Field {
         Field(FieldForm::of(Box::new(counter)))
     }
 
-    /// The field as a [`Counter`].
+    /// Converts the field into a [`Counter`].
     pub fn to_counter(&self) -> Counter {
         match &self.0 {
             FieldForm::Nothing => Counter::default(),

@@ -1,16 +1,17 @@
-//! Float slots: what one replica has added to a counter by INCRBYFLOAT.
+//! Float cells: one replica's INCRBYFLOAT increments of a counter.
 
 use headcount_base::Stamp;
 use headcount_base::decimal::Decimal;
 
-/// The sum of one replica's additions to a counter, their number `seq`, and how much of both is
-/// forgotten. Only the owning replica adds, so of two states the one with the higher `seq` wins.
+/// One replica's decimal increments of a counter: their sum, their number `seq`, and how much of
+/// both is reset. Only the owning replica adds, so of two states the one with the higher `seq`
+/// wins.
 ///
-/// Two sums that only grow, as P and N of a PN-Counter, would be correct too. But they are exact
-/// decimals, which get longer and longer as they grow. One signed sum does not.
+/// Two growing sums, like P and N of a PN-Counter, would be correct too. But exact decimals get
+/// longer as they grow, and one signed sum stays short.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FloatSlot {
-    /// Stamp at which the slot was opened.
+    /// The stamp at which the cell was opened.
     opened: Stamp,
     seq: u64,
     sum: Decimal,
@@ -29,8 +30,8 @@ impl FloatSlot {
         }
     }
 
-    /// Creates a slot from the number and sum of all additions, and the number and sum of the
-    /// forgotten ones.
+    /// Creates a cell from the number and sum of all additions, and the number and sum of the reset
+    /// ones.
     pub(super) fn of(opened: Stamp, sums: [(u64, Decimal); 2]) -> FloatSlot {
         let [(seq, sum), (seq_reset, sum_reset)] = sums;
         FloatSlot { opened, seq, sum, seq_reset, sum_reset }
@@ -42,18 +43,18 @@ impl FloatSlot {
         self.sum += by;
     }
 
-    /// The sum of the additions that are not forgotten.
+    /// The sum of the additions that are not reset.
     pub fn value(&self) -> Decimal {
         &self.sum - &self.sum_reset
     }
 
-    /// Forgets everything that this node has seen of the slot.
+    /// Resets everything that this node has seen of the cell.
     pub fn reset(&mut self) {
         self.seq_reset = self.seq;
         self.sum_reset = self.sum.clone();
     }
 
-    /// Whether everything in the slot is forgotten.
+    /// Whether everything in the cell is reset.
     pub fn is_reset(&self) -> bool {
         self.seq == self.seq_reset
     }
@@ -62,23 +63,24 @@ impl FloatSlot {
         self.opened
     }
 
-    /// Returns the number and sum of all additions, and the number and sum of the forgotten ones.
+    /// Returns the number and sum of all additions, and the number and sum of the reset ones.
     pub fn sums(&self) -> [(u64, &Decimal); 2] {
         [(self.seq, &self.sum), (self.seq_reset, &self.sum_reset)]
     }
 
-    /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
+    /// The cell without its live increments. Merging it still replaces a cell that was opened
+    /// earlier.
     pub fn tombstone(&self) -> FloatSlot {
         FloatSlot { seq: self.seq_reset, sum: self.sum_reset.clone(), ..self.clone() }
     }
 
-    /// Whether anything in the slot is forgotten.
+    /// Whether anything in the cell is reset.
     pub fn has_reset(&self) -> bool {
         self.seq_reset > 0
     }
 
-    /// Whether a peer that has `known` lacks counts of this slot: the slot was opened later, or has
-    /// counted more. A peer without the slot lacks nothing if everything in the slot is forgotten.
+    /// Whether a peer that has `known` lacks increments of this cell, because the cell was opened
+    /// later or has more of them. A peer without the cell lacks nothing if the whole cell is reset.
     pub fn exceeds(&self, known: Option<&FloatSlot>) -> bool {
         match known {
             None => !self.is_reset(),
@@ -86,8 +88,8 @@ impl FloatSlot {
         }
     }
 
-    /// Merges another state of the slot. The slot that was opened later replaces the other one. Of
-    /// two states of one slot, the later sum and the later forgotten sum win.
+    /// Merges another state of the cell. A cell that was opened later replaces the other one.
+    /// Otherwise the sum with more additions wins, and so does the reset sum with more additions.
     pub fn merge(&mut self, other: &FloatSlot) {
         if other.opened > self.opened {
             *self = other.clone();

@@ -7,8 +7,9 @@ use headcount_base::{Stamp, Tag};
 
 /// An incarnation of a key: a deadline, and a state for each type.
 ///
-/// The deadline covers everything in the incarnation, including increments from nodes that had not
-/// heard of the deadline. Whatever is written after the deadline belongs to another incarnation.
+/// The deadline applies to everything in the incarnation, including increments from nodes that had
+/// not received the deadline. Whatever is written after the deadline belongs to another
+/// incarnation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incarnation {
     pub(super) id: Tag,
@@ -23,7 +24,8 @@ impl Incarnation {
         Incarnation { id, deadline, counter, collections: Collections::default() }
     }
 
-    /// The tag of the deadline that ended the previous incarnation; `Tag::NEVER` for the first.
+    /// The tag of the deadline at which the previous incarnation expired, or `Tag::NEVER` for the
+    /// first.
     pub fn id(&self) -> Tag {
         self.id
     }
@@ -53,7 +55,7 @@ impl Incarnation {
         self.deadline.is_past(now_ms)
     }
 
-    /// Whether a delta has no news of this incarnation.
+    /// Whether the incarnation is part of a delta and contains no update.
     pub fn reports_nothing(&self) -> bool {
         self.deadline == DeadlineRegister::default()
             && self.counter == Counter::default()
@@ -67,14 +69,13 @@ impl Incarnation {
         string.into_iter().chain(live_types.map(|(kind, members)| (members.created(), kind)))
     }
 
-    /// Forgets what this node has seen, of every type.
+    /// Resets everything that this node has seen, in every type.
     pub(super) fn reset(&mut self, tombstones: Tombstones) {
         self.counter.reset_with_overlays(tombstones);
         self.collections.each_mut().for_each(|members| members.reset(tombstones));
     }
 
-    /// Merges the state of another replica. Returns false if a delta does not follow on what is
-    /// known here.
+    /// Merges the state of another replica. Returns false if it is a delta with a causal gap.
     pub(super) fn merge(&mut self, other: &Incarnation, tombstones: Tombstones) -> bool {
         self.deadline.merge(&other.deadline);
         self.counter.merge_with_overlays(&other.counter, tombstones);
@@ -85,7 +86,8 @@ impl Incarnation {
         self.counter.has_value() || self.collections.each().any(|(_, members)| !members.is_empty())
     }
 
-    /// Whether [`Incarnation::collect`] could drop anything, if only the incarnation itself.
+    /// Whether [`Incarnation::collect`] could drop anything, or the whole incarnation is empty and
+    /// can be dropped.
     pub(super) fn has_tombstones(&self, now_ms: u64) -> bool {
         self.counter.has_tombstones()
             || self
@@ -95,13 +97,13 @@ impl Incarnation {
             || !(self.has_value() || self.expires_later(now_ms))
     }
 
-    /// Whether the incarnation has a deadline that is still to come.
+    /// Whether the incarnation has a deadline in the future.
     pub(super) fn expires_later(&self, now_ms: u64) -> bool {
         self.deadline.at_ms().is_some_and(|at_ms| at_ms > now_ms)
     }
 
-    /// A hash that changes whenever more is forgotten; 0 if the incarnation is live and nothing is
-    /// forgotten. Tombstones of members are left out.
+    /// A hash that changes whenever more is reset. It is 0 if the incarnation is live and nothing
+    /// is reset. Tombstones of members are left out.
     pub(super) fn tombstones_hash(&self) -> u64 {
         let marks = self
             .collections
@@ -111,17 +113,17 @@ impl Incarnation {
         if self.has_value() { mark } else { mark | 1 }
     }
 
-    /// Drops tombstones of members and makes fresh cells plain up to the GC epoch `upto` and, if
-    /// the `whole` key is confirmed, drops everything that is forgotten. Returns false if nothing
-    /// is left then.
+    /// Drops the tombstones of members and makes overlay cells stable, up to the GC epoch `upto`.
+    /// If the `whole` key is causally stable, also drops everything that is reset, and returns
+    /// false if nothing is left.
     pub(super) fn collect(&mut self, upto: GcEpoch, whole: bool) -> bool {
         self.collections.each_mut().for_each(|members| members.collect(upto, whole));
         self.counter.collect_with_overlays(upto, whole);
         !whole || self.has_anything()
     }
 
-    /// Drops what is forgotten or removed, but leaves cells fresh. Returns false if nothing is
-    /// left.
+    /// Drops everything that is reset or removed, but leaves overlay cells unstable. Returns false
+    /// if nothing is left.
     pub(super) fn drop_tombstones(&mut self) -> bool {
         let upto = GcEpoch(u32::MAX);
         self.collections.each_mut().for_each(|members| members.collect(upto, true));

@@ -1,11 +1,13 @@
-//! State-based CRDTs, of which everything in the store is made.
+//! The state-based CRDTs of which all data types are made.
 //!
-//! They share one idea: each replica has a pair (contributed, forgotten), merged by pointwise
-//! maximum. Only the replica itself raises what it has contributed. Any replica may raise what is
-//! forgotten, up to what it has seen of the key. Every `merge` is commutative, associative and
-//! idempotent, and a merged state is never below its parts (`tests/core/laws*.rs` check this).
-//! Nothing here reads a clock, draws a random number or takes a lock: time is an argument, so a
-//! simulator can run the same code.
+//! They share one idea, the *observed reset*: each replica has a pair (contributed, reset), and
+//! pairs merge by pointwise maximum. Only the replica itself raises what it has contributed. Any
+//! replica may raise what is reset, up to the contribution that it has observed. So DEL and SET
+//! cancel exactly the writes that their node has seen, and concurrent writes survive.
+//!
+//! Every `merge` is commutative, associative and idempotent, and its result includes both inputs;
+//! `tests/core/laws` checks this. Nothing here reads a clock, draws a random number or takes a
+//! lock: time is an argument, so a simulator can run the same code.
 //!
 //! Prior art: Shapiro et al., "A comprehensive study of CRDTs" (INRIA RR-7506, 2011) for
 //! PN-Counters and observed-remove sets. The rule "base + per site (added − observed when deleted)"
@@ -88,12 +90,12 @@ use headcount_base::{Replica, Stamp, Tag};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GcEpoch(pub u32);
 
-/// What happens to a contribution that is forgotten.
+/// What happens to state that is reset or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tombstones {
-    /// It is kept as a tombstone of this GC epoch, so that peers learn of it.
+    /// The state is kept as a tombstone of this GC epoch, so that peers learn of the removal.
     Keep(GcEpoch),
-    /// It is dropped at once, because there is no peer and no log that could bring it back.
+    /// The state is dropped at once, because there is no peer and no log that could bring it back.
     Drop,
 }
 
@@ -130,5 +132,5 @@ impl Write {
     }
 }
 
-/// Number of bits of the cursor with which a scan of a collection goes on.
+/// The number of bits in the cursor of a scan of a collection.
 pub const CURSOR_BITS: u32 = 32;

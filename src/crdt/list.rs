@@ -12,8 +12,8 @@ use headcount_base::{Name, Stamp, Tag};
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// A list. The names of its members are the positions of its elements (module `position`). An element
-/// is written only once: LSET replaces it by a new element in its place.
+/// A list. The names of its members are the positions of its elements (`position.rs`). An element
+/// is written only once: LSET removes it and inserts a new one.
 pub type List = Collection<ListElement>;
 
 /// A long list on a node without peers.
@@ -33,7 +33,8 @@ pub enum Side {
     After,
 }
 
-/// The text of a list element. It never changes, so all replicas that have the element agree on it.
+/// The value of a list element. It never changes, so all replicas that have the element agree on
+/// it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListElement(Box<[u8]>);
 
@@ -42,7 +43,7 @@ impl ListElement {
         &self.0
     }
 
-    /// Writes the text of a new element.
+    /// Writes the value of a new element.
     pub fn write(&mut self, element: &[u8]) {
         self.0 = element.into();
     }
@@ -118,17 +119,17 @@ impl List {
         self.index().0.get(index)
     }
 
-    /// The text of the element at `index`.
+    /// The value of the element at `index`.
     pub fn element(&self, index: usize) -> Option<&[u8]> {
         self.element_at(self.position(index)?)
     }
 
-    /// The text of the element at a position.
+    /// The value of the element at a position.
     pub fn element_at(&self, position: &[u8]) -> Option<&[u8]> {
         Some(self.value(position)?.either(|packed| packed.bytes, ListElement::bytes))
     }
 
-    /// The texts of the elements at `indexes`. Indexes past the end are ignored.
+    /// The values of the elements at `indexes`. Indexes past the end are ignored.
     pub fn elements(&self, indexes: Range<usize>) -> ListElements<'_> {
         ListElements { list: self, positions: self.index().0.range(indexes) }
     }
@@ -138,8 +139,7 @@ impl List {
         self.change(write, position, MemberDeadline::Keep, |item| item.write(element));
     }
 
-    /// A list of these texts, as if one write had pushed them to a list that became one at
-    /// `created`.
+    /// Creates a list with the creation stamp `created`, as if one write had pushed these elements.
     pub fn of_elements<'t>(
         created: Stamp,
         write: &Write,
@@ -154,8 +154,7 @@ impl List {
         list
     }
 
-    /// The elements of all incarnations of a key that have not expired, under the names that they
-    /// have there.
+    /// Joins the elements of all unexpired incarnations of a key. They keep their positions.
     pub fn of_all_incarnations(key: &Key, now_ms: u64) -> List {
         let mut all = List::default();
         key.members(now_ms).for_each(|list: &List| {
@@ -165,7 +164,7 @@ impl List {
     }
 }
 
-/// Iterator over the texts of a list, from either end.
+/// A double-ended iterator over the elements of a list.
 #[derive(Clone, Debug)]
 pub struct ListElements<'l> {
     list: &'l List,
@@ -218,7 +217,7 @@ impl Value for ListElement {
         }
     }
 
-    /// Drops the text, because a removed element never comes back.
+    /// Drops the element's bytes, because a removed element never comes back.
     fn drop_value(&mut self) {
         self.0 = Box::default();
     }

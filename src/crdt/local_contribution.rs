@@ -1,4 +1,4 @@
-//! Local contributions: what one replica has counted in a key, without the other replicas.
+//! Local contributions: the increments of one replica in a key.
 
 use super::Kind;
 use headcount_base::Stamp;
@@ -6,23 +6,23 @@ use headcount_base::decimal::Decimal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A copy of one replica's slots in the newest incarnation of a key. The default value, all zeros,
-/// means that the replica has no slots there.
+/// A copy of one replica's counter cells in the newest incarnation of a key. The default value, all
+/// zeros, means that the replica has no cells there.
 ///
 /// Each batch for peers keeps such copies from before its writes, as *baselines*. They tell which
-/// counts a peer lacks: for COUNTER.INFO, and when the node rejoins after it was removed.
+/// increments a peer lacks: for COUNTER.INFO, and when the node rejoins after it was removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalContribution {
-    /// Stamp at which the integer slot was opened. No other slot of the replica in this key has
+    /// The stamp at which the integer cell was opened. No other cell of the replica in this key has
     /// this stamp.
     pub opened: Stamp,
-    /// Sum of all additions since then (P of the PN-Counter).
+    /// The sum of all additions in the integer cell (P of the PN-Counter).
     pub added: u128,
-    /// Sum of all subtractions since then (N of the PN-Counter).
+    /// The sum of all subtractions in the integer cell (N of the PN-Counter).
     pub subtracted: u128,
-    /// The float slot; few keys have one.
+    /// The float cell; few keys have one.
     pub float: Option<Box<LocalFloat>>,
-    /// The slot of a score. Members of sorted sets have only this one.
+    /// The counter cell of a score. Members of sorted sets have no other cell.
     pub score: Option<Box<LocalScore>>,
     /// The contributions to the values of members, for those members that were changed after the
     /// copy was taken.
@@ -32,21 +32,21 @@ pub struct LocalContribution {
 /// The contributions of one replica to members of a key, by type and name of the member.
 pub type LocalMembers = BTreeMap<(Kind, Vec<u8>), LocalContribution>;
 
-/// The slot of one replica in the score of a sorted set's member.
+/// The counter cell of one replica in the score of a sorted set's member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalScore {
     pub opened: Stamp,
-    /// Number of increments.
+    /// The number of increments.
     pub seq: u64,
     /// Bits of the two doubles that make up the sum.
     pub sum: [u64; 2],
 }
 
-/// The float slot of one replica.
+/// The float cell of one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalFloat {
     pub opened: Stamp,
-    /// Number of additions.
+    /// The number of additions.
     pub seq: u64,
     pub sum: Decimal,
 }
@@ -70,7 +70,7 @@ impl LocalContribution {
         }
     }
 
-    /// Number of members with a recorded contribution.
+    /// The number of members with a recorded contribution.
     pub fn members_noted(&self) -> usize {
         self.members.as_ref().map_or(0, |members| members.len())
     }
@@ -83,7 +83,7 @@ impl LocalContribution {
             .sum()
     }
 
-    /// Returns only the slots that were opened at or before `since`.
+    /// Returns only the counter cells that were opened at or before `since`.
     pub fn opened_by(&self, since: Stamp) -> LocalContribution {
         let float = self.float.clone().filter(|float| float.opened <= since);
         match self.opened <= since {
@@ -92,7 +92,7 @@ impl LocalContribution {
         }
     }
 
-    /// Returns the sum of all counts, integers and floats, that are newer than the copy `before`.
+    /// Returns the sum of all integer and float increments that were made after the copy `before`.
     pub fn since(&self, before: &LocalContribution) -> Decimal {
         let (mut added, mut subtracted) = (self.added, self.subtracted);
         if self.opened == before.opened {

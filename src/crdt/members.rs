@@ -12,10 +12,11 @@ use headcount_base::{Replica, Stamp, Tag};
 pub trait Members {
     fn kind(&self) -> Kind;
     fn len(&self) -> usize;
-    /// Stamp at which the key last became this type. Of several live types, the latest is visible.
+    /// The stamp at which the key last became this type. Of several live types, the latest is
+    /// visible.
     ///
-    /// A node drops a limit as soon as all of it has ended, and forgets when it was created. So
-    /// that all nodes agree, no limit has a stamp, and each other type comes before it.
+    /// A node drops a limit, including its creation stamp, as soon as all reservations have
+    /// expired. So that all nodes agree, limits report no stamp and every other type hides them.
     fn created(&self) -> Stamp;
     fn is_empty(&self) -> bool;
     fn is_blank(&self) -> bool;
@@ -32,54 +33,56 @@ pub trait Members {
     fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize;
     fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize;
     fn take_delta(&mut self, me: Replica) -> Collections;
-    /// As [`Collection::take_part`].
+    /// Takes about `max` members of the next delta ([`Collection::take_part`]).
     fn take_part(&mut self, _max: usize) -> Option<Collections> {
         None
     }
-    /// As [`Collection::part_from`]. Returns `None` for forms that are always read as a whole.
+    /// Returns a part of the whole state and the next cursor ([`Collection::part_from`]). Returns
+    /// `None` for forms that are always read as a whole.
     fn part_from(&self, _cursor: Option<u64>, _count: usize) -> Option<(Collections, u64)> {
         None
     }
     /// A copy of the whole collection.
     fn to_collections(&self) -> Collections;
-    /// The present state of those members that `delta` mentions ([`Collection::part`]).
+    /// The current state of the members that `delta` mentions ([`Collection::part`]).
     fn part(&self, delta: &Collections) -> Collections;
-    /// Chooses the smallest form that holds the collection.
+    /// Converts the collection into the smallest form that can hold it.
     fn shrink(&mut self) {}
 
-    /// Whether everything in the collection has ended, so that peers need not hear of it.
+    /// Whether everything in the collection has expired without tombstones, so that peers need no
+    /// update.
     fn is_spent(&self) -> bool {
         false
     }
 
-    /// Prepares to encode the next delta directly, where that takes less work than
-    /// [`Members::take_delta`]. Returns false if it is not possible.
+    /// Prepares to encode the next delta directly, which is cheaper than [`Members::take_delta`].
+    /// Returns false if this form cannot do that.
     fn begin_delta(&mut self, _me: Replica) -> bool {
         false
     }
 
-    /// Encodes the delta that [`Members::begin_delta`] has prepared. [`Members::finish_delta`] has
-    /// to follow.
+    /// Encodes the delta that [`Members::begin_delta`] has prepared. The caller has to call
+    /// [`Members::finish_delta`] afterwards.
     fn encode_delta(&self, out: &mut Encoder) {
         self.encode(out);
     }
 
     fn finish_delta(&mut self) {}
 
-    /// Whether the next delta has nothing to report: earlier ones have all changes but the removals
-    /// that a log records by name. If the collection is a delta itself, whether it reports nothing.
+    /// Whether the next delta would be empty, apart from removals that the log records by name. If
+    /// the collection is itself a delta, whether it is empty.
     fn reports_nothing(&self) -> bool {
         false
     }
 
-    /// Drops a member with all that is known of it, as the log has recorded.
+    /// Drops a live member without leaving a tombstone, to replay a removal from the log.
     fn drop_member(&mut self, name: &[u8]);
     fn mark_all_unsent(&mut self, tombstones: Tombstones);
     fn note_baselines(&self, own: &mut LocalContribution);
     fn encode(&self, out: &mut Encoder);
 }
 
-/// The operations that leave tombstones or drop them. Only the full form has them.
+/// The operations that create or drop tombstones, which only the full form supports.
 pub trait FullMembers: Members {
     fn reset(&mut self, tombstones: Tombstones);
     fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;

@@ -1,4 +1,4 @@
-//! Hash fields in packed collections, read and counted on in place.
+//! Hash fields in packed collections, which are read and incremented in place.
 
 use super::reading::clamp;
 use super::{
@@ -10,16 +10,16 @@ use headcount_base::codec::{Reader, put_varint};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Stamp, Tag};
 
-/// Kind of a text that was written with the field's latest dot.
+/// The kind of a value that was written with the field's latest dot.
 pub(super) const WRITTEN: u8 = 0;
-/// Kind of a value that is a tag, then the text that was written with it.
+/// The kind of a value that is preceded by the tag of its write.
 pub(super) const TAGGED: u8 = 1;
-/// Kind of a value that is the tag of a slot, then its two sums.
+/// The kind of a single counter cell: its tag, then its two sums.
 pub(super) const COUNT: u8 = 2;
-/// Kind of any other value of which nothing is forgotten: see [`pack_sum`].
+/// The kind of any other value without reset parts, which [`pack_sum`] writes.
 pub(super) const SUM: u8 = 3;
 
-/// The parts of a [`SUM`]: whether it has a base, and the number of integer and float slots.
+/// The layout of a [`SUM`]: whether it has a base, and the number of integer and float cells.
 struct SumLayout {
     has_base: bool,
     cells: u8,
@@ -38,8 +38,8 @@ impl SumLayout {
     }
 }
 
-/// Writes which parts a counter has and the tag of its creation, then the base with its tag, and
-/// the slots of all replicas, each with its tag. Returns `None` if anything in it is forgotten.
+/// Packs a counter: its layout and creation stamp, then the base and the cells of all replicas,
+/// each with its tag. Returns `None` if anything in it is reset.
 pub(super) fn pack_sum(counter: &Counter, out: &mut Packer<'_>) -> Option<u8> {
     let (base, cells, floats) = (counter.base().get(), counter.cells(), counter.floats());
     let is_small = cells.len() <= SumLayout::CELLS_MAX && floats.len() <= SumLayout::CELLS_MAX;
@@ -100,7 +100,7 @@ pub(super) fn unpack_sum(from: &Unpacker<'_>) -> Counter {
     counter
 }
 
-/// Adds a packed field to a [`StringParts`] over several incarnations.
+/// Adds a packed field to the [`StringParts`] that are collected from several incarnations.
 pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut StringParts<'a>) {
     let mut reader = from.reader();
     match from.kind() {
@@ -117,7 +117,7 @@ pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut StringParts<'a>) {
     }
 }
 
-/// Adds a [`SUM`] to a reading. `read_tag` reads the tag of each part.
+/// Adds a packed [`SUM`] to the parts of a string. `read_tag` reads each tag in it.
 fn add_sum_to<'a>(
     mut reader: Reader<'a>,
     reading: &mut StringParts<'a>,
@@ -151,19 +151,19 @@ fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
     reading.value()
 }
 
-/// Reads the two sums of a slot.
+/// Reads the two sums of a counter cell.
 pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainSlot {
     let mut sum = || reader.varint().unwrap_or_default();
     PlainSlot { opened, added: sum(), subtracted: sum() }
 }
 
-/// The sum of a slot, which may be beyond what users see.
+/// The value of a counter cell, which may exceed the 64 bits that users see.
 fn sum(cell: PlainSlot) -> i128 {
     i128::from(cell.added) - i128::from(cell.subtracted)
 }
 
 impl<'a> Visible<'a> {
-    /// The visible value of a field in the form in which it is held.
+    /// The visible value of a field, packed or not.
     pub fn of(field: Either<PackedValue<'a>, &'a Field>) -> Option<Visible<'a>> {
         field.either(|packed| Some(Visible::of_packed(packed)), Field::visible)
     }
@@ -179,8 +179,9 @@ impl<'a> Visible<'a> {
 }
 
 impl Compact<Field> {
-    /// HINCRBY on a field that only this replica has counted on: returns the new value. Returns
-    /// `None`, and changes nothing, for any other field, and if the value would be out of range.
+    /// Runs HINCRBY in place on a field that only this replica has incremented, and returns the new
+    /// value. Returns `None` and changes nothing for any other field, or if the value would be out
+    /// of range.
     pub fn count(&mut self, write: &Write, name: &[u8], by: i64) -> Option<i64> {
         let Compact::Packed(packed) = self else { return None };
         if !packed.takes(write) {

@@ -3,22 +3,22 @@
 use super::{Collections, Counter, CounterCell, DeadlineRegister, Key};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// A key with only its first incarnation and no collections, in which one replica has written a
-/// text, has counted, or both, and of which nothing is forgotten.
+/// The commonest shape of a key: a string in its first incarnation, which a single replica has
+/// written, incremented or both, and of which nothing is reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Plain<'a> {
     /// The deadline, which any replica may have written.
     pub deadline: DeadlineRegister,
     /// The replica that wrote everything else.
     pub replica: Replica,
-    /// Stamp at which the key became a string.
+    /// The stamp at which the key became a string.
     pub created: Stamp,
-    /// The text that was written at `created`, if any.
+    /// The string that was written at `created`, if any.
     pub base: Option<&'a [u8]>,
     pub counted: Option<PlainSlot>,
 }
 
-/// The compact form of a [`CounterCell`] of which nothing is forgotten.
+/// The compact form of a [`CounterCell`] without reset parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlainSlot {
     pub opened: Stamp,
@@ -31,7 +31,7 @@ impl Plain<'_> {
         Key::first_incarnation(self.deadline, self.to_counter(), Collections::default())
     }
 
-    /// The string in the key, without the deadline.
+    /// Converts the key's string into a [`Counter`], without the deadline.
     pub fn to_counter(&self) -> Counter {
         let cell = self.counted.map(|counted| counted.to_slot());
         match (self.base, cell) {
@@ -57,7 +57,7 @@ impl PlainSlot {
         CounterCell::of(self.opened, [u128::from(self.added), u128::from(self.subtracted), 0, 0])
     }
 
-    /// The slot after adding `by`; `None` if a sum takes more than 64 bits.
+    /// The counter cell after adding `by`; `None` if a sum takes more than 64 bits.
     pub(super) fn plus(self, by: i128) -> Option<PlainSlot> {
         let size = u64::try_from(by.unsigned_abs()).ok()?;
         Some(match by > 0 {

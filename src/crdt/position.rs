@@ -1,13 +1,13 @@
 //! Positions of list elements: byte strings that sort in the order of the elements, the same on
 //! every node (fractional indexing).
 //!
-//! Each position ends in a unique mark: the stamp and replica of the write, and the number of the
-//! element within that write. A pushed element has little more than its mark, so elements pushed on
-//! the right sort by stamp, whichever node pushed them. On the left all bits are inverted, so later
-//! elements sort further left. An element inserted between two others has a prefix that sorts
-//! between their positions.
+//! Each position ends in a unique *mark* ([`ElementId`]): the stamp and replica of the write, and
+//! the number of the element within that write. The position of a pushed element is one byte and
+//! its mark, so elements pushed on the right sort by stamp, whichever node pushed them. On the left
+//! all bits are inverted, so later elements sort further left. An element inserted between two
+//! others has a prefix that sorts between their positions.
 //!
-//! An element's latest dot has the stamp and the replica of its write, too. So packed lists store
+//! An element's dot also has the stamp and the replica of its write, so packed lists store
 //! positions without them ([`shorten`]).
 
 use super::End;
@@ -17,11 +17,11 @@ use std::cmp::Ordering;
 
 type Bytes = SmallVec<[u8; 48]>;
 
-/// First byte of the position of an element that was pushed on the left; `RIGHT` is that for the
-/// right.
+/// The first byte of the position of an element that was pushed on the left; `RIGHT` is that for
+/// the right.
 const LEFT: u8 = 0x40;
 const RIGHT: u8 = 0xC0;
-/// Length of the unique mark at the end of a position.
+/// The length of the unique mark at the end of a position.
 const MARK_BYTES: usize = 20;
 /// Prefixes between two positions are computed in digits of this many bytes, which leaves room for
 /// billions of insertions before a position needs another digit.
@@ -64,7 +64,8 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: ElementId) -> Name {
         End::Right => *name > *last,
         End::Left => *name < *last,
     });
-    // Stamps exceed all that were seen, so this holds unless a peer sends made-up positions.
+    // A new stamp exceeds all that were seen, so the position is outermost unless a peer has sent
+    // made-up positions.
     match end {
         _ if is_outside => Name::from_slice(&name),
         End::Right => marked(between(last, None), mark),
@@ -89,7 +90,7 @@ pub(super) fn replaced(
     right: Option<&[u8]>,
     mark: ElementId,
 ) -> Name {
-    // An inserted element passes its prefix on; a pushed one has none, so its whole position
+    // An inserted element's prefix is reused. A pushed element has none, so its whole position
     // becomes the prefix.
     let prefix = match old.len().checked_sub(MARK_BYTES) {
         Some(len @ 2..) => &old[..len],
@@ -101,18 +102,19 @@ pub(super) fn replaced(
 }
 
 // The first byte of a shortened position of two bytes or more says what follows.
-/// The position as it stands.
+/// The full position follows.
 const WHOLE: u8 = 0;
-/// The number of an element that was pushed on the right, or on the left.
+/// The number of an element that was pushed on the right follows; `PUSHED_LEFT` is the same for the
+/// left.
 const PUSHED_RIGHT: u8 = 1;
 const PUSHED_LEFT: u8 = 2;
-/// The number of the element in four bytes, then the prefix of its position.
+/// The number of an inserted element follows in four bytes, and then the prefix of its position.
 const INSERTED: u8 = 3;
-/// A shortened position of one byte is the number of an element that was pushed on the left, if
-/// this bit is set, or else on the right. Without any byte, the number is 0.
+/// A shortened position of one byte is the number of a pushed element, with this bit set if it was
+/// pushed on the left. An empty one is element 0 on the right.
 const SHORT_LEFT: u8 = 0x80;
 
-/// Appends what is left of an element's position without the tag of its latest dot.
+/// Appends an element's position without the parts that the tag of its dot provides.
 pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
     let inverted = |end: &[u8; MARK_BYTES]| end.map(|byte| !byte);
     let (kind, end) = match name.split_last_chunk::<MARK_BYTES>() {
@@ -123,7 +125,8 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
     };
     let nth = end.last_chunk().map_or(0, |nth| u32::from_be_bytes(*nth));
     if kind == WHOLE || (ElementId { tag: latest, nth }).bytes() != end {
-        // No byte follows an empty position, but one byte alone means something else.
+        // The byte is doubled because the position may be empty, and a single byte means a pushed
+        // element.
         out.extend([WHOLE, WHOLE]);
         return out.extend_from_slice(name);
     }
@@ -141,7 +144,7 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
     }
 }
 
-/// The position that [`shorten`] has shortened.
+/// Restores the position that [`shorten`] has shortened.
 pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
     let (kind, nth, prefix) = match short {
         [] => (PUSHED_RIGHT, 0, &[][..]),
@@ -191,9 +194,9 @@ fn between(left: Option<&[u8]>, mut right: Option<&[u8]>) -> Bytes {
 
 /// A digit above `low` and below `high`, if there is any.
 ///
-/// Repeated insertions mostly go to one side of the element that came last. So the digit keeps one
-/// step away from the newer neighbour and leaves the rest of the gap to later insertions. If
-/// neither neighbour is newer, it lies in the middle.
+/// Repeated insertions mostly go next to the element that was inserted last. So the digit is one
+/// step away from the newer neighbour, and leaves the rest of the gap to later insertions. If
+/// neither neighbour is newer, it is in the middle.
 fn digit_between(low: u64, high: Option<u64>, newer: Ordering) -> Option<u64> {
     let (low, end) = (u128::from(low), high.map_or(1 << 64, u128::from));
     let half = end.saturating_sub(low) / 2;
@@ -310,16 +313,16 @@ mod tests {
         #[test]
         fn a_position_sorts_where_it_was_inserted(steps in prop::collection::vec((0..64usize, 0..3u32), 1..200)) {
             let mut names: Vec<Name> = Vec::new();
-            for (at, (place, node)) in steps.into_iter().enumerate() {
+            for (at, (index, node)) in steps.into_iter().enumerate() {
                 // Stamps repeat, as those of concurrent writes may.
                 let mark = mark(1 + at as u64 / 3, 1 + node, at as u32 % 3);
-                let place = place % (names.len() + 1);
-                let left = place.checked_sub(1).map(|at| names[at].clone());
-                let right = names.get(place).cloned();
+                let index = index % (names.len() + 1);
+                let left = index.checked_sub(1).map(|at| names[at].clone());
+                let right = names.get(index).cloned();
                 let name = inserted(left.as_deref(), right.as_deref(), mark);
                 prop_assert!(left.is_none_or(|left| left < name), "{at}");
                 prop_assert!(right.is_none_or(|right| name < right), "{at}");
-                names.insert(place, name);
+                names.insert(index, name);
             }
         }
     }

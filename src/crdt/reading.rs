@@ -8,9 +8,9 @@ use headcount_base::long_double::LongDouble;
 use headcount_base::number::parse_i64;
 use smallvec::SmallVec;
 
-/// Length above which a HyperLogLog that is built from registers is dense. This is Redis's default
-/// for `hll-sparse-max-bytes`. The directive itself does not apply here, because all nodes must
-/// show the same string.
+/// The length above which a HyperLogLog that is built from registers is dense. This is Redis's
+/// default for `hll-sparse-max-bytes`. The directive itself does not apply here, because all nodes
+/// must show the same string.
 const SPARSE_MAX_BYTES: usize = 3_000;
 
 /// The visible value of a string.
@@ -18,9 +18,9 @@ const SPARSE_MAX_BYTES: usize = 3_000;
 pub enum Visible<'a> {
     Integer(i64),
     Bytes(&'a [u8]),
-    /// A sum that is not a 64-bit integer, as text.
+    /// A sum that is not a 64-bit integer, formatted as a decimal number.
     Number(String),
-    /// A text built from a base and the bits or registers written over it.
+    /// A string built from a base and the bits or registers written over it.
     Composed(Vec<u8>),
 }
 
@@ -39,13 +39,13 @@ impl Visible<'_> {
 /// [`Self::value`] combines them.
 #[derive(Default)]
 pub struct StringParts<'a> {
-    /// The text that was set last. Counts are added to it.
+    /// The base that was written last, to which the increments are added.
     base: Option<(Tag, &'a [u8])>,
-    /// Sum of what was counted in integers (INCRBY).
+    /// The sum of the integer increments (INCRBY).
     integer_sum: i128,
-    /// Sum of what was counted in decimal numbers (INCRBYFLOAT).
+    /// The sum of the decimal increments (INCRBYFLOAT).
     decimal_sum: Option<Decimal>,
-    /// Whether anything was counted, even if it adds up to 0.
+    /// Whether there are any increments, even if they add up to 0.
     counted: bool,
     /// The bits of each incarnation, oldest first. Those of a later incarnation hide those of an
     /// earlier one.
@@ -53,7 +53,8 @@ pub struct StringParts<'a> {
     registers: SmallVec<[&'a RegisterOverlay; 1]>,
 }
 
-/// A text with bits written over it. Sections of it can be read without building the whole text.
+/// A string with bits written over it. Sections of it can be read without building the whole
+/// string.
 #[derive(Clone, Debug)]
 pub struct LayeredBase<'a> {
     base: &'a [u8],
@@ -66,7 +67,7 @@ impl LayeredBase<'_> {
         bits.max(self.base.len())
     }
 
-    /// Reads the text from `offset` on. Bytes past its end are zero.
+    /// Reads the string from `offset` on. Bytes past its end are zero.
     pub fn read_at(&self, offset: usize, bytes: &mut [u8]) {
         let base = self.base.get(offset..).unwrap_or_default();
         let (below, after) = bytes.split_at_mut(base.len().min(bytes.len()));
@@ -77,7 +78,7 @@ impl LayeredBase<'_> {
 }
 
 impl<'a> StringParts<'a> {
-    /// Adds everything in `counter`.
+    /// Adds the live parts of a counter.
     pub fn include(&mut self, counter: &'a Counter) {
         if let Some((tag, value)) = counter.base().get() {
             self.include_base(tag, value);
@@ -92,33 +93,32 @@ impl<'a> StringParts<'a> {
         self.registers.extend(counter.registers());
     }
 
-    /// Adds a base text. The latest one counts.
+    /// Adds a base. The one with the latest tag wins.
     pub fn include_base(&mut self, tag: Tag, value: &'a [u8]) {
         if self.base.is_none_or(|(latest, _)| tag > latest) {
             self.base = Some((tag, value));
         }
     }
 
-    /// Adds what one replica has counted.
+    /// Adds the integer increments of one replica.
     pub fn include_sum(&mut self, sum: i128) {
         self.counted = true;
         self.integer_sum = self.integer_sum.saturating_add(sum);
     }
 
-    /// Adds what one replica has counted in decimal numbers.
+    /// Adds the decimal increments of one replica.
     pub fn include_decimal(&mut self, sum: &Decimal) {
         self.counted = true;
         *self.decimal_sum.get_or_insert_default() += sum;
     }
 
-    /// The value, or `None` if nothing is live.
+    /// Combines the parts into the visible value. Returns `None` if nothing is live.
     ///
-    /// A base on which nothing was counted stays as it was written. A base that is not a number
-    /// hides what was counted. Integers beyond 64 bits, which merges can produce, read as the
-    /// nearest bound.
+    /// A base without increments is returned as it was written. A base that is not a number hides
+    /// the increments. Integers beyond 64 bits, which merges can produce, are clamped.
     ///
-    /// Registers are visible if nothing was counted, no bit was written, and the base is a
-    /// HyperLogLog or missing. Bits lie over whatever else is visible.
+    /// Registers are visible if there are no increments and no bits, and the base is a HyperLogLog
+    /// or missing. Bits lie over whatever else is visible.
     #[must_use]
     pub fn value(mut self) -> Option<Visible<'a>> {
         let bits = std::mem::take(&mut self.bits);
@@ -137,7 +137,7 @@ impl<'a> StringParts<'a> {
     }
 
     /// Returns the base and the bits over it, from which sections can be read without building the
-    /// whole text. Returns `None` if there are no bits, or if counts are visible too.
+    /// whole string. Returns `None` if there are no bits, or if there are increments too.
     pub fn layered(self) -> Option<LayeredBase<'a>> {
         if self.counted || self.bits.is_empty() {
             return None;
@@ -145,8 +145,8 @@ impl<'a> StringParts<'a> {
         Some(LayeredBase { base: self.base.map_or(&[][..], |(_, string)| string), bits: self.bits })
     }
 
-    /// The rank of a register, if registers are visible, alone or over a dense HyperLogLog.
-    /// (Whether a sparse one is valid takes reading all of it.)
+    /// The rank of one register, if registers are visible and the base is missing or a dense
+    /// HyperLogLog. A sparse base gives `None`, because validating it takes reading all of it.
     pub fn rank(&self, register: u16) -> Option<u8> {
         let below = match self.base {
             None => 0,
@@ -159,12 +159,13 @@ impl<'a> StringParts<'a> {
         ranks.max().map(|rank| rank.max(below)).filter(|_| !self.hides_registers())
     }
 
-    /// Whether something else than a base hides the registers.
+    /// Whether increments or bits hide the registers.
     fn hides_registers(&self) -> bool {
         self.counted || !self.bits.is_empty()
     }
 
-    /// The ranks of all registers, if registers are visible, alone or over a HyperLogLog.
+    /// The ranks of all registers, if registers are visible and the base is missing or a
+    /// HyperLogLog.
     pub fn ranks(&self) -> Option<Box<hll::Ranks>> {
         if self.registers.is_empty() || self.hides_registers() {
             return None;
@@ -198,8 +199,8 @@ impl<'a> StringParts<'a> {
         }
     }
 
-    /// Returns the HyperLogLog that results from the registers and the base. Returns `None` if
-    /// there are no registers, or if the base is another text.
+    /// Builds the HyperLogLog from the registers and the base. Returns `None` if there are no
+    /// registers, or if the base is not a HyperLogLog.
     fn hll(&self, base: Option<&[u8]>) -> Option<Visible<'a>> {
         let ranks = self.ranks()?;
         let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::Form::Dense));
@@ -209,7 +210,7 @@ impl<'a> StringParts<'a> {
         Some(Visible::Composed(made))
     }
 
-    /// Parses the text of a base as a number, to which counts can be added.
+    /// Parses a base as a number to which increments can be added.
     pub fn number_of(string: &[u8]) -> Option<Decimal> {
         match ParsedBase::parse(string) {
             ParsedBase::Integer(value) => Some(Decimal::from(i128::from(value))),
@@ -222,7 +223,7 @@ impl<'a> StringParts<'a> {
     /// value is not a number.
     ///
     /// The flag matters if that number is 0: it is true if the value can stay as it is. It is false
-    /// if a missing value must still be created, or if a text such as `3.0` must still become `3`
+    /// if a missing value must still be created, or if a string such as `3.0` must still become `3`
     /// (`to_formatted`).
     pub fn difference_to(
         visible: Option<&Visible<'_>>,
@@ -266,7 +267,7 @@ impl<'a> StringParts<'a> {
     }
 }
 
-/// The text of a base after an attempt to parse it as a number.
+/// A base, parsed as a number if it is one.
 enum ParsedBase {
     Integer(i64),
     Decimal(Decimal),

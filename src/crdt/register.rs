@@ -1,13 +1,12 @@
-//! A last-writer-wins register that can be forgotten.
+//! A last-writer-wins register that can be reset.
 
 use headcount_base::{Replica, Tag};
 
-/// The latest tag and its value, unless that value is forgotten. DEL forgets the value whose tag it
-/// saw, so a SET that it had not seen survives.
+/// A last-writer-wins register: the latest tag, and its value unless that is reset. DEL resets only
+/// the write that it has observed, so a concurrent SET survives.
 ///
-/// The register combines the pair (tag, forgotten tag). Only values that were seen are forgotten,
-/// so the forgotten tag never exceeds the latest one, and all that a later merge can observe is
-/// whether the two are equal.
+/// The register encodes the pair (latest tag, reset tag). The reset tag never exceeds the latest
+/// one, so merges depend only on whether the two are equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Register {
     tag: Tag,
@@ -15,12 +14,12 @@ pub struct Register {
 }
 
 impl Register {
-    /// A register that was written once; `None` if the value is forgotten.
+    /// Creates a register that was written once. `value` is `None` if it was reset since.
     pub fn written(tag: Tag, value: Option<Box<[u8]>>) -> Register {
         Register { tag, value }
     }
 
-    /// The value and its tag, unless the value is forgotten or was never written.
+    /// The value and its tag, unless the value is reset or was never written.
     pub fn get(&self) -> Option<(Tag, &[u8])> {
         self.value.as_ref().map(|value| (self.tag, &**value))
     }
@@ -29,23 +28,23 @@ impl Register {
         self.value.is_some()
     }
 
-    /// The latest tag seen, even if its value is forgotten.
+    /// The latest tag seen, even if its value is reset.
     pub fn tag(&self) -> Tag {
         self.tag
     }
 
-    /// Writes `value`. The tag must be later than the present one.
+    /// Writes `value`. The tag must be later than the current one.
     pub fn write(&mut self, tag: Tag, value: Box<[u8]>) {
         self.tag = tag;
         self.value = Some(value);
     }
 
-    /// Attributes a value that no other node has yet to another writer.
+    /// Changes the writer of a value that no other node has received yet.
     pub fn attribute_to(&mut self, writer: Replica) {
         self.tag.replica = writer;
     }
 
-    /// Forgets the value that this node has seen.
+    /// Resets the value that this node has seen.
     pub fn reset(&mut self) {
         self.value = None;
     }
@@ -56,21 +55,20 @@ impl Register {
         *self = Register { tag, value: None };
     }
 
-    /// Drops the tag of a forgotten value. Sound only once nothing can bring the value back.
+    /// Drops the tag of a reset value. The caller must know that the reset is causally stable.
     pub fn collect(&mut self) {
         if self.value.is_none() {
             self.tag = Tag::NEVER;
         }
     }
 
-    /// The tag of a forgotten value alone; a blank register if the value is live.
+    /// The register if its value is reset, and otherwise a blank one.
     pub fn tombstone(&self) -> Register {
         let tag = if self.is_live() { Tag::NEVER } else { self.tag };
         Register { tag, value: None }
     }
 
-    /// The later value wins. At equal tags, the value is forgotten if either state has forgotten
-    /// it.
+    /// Merges another state. The later write wins. At equal tags, a reset in either state wins.
     pub fn merge(&mut self, other: &Register) {
         if other.tag > self.tag {
             *self = other.clone();

@@ -1,52 +1,54 @@
-//! Cancels counts that a client has repeated on another node.
+//! Cancels increments that a client has retried on another node.
 //!
-//! The counts stay in the slot of their writer. Their sum is subtracted in a second slot, which is
-//! a function of the first one and of the set of repeated counts: it has all of them that are in
-//! the first slot, and has forgotten those that are forgotten there. Both sums only grow, and slots
-//! merge by maximum. So any node may compute that slot, at any time and any number of times.
+//! The repeated increments stay in their writer's counter cell, and a second, *cancelling* cell
+//! subtracts them. That cell is a function of the first one and of the set of repeated increments:
+//! it has the opposite of each that the first cell includes, and resets each that is reset there.
+//! Its sums only grow, and cells merge by maximum. So any node may compute the cancelling cell, at
+//! any time and any number of times.
 
 use super::{Counter, CounterCell, Field, Score, Value};
 use headcount_base::{Replica, Stamp};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The repeated counts of one slot. Each is an amount and its position: how far the slot had
-/// counted after it.
+/// The repeated increments in one counter cell. Each is a position and an amount. The position is
+/// the cell's sum after the increment or, in a score, its number of increments.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RepeatedCounts<A> {
     pub cell: RepeatedSlot,
-    /// Ordered by position, so that all nodes round a sum of scores alike.
+    /// The increments are ordered by position, so that all nodes round a sum of scores alike.
     pub counts: Vec<(u128, A)>,
 }
 
-/// Names the slot that has repeated counts, and the one that cancels them.
+/// Identifies a counter cell with repeated increments, and the cell that cancels them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RepeatedSlot {
     pub writer: Replica,
     pub opened: Stamp,
-    /// Repeated counts are remembered for a limited time, and their sum must not shrink. So each
-    /// period has a slot of its own.
+    /// Repeated increments are remembered for a limited time, but a cell's sums must not shrink. So
+    /// each period has its own cancelling cell.
     pub period: u64,
 }
 
 impl RepeatedSlot {
-    /// The replica of the slot that cancels the counts. It has the writer's node id, so that the
-    /// node's contribution is reported without them.
+    /// The replica of the cancelling cell. It has the writer's node id, so that the node's
+    /// contribution is reported without the repeated increments.
     pub fn canceller(&self) -> Replica {
         let seed = (u128::from(self.period) << 32 | u128::from(self.writer.epoch)).to_le_bytes();
         Replica { epoch: xxh3_64(&seed) as u32, ..self.writer }
     }
 }
 
-/// A value of a member in which counts can be cancelled.
+/// A value of a member in which repeated increments can be cancelled.
 pub trait Cancel: Value {
     type Amount;
 
-    /// The value with these counts cancelled; `None` if they are already.
+    /// Returns the value with these increments cancelled, or `None` if they are cancelled already.
     fn cancelled(&self, repeats: &RepeatedCounts<Self::Amount>) -> Option<Self>;
 }
 
 impl Counter {
-    /// The state that cancels these counts when it is merged; `None` if they are cancelled already.
+    /// Returns a state that cancels these increments when it is merged, or `None` if they are
+    /// cancelled already.
     pub fn cancellation(&self, repeats: &RepeatedCounts<i64>) -> Option<Counter> {
         let RepeatedSlot { writer, opened, .. } = repeats.cell;
         let cell_of = |replica| self.cell(replica).filter(|cell| cell.opened() == opened);
@@ -55,7 +57,7 @@ impl Counter {
         let mut cell = known.cloned().unwrap_or_else(|| CounterCell::new(opened));
         match cell_of(writer) {
             Some(counted) => cell.merge(&opposite_of(counted, &repeats.counts)),
-            // The writer's slot was forgotten as a whole, and then collected or replaced.
+            // The writer's counter cell was reset as a whole, and then collected or replaced.
             None => cell.reset(),
         }
         let is_update = known.map_or(!cell.is_reset(), |known| *known != cell);
@@ -63,7 +65,7 @@ impl Counter {
     }
 }
 
-/// The slot with the opposite of those `counts` that are in the slot `counted`.
+/// Builds the cancelling cell for those `counts` that the cell `counted` includes.
 fn opposite_of(counted: &CounterCell, counts: &[(u128, i64)]) -> CounterCell {
     let sum_upto = |upto: u128, are_positive: bool| -> u128 {
         let counts = counts.iter().filter(|(at, by)| *at <= upto && (*by > 0) == are_positive);

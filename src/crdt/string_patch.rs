@@ -1,35 +1,35 @@
-//! Changes of long texts, which a log records without the rest of the text.
+//! Patches: changes of long strings, which a log records without the rest of the string.
 
 use super::wire::{Decoder, Encoder};
 use super::{Key, Plain};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
-/// Bytes that one replica has written over a part of its own text, or appended to it.
+/// Bytes that one replica has written over a part of its own string, or appended to it.
 ///
-/// Unlike all other states, a patch cannot be merged in any order: it only applies to a text that
-/// the same replica has written since `from`. So it is written to a node's own log, never to peers.
+/// Unlike all other states, patches do not commute: a patch applies only to a string that the same
+/// replica has written since `from`. So it goes only into the node's own log, never to peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextPatch<'a> {
     pub replica: Replica,
-    /// Stamp of the text before the change. The patch has everything that the replica has written
-    /// to the text since then.
+    /// The stamp of the string before the change. The patch has everything that the replica has
+    /// written to the string since then.
     pub from: Stamp,
-    /// Stamp of the text after the change.
+    /// The stamp of the string after the change.
     pub stamp: Stamp,
-    /// Offset of `bytes` in the text, at most the length of the text before the change.
+    /// The offset of `bytes` in the string, at most the length of the string before the change.
     pub offset: usize,
     pub bytes: &'a [u8],
 }
 
 impl TextPatch<'_> {
-    /// Whether the patch applies to a text with the tag `written`. Texts that were written later
-    /// already contain the change.
+    /// Whether the patch applies to a string with the tag `written`. Strings that were written
+    /// later already contain the change.
     pub fn applies_to(&self, written: Tag) -> bool {
         written.replica == self.replica && self.from <= written.stamp && written.stamp < self.stamp
     }
 
-    /// Writes the bytes into the text. Returns false, and changes nothing, if the text is too
+    /// Writes the bytes into the string. Returns false, and changes nothing, if the string is too
     /// short.
     #[must_use]
     pub fn write_into(&self, string: &mut Vec<u8>) -> bool {
@@ -40,8 +40,8 @@ impl TextPatch<'_> {
         true
     }
 
-    /// The text of `key` after the change, as a state that can be merged into `key`. Returns `None`
-    /// if the patch does not apply.
+    /// The string of `key` after the change, as a state that can be merged into `key`. Returns
+    /// `None` if the patch does not apply.
     pub fn patched(&self, key: &Key) -> Option<Key> {
         let first = key.incarnations().iter().find(|incarnation| incarnation.id() == Tag::NEVER)?;
         let (_, string) = first.counter().base().get().filter(|(tag, _)| self.applies_to(*tag))?;

@@ -1,14 +1,14 @@
 //! The list of data types.
 //!
 //! A key of every type but strings is a [`Collection`](super::Collection), whose members carry the
-//! type's [`Value`](super::Value). What files and the network need to know of a type follows from
-//! its place in the list.
+//! type's [`Value`](super::Value). A type's flag in files and in the peer protocol follows from its
+//! position in the list.
 
 /// Passes the list of collection types to a macro. Each line has the name of the type's field in
 /// [`Collections`](super::Collections), the value of a member, the variant of [`Kind`], and the
 /// name that TYPE replies.
 ///
-/// Files and peers identify a type by its place in the list, so a new type comes last.
+/// Files and peers identify a type by its position in the list, so a new type comes last.
 #[macro_export]
 macro_rules! for_collection_types {
     ($then:ident) => {
@@ -38,7 +38,6 @@ macro_rules! kind {
         }
 
         impl Kind {
-            /// All types.
             pub const ALL: &[Kind] = &[Kind::String, $($(#[$only])* Kind::$kind,)*];
 
             /// The name that TYPE replies.
@@ -54,7 +53,7 @@ macro_rules! kind {
 for_collection_types!(kind);
 
 impl Kind {
-    /// The type with this name, in any case.
+    /// Finds a type by its name, ignoring case.
     pub fn named(name: &[u8]) -> Option<Kind> {
         Kind::ALL.iter().copied().find(|kind| kind.name().as_bytes().eq_ignore_ascii_case(name))
     }

@@ -1,8 +1,8 @@
 //! Binary encoding of keys, for peers and for the disk.
 //!
-//! A batch is a sequence of keys, and of whatever else its writer puts between them. The first
-//! mention of a replica writes it out, and later ones refer to it by number. Stamps are relative to
-//! the batch's own time, so that a recent one takes two or three bytes.
+//! A batch is a sequence of keys, and of whatever else its writer puts between them. A replica is
+//! written in full the first time, and as a number after that. Stamps are relative to the batch's
+//! own time, so that a recent one takes two or three bytes.
 
 use super::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
@@ -18,7 +18,7 @@ pub struct Encoder {
     out: Vec<u8>,
     base_ms: u64,
     replicas: BTreeMap<Replica, u64>,
-    /// The replica that was mentioned last, and its number. Most batches mention only one.
+    /// The replica that was written last, and its number. Most batches have only one.
     latest: Option<(Replica, u64)>,
 }
 
@@ -35,14 +35,14 @@ impl Encoder {
         Encoder::reusing(base, Vec::new())
     }
 
-    /// As [`Encoder::new`], in the memory of a buffer whose contents are dropped.
+    /// Begins a batch like [`Encoder::new`], but clears and reuses the buffer `out`.
     pub fn reusing(base: Stamp, mut out: Vec<u8>) -> Encoder {
         out.clear();
         put_varint(&mut out, base.ms());
         Encoder { out, base_ms: base.ms(), replicas: BTreeMap::new(), latest: None }
     }
 
-    /// Number of bytes written so far.
+    /// The number of bytes written so far.
     pub fn len(&self) -> usize {
         self.out.len()
     }
@@ -55,7 +55,7 @@ impl Encoder {
         self.out
     }
 
-    /// The present position, to which [`Encoder::roll_back`] can return.
+    /// The current position, to which [`Encoder::roll_back`] can return.
     pub fn checkpoint(&self) -> Checkpoint {
         Checkpoint { bytes: self.out.len(), replicas: self.replicas.len() as u64 }
     }
@@ -100,8 +100,8 @@ impl Encoder {
         self.replica_and(replica, 0, 0);
     }
 
-    /// Writes 0 for `Stamp::NEVER`; else the milliseconds since the batch's time, of either sign,
-    /// and the count.
+    /// Writes a stamp: 0 for `Stamp::NEVER`, and otherwise the signed difference in milliseconds
+    /// from the batch's time, and the stamp's logical count.
     pub fn stamp(&mut self, stamp: Stamp) {
         if stamp == Stamp::NEVER {
             return self.byte(0);
@@ -167,7 +167,7 @@ impl<'a> Decoder<'a> {
         self.reader.is_empty()
     }
 
-    /// The present position, to which `roll_back` can return: the remaining input, and the number
+    /// The current position, to which `roll_back` can return: the remaining input, and the number
     /// of replicas so far.
     pub(super) fn checkpoint(&self) -> (Reader<'a>, usize) {
         (self.reader.clone(), self.replicas.len())
@@ -259,7 +259,7 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// Returns `flag` if the part that it stands for is there, else 0.
+/// Returns `flag` if `there` is true, and otherwise 0.
 pub(super) fn flag_if(there: bool, flag: u8) -> u8 {
     if there { flag } else { 0 }
 }

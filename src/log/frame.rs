@@ -1,8 +1,8 @@
 //! Frames, the units of which a log segment consists after its header.
 //!
-//! A frame is a record, a *mark* or a *gap*. A mark precedes every group of records and states
-//! which records are durable, which distinguishes damage from a torn tail. A gap stands for records
-//! that a repair had to leave out.
+//! A frame is a record, a *mark* or a *gap*. A mark precedes every group commit and states which
+//! records are durable, which distinguishes damage from a torn tail. A gap replaces records that a
+//! repair had to leave out.
 
 use headcount_base::codec::Reader;
 
@@ -77,7 +77,7 @@ impl Salted {
     }
 }
 
-/// The state of a CRC-32C computation before these bytes, from the state behind them.
+/// Computes the state of a CRC-32C before these bytes from its state after them.
 fn state_before(state: u32, bytes: &[u8]) -> u32 {
     /// The CRC-32C polynomial, lowest power first.
     const POLYNOMIAL: u32 = 0x82f6_3b78;

@@ -5,8 +5,8 @@
 //! docs/design/file-format.md for the format and for the proof that no acknowledged record is lost.
 //!
 //! A start calls [`find`], loads the snapshot with a [`SnapshotReader`], reads the segments with
-//! [`replay`] and continues the log with [`LogWriter::open`]. [`LogWriter::commit`] has to succeed before
-//! any recovered data is shown to clients or peers.
+//! [`replay`] and continues the log with [`LogWriter::open`]. [`LogWriter::commit`] has to succeed
+//! before any recovered data is shown to clients or peers.
 
 mod check;
 mod directory;

@@ -1,7 +1,7 @@
 //! Copies the intact parts of a damaged log to another directory and reports what was dropped.
 //!
-//! Records keep their numbers, and a gap stands for those that are missing, so a repaired file can
-//! replace the damaged one.
+//! Records keep their numbers, and a gap frame replaces those that are missing, so a repaired file
+//! can replace the damaged one.
 
 use super::check::{next_segment, try_start};
 use super::error::{Damage, DamageKind, ReadError};

@@ -1,7 +1,8 @@
-//! Appends records to the log in groups.
+//! Appends records to the log, with group commit.
 //!
 //! The writer does I/O only when it is called, and has neither a thread nor a clock.
-//! [`LogWriter::append`] buffers records in memory until [`LogWriter::commit`] has made them durable.
+//! [`LogWriter::append`] buffers records in memory until [`LogWriter::commit`] has made them
+//! durable.
 //!
 //! After a failed write or sync the writer abandons the segment, because the kernel may have
 //! dropped the unwritten pages and report success for a later sync. The next attempt creates

@@ -5,8 +5,7 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
-/// One run of a node's process. `start` differs at every start: it is drawn at random, or counted
-/// on disk.
+/// One boot of a node's process. `start` is the boot id: it is drawn at random, or counted on disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProcessId {
     pub node: NodeId,

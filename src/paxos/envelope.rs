@@ -33,7 +33,7 @@ pub enum Envelope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     pub node: NodeId,
-    /// Differs at every start of the node's process.
+    /// The boot id, which differs at every start of the node's process.
     pub start: u64,
     /// Address at which other nodes reach the sender, as written in `linearizable-voters`.
     pub address: Name,

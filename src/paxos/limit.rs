@@ -1,8 +1,8 @@
 //! LIMIT, the steps of MLIMIT, and CL.THROTTLE on a register.
 //!
-//! Every linearizable key is a string, so a limit is one, too. It begins with [`MARK`]. Then come
-//! the portions, each with its end, its amount, and its holder: 0, or 1 and the name. The key
-//! expires when the last portion ends.
+//! Every linearizable key is a string, so a limit is one too. It begins with [`MARK`]. The
+//! reservations follow, each with its expiry time, its amount, and its holder: 0, or 1 and the
+//! name. The key expires with its last reservation.
 
 use super::apply::{delete, write};
 use super::operation::{DeadlineChange, OperationError, Reply};
@@ -12,7 +12,7 @@ use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
 use headcount_base::number::parse_i64;
 
-/// No text that people write begins with this.
+/// The prefix of an encoded limit. It is not valid UTF-8, so ordinary strings do not begin with it.
 const MARK: &[u8] = b"\xffLIMIT\x01";
 
 struct HeldReservation<'v> {
@@ -20,7 +20,7 @@ struct HeldReservation<'v> {
     name: Option<&'v [u8]>,
 }
 
-/// What is held of a limit at a time.
+/// The reservations of a limit that are live at `now_ms`.
 struct RegisterLimit<'v> {
     held: Vec<HeldReservation<'v>>,
     now_ms: u64,
@@ -146,13 +146,13 @@ impl<'v> RegisterLimit<'v> {
         usage.refused(request, self.now_ms, wait_ms)
     }
 
-    /// What was taken without a name until this time.
+    /// The unnamed reservation that expires at this time.
     fn unnamed(&mut self, ends_ms: u64) -> Option<&mut Portion> {
         let unnamed = self.held.iter_mut().filter(|held| held.name.is_none());
         unnamed.map(|held| &mut held.reservation).find(|reservation| reservation.ends_ms == ends_ms)
     }
 
-    /// Adds a portion without a name, or replaces what a name holds.
+    /// Adds an unnamed reservation, or replaces the reservation of a named holder.
     fn hold(&mut self, reservation: Portion, name: Option<&'v [u8]>) {
         match self.unnamed(reservation.ends_ms).filter(|_| name.is_none()) {
             Some(same) => same.amount = same.amount.saturating_add(reservation.amount),
@@ -163,7 +163,7 @@ impl<'v> RegisterLimit<'v> {
         }
     }
 
-    /// Removes a portion that was taken without a name, and returns as much of it as was left.
+    /// Releases an unnamed reservation, and returns as much of it as was still held.
     fn give_back(&mut self, reservation: Portion) -> Portion {
         let Some(same) = self.unnamed(reservation.ends_ms) else { return Portion::default() };
         let amount = same.amount.min(reservation.amount);

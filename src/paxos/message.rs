@@ -18,7 +18,7 @@ pub struct Message {
 /// Matches replies to requests. A resent request gets a new id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId {
-    /// `start` of the requesting process.
+    /// The boot id of the requesting process.
     pub start: u64,
     pub count: u64,
 }

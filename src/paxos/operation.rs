@@ -74,28 +74,29 @@ pub enum Operation {
     /// INCREX BYFLOAT. Replies as [`AddWithin`](Operation::AddWithin) does; numbers are given as
     /// the bits of a [`LongDouble`](headcount_base::long_double::LongDouble).
     AddFloatWithin(AddWithin<u128>),
-    /// LIMIT. Replies with the four numbers of an [`Answer`](headcount_base::limit::Answer), separated
-    /// by spaces.
+    /// LIMIT. Replies with the four numbers of an [`Answer`](headcount_base::limit::Answer),
+    /// separated by spaces.
     Take {
         request: LimitRequest,
-        /// Who holds the amount from now on.
+        /// The name of the holder of the reservation.
         name: Option<Value>,
     },
-    /// The first step of MLIMIT. Decides as [`Take`](Operation::Take) does, but takes the amount
-    /// without a name, so the name keeps what it holds. A fifth number in the reply says when the
-    /// amount ends; it is 0 if the request was refused.
+    /// The first step of MLIMIT. Decides as [`Take`](Operation::Take) does, but makes an unnamed
+    /// reservation, so the named holder keeps its earlier one. A fifth number in the reply is the
+    /// reservation's expiry time, or 0 if the request was refused.
     Reserve {
         request: LimitRequest,
         name: Option<Value>,
     },
-    /// The second step of MLIMIT, if all limits have passed: the name holds the reserved portion
-    /// from now on. Replies with `OK`.
+    /// The second step of MLIMIT, if all limits have admitted the request: assigns the reservation
+    /// to the named holder. Replies with `OK`.
     Assign {
         reserved: Portion,
         name: Value,
     },
-    /// The second step of MLIMIT, if another limit has refused: gives back what was reserved until
-    /// `ends_ms`. Replies as [`Take`](Operation::Take) does, for a request that has taken nothing.
+    /// The second step of MLIMIT, if another limit has refused: releases the reservation with this
+    /// expiry time. Replies as [`Take`](Operation::Take) does, for a request that has taken
+    /// nothing.
     Release {
         request: LimitRequest,
         name: Option<Value>,

@@ -68,7 +68,7 @@ pub enum Fate {
     Included,
     /// Neither this state nor any later one builds on the attempt.
     Absent,
-    /// Unknown, because the lineage no longer reaches back to the attempt.
+    /// The lineage no longer reaches back to the attempt.
     Unknown,
 }
 

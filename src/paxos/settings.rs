@@ -4,8 +4,8 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Now {
     /// Unix time, by which keys expire. It may go back. The driver checks it against the other
-    /// nodes' clocks ([`CheckedClock`](headcount_base::clock::CheckedClock)), so that one wrong clock
-    /// has no effect.
+    /// nodes' clocks ([`CheckedClock`](headcount_base::clock::CheckedClock)), so that one wrong
+    /// clock has no effect.
     pub unix_ms: u64,
     /// Milliseconds since a moment before the start of the process, including the time that the
     /// machine was suspended (`CLOCK_BOOTTIME`). It never goes back.

@@ -21,9 +21,9 @@ use std::path::{Path, PathBuf};
 /// called.
 pub fn is_voters(folder: &Path) -> bool {
     let Ok(report) = check(&Directory::new(folder)) else { return false };
-    // Voter logs are recognised by the identity that `VoterLog::open_in` writes, in which the node id
-    // repeats the upper half of the incarnation. Only the main data directory has a lock file, and
-    // it is never a voter's log.
+    // Voter logs are recognised by the identity that `VoterLog::open_in` writes, in which the node
+    // id repeats the upper half of the incarnation. Only the main data directory has a lock file,
+    // and it is never a voter's log.
     let is_voters = |contents: &FileContents| match contents {
         FileContents::Segment { header, .. } | FileContents::Snapshot { header, .. } => {
             u64::from(header.identity.node) == header.identity.incarnation >> 32

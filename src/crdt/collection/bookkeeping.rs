@@ -1,4 +1,5 @@
-//! Bookkeeping for every change of a collection: digest, order, expiry queue and pending delta.
+//! The bookkeeping for every change of a collection: its digest, index, expiry queue and next
+//! delta.
 
 use super::member::Member;
 use super::series::MemberLocation;
@@ -9,7 +10,7 @@ use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
-    /// Starts to track what peers need, unless tombstones are dropped.
+    /// Starts to track changes for peers and the log, unless tombstones are dropped.
     pub(super) fn track(&mut self, tombstones: Tombstones) {
         if tombstones == Tombstones::Drop || self.tracking.is_some() {
             return;
@@ -36,7 +37,8 @@ impl<V: Value> Collection<V> {
             && !tracking.is_latest_baseline(name)
         {
             let own = member.value.own(me);
-            // Without a contribution so far, no baseline is needed: everything was counted since.
+            // A replica that has contributed nothing yet needs no baseline: all of its increments
+            // will be new.
             if own != LocalContribution::default() {
                 tracking.note_baseline(name, own);
             }
@@ -47,9 +49,9 @@ impl<V: Value> Collection<V> {
         self.tracking.as_ref().is_some_and(|tracking| tracking.has_reset_parts())
     }
 
-    /// Starts the chain of deltas of `me` before its first change in a run. A crash may have taken
-    /// some of its earlier dots although later ones are known here, so the chain starts at its
-    /// latest known dot and not at the stamp up to which all are known.
+    /// Starts the dot ranges of `me` before its first change since this process started. A crash
+    /// may have lost some of its dots although later ones are known here. So the first range starts
+    /// at its latest known dot, not at the stamp up to which all dots were seen.
     pub(super) fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
             let latest = self.known().filter_map(|(_, member)| {
@@ -71,8 +73,8 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Puts a live member in its place, and adds it to the digest, the index and the expiry queue.
-    /// `before` is the deadline for which the queue has an entry.
+    /// Stores a live member, and adds it to the digest, the index and the expiry queue. `before` is
+    /// the deadline for which the member is already queued.
     pub(super) fn put_live(
         &mut self,
         location: MemberLocation,
@@ -84,7 +86,7 @@ impl<V: Value> Collection<V> {
         self.put_indexed(location, name, member, before);
     }
 
-    /// As [`Collection::put_live`], for a member that is in the index already.
+    /// Like [`Collection::put_live`], for a member that is in the index already.
     pub(super) fn put_indexed(
         &mut self,
         location: MemberLocation,
@@ -102,7 +104,7 @@ impl<V: Value> Collection<V> {
             self.index.add_deadline(at_ms);
         }
         self.fill(location, name, member);
-        // Only an earlier deadline needs a new entry.
+        // The member has to be queued again only if its deadline has become earlier.
         if let Some(at_ms) = after
             && before.is_none_or(|before| at_ms < before)
         {
@@ -117,7 +119,7 @@ impl<V: Value> Collection<V> {
         self.remove_from_sums(name, member);
     }
 
-    /// Removes a member from the digest and the deadlines of the index, before it is changed or
+    /// Removes a member from the digest, and its deadline from the index, before it is changed or
     /// removed.
     pub(super) fn remove_from_sums(&mut self, name: &[u8], member: &Member<V>) {
         if let Some(tracking) = &mut self.tracking {
@@ -130,7 +132,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes the member at `location` from the live members.
+    /// Removes and returns the live member at `location`.
     pub(super) fn take_member(
         &mut self,
         location: &MemberLocation,
@@ -152,7 +154,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Drops the entries of removed members from the expiry queue once there are many.
+    /// Drops removed members from the expiry queue once it has many of them.
     pub(super) fn tidy_after_removal(&mut self) {
         match self.members.is_empty() {
             true => self.expiry_queue.clear(),

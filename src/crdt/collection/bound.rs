@@ -1,37 +1,38 @@
-//! Replaces the tombstones of a list or stream by a bound.
+//! Replaces the tombstones of a list or stream by one stamp in the reset vector, the *bound*.
 //!
-//! Tombstones wait until all members of the cluster have confirmed them, which takes days if one is
-//! down. But in a queue the oldest members go first. If all dots of this replica up to a stamp are
-//! dead, then that stamp says the same as their tombstones, in the way in which DEL records what it
-//! has forgotten. Each replica does this for its own dots, because it is sure to know all of them.
+//! A tombstone is kept until all nodes have confirmed it, which takes days if one is down. But a
+//! queue removes its oldest members first. If all dots of a replica up to a stamp are dead, that
+//! stamp in the reset vector says the same as their tombstones. Each replica computes the bound
+//! only for its own dots, because it is sure to know all of them.
 
 use super::{Collection, MemberDeadline, Value};
 use crate::Write;
 use headcount_base::{Name, Stamp};
 
-/// Fewer tombstones than this are left to the garbage collection.
+/// A collection with fewer tombstones than this leaves them to garbage collection.
 const TOMBSTONES_MIN: usize = 2_048;
 
-/// Number of GC epochs, of about a second each, after which a tombstone is overdue.
+/// The number of GC epochs, of about a second each, after which a tombstone is overdue.
 const OVERDUE_EPOCHS: u32 = 30;
 
 impl<V: Value> Collection<V> {
-    /// Raises the bound of the replica of `write` if there are many tombstones. That takes a pass
-    /// over all members, so it waits for at least as many new tombstones.
+    /// Raises the bound of the writing replica if there are many tombstones. Raising it takes a
+    /// pass over all members, so the next pass waits until as many new tombstones have accumulated.
     pub(super) fn bound_tombstones_if_many(&mut self, write: &Write) {
         let (count, len) = (self.tombstones.len(), self.len());
         let Some(tracking) = &mut self.tracking else { return };
         tracking.unbounded = tracking.unbounded.min(count);
         if count >= 2 * tracking.unbounded + len.max(TOMBSTONES_MIN) {
-            // The writes that renew members must not begin this again.
+            // Renewing a member is a write, which must not start another pass.
             tracking.unbounded = count;
             self.renew_if_overdue(write);
             self.raise_bound(write);
         }
     }
 
-    /// Gives a new dot to the members that would keep the bound down for good, such as the groups
-    /// of a stream. That changes how they merge, so it is done only while a node is away.
+    /// Gives new dots to long-lived members, such as a stream's consumer groups, whose old dots
+    /// would keep the bound from rising. A new dot wins over a concurrent removal, so members are
+    /// renewed only if tombstones are overdue, which means that a node is unreachable.
     fn renew_if_overdue(&mut self, write: &Write) {
         let now = write.tombstones.gc_epoch().0;
         if !self.tombstones.values().any(|it| it.gc_epoch.0.saturating_add(OVERDUE_EPOCHS) <= now) {

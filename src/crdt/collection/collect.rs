@@ -1,20 +1,22 @@
-//! Garbage collection of member tombstones that are causally stable: every node has confirmed them
-//! (see docs/design/replication.md).
+//! Garbage collection of the tombstones of members, once they are causally stable (see
+//! docs/design/replication.md).
 
 use super::member::Member;
 use super::{Collection, Series, Value};
 use crate::{GcEpoch, ReplicaMap};
 
 impl<V: Value> Collection<V> {
-    /// Forgets what is still live in the tombstones up to the GC epoch `upto`, before
-    /// [`Collection::collect`] drops them. Returns whether peers have to receive the change.
+    /// Resets what is still live in the tombstones up to the GC epoch `upto`, so that
+    /// [`Collection::collect`] can drop them later. Returns whether peers have to receive the
+    /// change.
     ///
-    /// An expired member keeps its value until then. A node that dropped the member with its value
-    /// and wrote to it anew could not tell its peers which part of the old value to forget. Sets do
-    /// not need this for expired members, which have no value. But if a member was removed while
+    /// An expired member keeps its value until this call. If a node dropped the value and then
+    /// wrote to the member again, it could not tell its peers which part of the old value to reset.
+    ///
+    /// Members of sets have no value, but need the call in two cases. If a member was removed while
     /// another node changed its deadline, the dot of that change is live, and older releases would
-    /// keep the member because of it. And an earlier dot that would last longer counts again on a
-    /// peer that still has it, if a DEL here covers only the later one.
+    /// keep the member because of it. And if an earlier dot has a later deadline, it would take
+    /// effect again on a peer that still has it, once a DEL here covers only the later dot.
     pub fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.is_live(),
@@ -34,8 +36,9 @@ impl<V: Value> Collection<V> {
         count > 0
     }
 
-    /// Drops the tombstones of members up to the GC epoch `upto` and, if the `whole` key is
-    /// confirmed, everything that is forgotten. Sound only once nothing can bring the members back.
+    /// Drops the tombstones of members up to the GC epoch `upto`. If the `whole` key is causally
+    /// stable, also drops the reset vector and the reset parts of live members. The caller must
+    /// know that no node can bring the members back.
     pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
         self.tombstones.retain(|_, tombstone| tombstone.gc_epoch > upto);
         if !whole {

@@ -14,10 +14,10 @@ pub enum Compact<V: Value> {
     Full(SlimBox<Collection<V>>),
 }
 
-/// The result of removing a member.
+/// The result of removing a member, and what the log has to record of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberRemoval {
-    /// There is no such member.
+    /// The collection has no such member.
     Absent,
     Done,
     /// The member left no tombstone, and the log has to record its removal.
@@ -53,7 +53,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// The full form, for changes that the packed one cannot take.
+    /// Converts the collection into its full form, for changes that the packed form does not
+    /// support.
     pub fn full_mut(&mut self) -> &mut Collection<V> {
         if let Compact::Packed(packed) = self {
             *self = Compact::Full(SlimBox::new(packed.to_collection()));
@@ -64,7 +65,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// As [`Collection::change`].
+    /// Adds a member or changes its value, as [`Collection::change`] does. Returns true if the
+    /// member is new.
     pub fn change(
         &mut self,
         write: &Write,
@@ -85,8 +87,9 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// As [`Compact::change`], for an edit that leaves nothing of the previous value. `bytes` is
-    /// the packed form of the new value, whose kind must be 0.
+    /// Adds a member or overwrites its value. `bytes` is the new value, packed as kind 0, and
+    /// `edit` writes the same value if the member cannot be changed in place. Returns true if the
+    /// member is new.
     pub fn put(
         &mut self,
         write: &Write,
@@ -104,7 +107,7 @@ impl<V: Value> Compact<V> {
         self.change(write, name, deadline, edit)
     }
 
-    /// As [`Collection::remove`].
+    /// Removes a member. Returns true if it existed.
     pub fn remove(&mut self, name: &[u8], tombstones: Tombstones) -> bool {
         match self {
             Compact::Packed(packed) if tombstones == Tombstones::Drop => packed.remove(name),
@@ -113,8 +116,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Removes a member. A packed collection and a stream keep no tombstone, and the log has to
-    /// record the removal.
+    /// Removes a member on a node without peers. Packed collections and streams keep no tombstone
+    /// there, so the result says what the log has to record.
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
             Compact::Packed(packed) => packed.remove_logged(name),
@@ -137,7 +140,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Removes up to `max` expired members: by `in_full`, if they leave tombstones.
+    /// Removes up to `max` expired members and returns their number. If they leave tombstones,
+    /// `in_full` removes them from the full form.
     fn purge(
         &mut self,
         now_ms: u64,
@@ -156,7 +160,7 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Runs `change` on the full form, and shrinks the collection again.
+    /// Runs `change` on the full form, and packs the collection again if possible.
     fn in_full<R>(&mut self, change: impl FnOnce(&mut Collection<V>) -> R) -> R {
         let result = change(self.full_mut());
         self.shrink();

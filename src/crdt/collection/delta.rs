@@ -1,8 +1,8 @@
-//! Deltas: parts of a collection, to be merged into what peers hold.
+//! Deltas: parts of a collection that peers merge into their state.
 //!
-//! A delta usually has a *causal context*: which dots its sender has seen, or which range of dots
-//! the delta covers. A receiver that merges it has then seen these dots too, even those of members
-//! that are not in the delta.
+//! A delta usually has a *causal context*: the dots that its sender has seen, or the range of dots
+//! that the delta covers. After the merge the receiver has seen these dots too, even those of
+//! members that are not in the delta.
 
 use super::dots::Dot;
 use super::member::Member;
@@ -19,9 +19,9 @@ use headcount_base::{Name, Replica, Tag};
 use std::borrow::Cow;
 
 impl<V: Value> Collection<V> {
-    /// Takes the delta for the replication stream of `me`: the members that this node added,
-    /// changed or removed since the last call, and the forgotten stamps. The delta is the whole
-    /// collection if there were more changes than members, or if changes were not tracked.
+    /// Takes the delta for the batch log of `me`: the reset vector, and the members that this node
+    /// has added, changed or removed since the last call. The delta is the whole collection if
+    /// there were more changes than members, or if changes were not tracked.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         self.begin_dot_range(me);
@@ -44,11 +44,11 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Takes a part of the next delta with about `max` members. Returns `None` if the rest has no
-    /// more than that; [`Collection::take_delta`] reports it.
+    /// Takes about `max` members of the next delta. Returns `None` if no more than that are left,
+    /// which [`Collection::take_delta`] then takes.
     ///
-    /// Only the last of several parts says up to which stamp changes are known, so the others are
-    /// incomplete without it.
+    /// Only the last part says up to which stamp the receiver has all changes, so the other parts
+    /// are incomplete without it.
     #[must_use]
     pub fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
         let is_small = self.len() <= max;
@@ -63,15 +63,15 @@ impl<V: Value> Collection<V> {
         Some(self.with_context(DeltaTracking::default(), members))
     }
 
-    /// Prepares [`Collection::encode_delta`] for a log whose node has no peers, and thus needs no
-    /// baselines. Returns false if changes are not tracked.
+    /// Prepares [`Collection::encode_delta`] on a node without peers, whose log needs no baselines.
+    /// Returns false if changes are not tracked.
     pub(super) fn begin_delta(&mut self, me: Replica) -> bool {
         self.begin_dot_range(me);
         self.tracking.as_mut().map(|tracking| tracking.unsent().tidy()).is_some()
     }
 
-    /// Encodes what [`Collection::take_delta`] would return, without building it.
-    /// [`Collection::finish_delta`] has to follow.
+    /// Encodes what [`Collection::take_delta`] would return, without building it. The caller has to
+    /// call [`Collection::finish_delta`] afterwards.
     pub(super) fn encode_delta(&self, out: &mut Encoder) {
         let tracking = self.tracking.as_ref();
         let Some((tracking, names)) = tracking.and_then(|known| Some((known, known.names()?)))
@@ -87,7 +87,7 @@ impl<V: Value> Collection<V> {
         changed.iter().for_each(|(name, member)| encode_member(out, name, member));
     }
 
-    /// Whether the delta that [`Collection::begin_delta`] has prepared has no news.
+    /// Whether the delta that [`Collection::begin_delta`] has prepared is empty.
     pub(super) fn is_reported(&self) -> bool {
         let Some(tracking) = &self.tracking else { return false };
         let is_unchanged = |names: &[Name]| names.iter().all(|name| self.find(name).is_none());
@@ -97,7 +97,7 @@ impl<V: Value> Collection<V> {
             && tracking.names().is_some_and(is_unchanged)
     }
 
-    /// Notes that all changes so far are in a delta.
+    /// Marks all changes so far as sent.
     pub(super) fn finish_delta(&mut self) {
         if let Some(tracking) = &mut self.tracking {
             let _ = tracking.take_changes(tracking.drained().replica);
@@ -117,7 +117,7 @@ impl<V: Value> Collection<V> {
         self.with_context(DeltaTracking::default(), self.known())
     }
 
-    /// The present state of the members that `delta` mentions, without causal context.
+    /// The current state of the members that `delta` mentions, without causal context.
     pub fn part(&self, delta: &Collection<V>) -> Collection<V> {
         self.with_context(
             DeltaTracking::default(),
@@ -125,7 +125,7 @@ impl<V: Value> Collection<V> {
         )
     }
 
-    /// Whether this is a delta without any news.
+    /// Whether the collection is a delta that contains no update.
     pub fn reports_nothing(&self) -> bool {
         let is_idle = |tracking: &DeltaTracking| {
             let dot_range =
@@ -135,10 +135,10 @@ impl<V: Value> Collection<V> {
         self.is_blank() && self.tracking.as_deref().is_some_and(is_idle)
     }
 
-    /// A part of the whole state, for reading a large collection in steps while it changes. The
-    /// first part, from `None`, has everything but the live members of the table, and the others
-    /// have about `count` of these each. Returns the place of the next part, as
-    /// [`Collection::scan`] does.
+    /// Returns a part of the whole state and the cursor of the next part, so that a large
+    /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
+    /// everything except the live members of the table. Each further part has about `count` of
+    /// these.
     pub fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
         let Some(cursor) = cursor else {
             let mut context = DeltaTracking::default();
@@ -156,16 +156,17 @@ impl<V: Value> Collection<V> {
         (self.with_context(DeltaTracking::default(), members), next)
     }
 
-    /// All tombstones and forgotten stamps, without causal context.
+    /// The tombstones and the reset vector, without causal context.
     pub fn only_tombstones(&self) -> Collection<V> {
         self.tombstones_and(Member::only_tombstones)
     }
 
-    /// Like [`Collection::only_tombstones`], but with everything that is live in a small
-    /// collection, and with the whole of each live member whose value is partly forgotten.
+    /// The tombstones with the live state that a peer must receive together with them: all of a
+    /// small collection, and otherwise each live member whose value is partly reset.
     pub fn tombstones_to_send(&self) -> Collection<V> {
         match self.len() <= MEMBERS_MAX {
-            // Without their context, the entries of a stream would seem to follow a gap.
+            // Without their causal context, the entries of a stream would appear to follow a causal
+            // gap.
             true if V::KIND == Kind::Stream => {
                 let mut context = DeltaTracking::default();
                 context.seen = self.tracking.as_ref().map(|it| it.seen.clone()).unwrap_or_default();
@@ -176,7 +177,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// All tombstones and forgotten stamps, and what `part_of` returns for each live member.
+    /// The tombstones, the reset vector, and what `part_of` returns for each live member.
     fn tombstones_and(&self, part_of: impl Fn(&Member<V>) -> Member<V>) -> Collection<V> {
         let mut part = Collection {
             created: self.created,
@@ -186,8 +187,8 @@ impl<V: Value> Collection<V> {
         for (name, tombstone) in &self.tombstones {
             part.put(name, tombstone.member.clone());
         }
-        // `has_reset_parts` misses values of which only a part is forgotten, because that part
-        // cannot be dropped.
+        // `has_reset_parts` only knows what can be collected. It misses a counter cell in which
+        // some increments are reset and others are live.
         if self.has_reset_parts() || V::COUNTS {
             self.live().for_each(|(name, member)| part.put(&name, part_of(&member)));
         }
@@ -195,10 +196,10 @@ impl<V: Value> Collection<V> {
     }
 
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the collection
-    /// that the members have now.
+    /// that the cluster has now.
     ///
-    /// An expired member is no tombstone here: its value would add to what the members have counted
-    /// in it since they dropped it.
+    /// An expired member does not count as a tombstone here: its old value would be added to the
+    /// increments that the cluster has made since it dropped the member.
     pub fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
@@ -229,19 +230,19 @@ impl<V: Value> Collection<V> {
         part
     }
 
-    /// Whether `other` has counts of the replica `me` that this collection lacks.
+    /// Whether `other` has increments of the replica `me` that this collection lacks.
     pub fn is_behind_on(&self, me: Replica, other: &Collection<V>) -> bool {
         other.known().any(|(name, theirs)| {
             theirs.value.exceeds(me, self.find(&name).as_ref().map(|mine| &mine.value))
         })
     }
 
-    /// Adds a member of which the collection holds nothing yet.
+    /// Adds a member that the collection has neither as a live member nor as a tombstone.
     pub(super) fn put(&mut self, name: &[u8], member: Member<V>) {
         self.add_member_or_tombstone(name, member, GcEpoch::default());
     }
 
-    /// What is known of a member, be it live or a tombstone.
+    /// The state of a member, whether it is live or a tombstone.
     pub(super) fn find(&self, name: &[u8]) -> Option<Cow<'_, Member<V>>> {
         let tombstone = || self.tombstones.get(name).map(|known| Cow::Borrowed(&known.member));
         self.live_member(name).or_else(tombstone)
@@ -262,7 +263,7 @@ impl<V: Value> Collection<V> {
             ..Collection::default()
         };
         members.for_each(|(name, member)| part.put(&name, member.into_owned()));
-        // A part that is only good for merging needs no digest.
+        // A part is only ever merged, so its tracking needs no digest.
         part.tracking = Some(Box::new(context));
         part
     }

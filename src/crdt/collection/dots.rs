@@ -1,13 +1,13 @@
-//! What replicas did to a member of a collection.
+//! Dots: the additions and removals of a member, one for each replica.
 //!
-//! A member of a set exists while an addition of it is live. SEXPIRE and SPERSIST are no additions:
-//! a concurrent SREM has not seen them, and they must not bring back what it removes. So a node
-//! writes them in a dot of their own, as another replica ([`Replica::for_deadlines`]). Such a dot
-//! decides the deadline if it is the latest one, but a member that has no other live dot is gone.
+//! A member of a set exists while one of its additions is live. SEXPIRE and SPERSIST must not count
+//! as additions, or they would undo a concurrent SREM. So a node writes them in a separate dot, as
+//! another replica ([`Replica::for_deadlines`]). Such a dot decides the deadline if it is the
+//! latest one, but it does not keep the member alive.
 //!
-//! Older releases take such a dot for an addition by another node. There it keeps a removed member
-//! alive until a newer node sends the removal of this dot as well
-//! ([`Collection::forget_expired`](super::Collection::forget_expired)).
+//! Older releases take such a dot for an addition by another node. On them it keeps a removed
+//! member alive until a newer node also sends the removal of that dot
+//! ([`Collection::reset_expired`](super::Collection::reset_expired)).
 
 use headcount_base::{Replica, Stamp};
 use std::num::NonZeroU64;
@@ -15,9 +15,9 @@ use std::ops::{Deref, DerefMut};
 
 /// The latest event of one replica on a member: an addition or a removal.
 ///
-/// The dot combines the pair (added stamp, removed-up-to stamp). While added > removed it is live
-/// and `stamp` is the added stamp; otherwise it is dead and `stamp` is the removed one. A later
-/// merge cannot observe more of the pair than that.
+/// A dot encodes the pair (stamp of the addition, stamp up to which additions are removed). While
+/// the first is later, the dot is live and `stamp` is the first. Otherwise the dot is dead and
+/// `stamp` is the second. No merge depends on more of the pair than that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Dot {
     pub replica: Replica,
@@ -59,18 +59,18 @@ impl Dot {
         self.state != DEAD
     }
 
-    /// Whether the member exists because of this dot.
+    /// Whether the dot keeps its member alive.
     pub fn is_addition(&self) -> bool {
         self.is_live() && !self.replica.is_for_deadlines()
     }
 
-    /// The same event as a dead dot.
+    /// The dot after a removal that has observed it.
     pub fn killed(self) -> Dot {
         Dot { state: DEAD, ..self }
     }
 
-    /// The later stamp wins. At equal stamps the dead dot wins, because the removal had seen the
-    /// addition.
+    /// Merges another state of the dot. The later stamp wins. At equal stamps the dead dot wins,
+    /// because the removal has observed the addition.
     pub fn merge(&mut self, other: &Dot) {
         if other.stamp > self.stamp || (other.stamp == self.stamp && !other.is_live()) {
             *self = *other;
@@ -78,11 +78,11 @@ impl Dot {
     }
 }
 
-/// The dots of a member, as a slice. Most members have one, which needs no memory of its own.
+/// The dots of a member. Most members have a single dot, which is stored inline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Dots {
     One(Dot),
-    /// None, or more than one.
+    /// No dot, or more than one.
     Others(Option<Box<[Dot]>>),
 }
 

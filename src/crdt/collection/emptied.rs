@@ -1,9 +1,9 @@
-//! Collections of which only tombstones are left, as bytes.
+//! A compact encoding of collections that consist only of tombstones.
 //!
-//! The full form takes more than a kilobyte for a single tombstone, and FLUSHALL leaves one
-//! collection for each key until all peers have confirmed it. Nobody reads them meanwhile, so they
-//! are encoded. Each operation that needs more than a summary decodes the full form again, with
-//! all of its bookkeeping. The bytes exist only in memory, so their format may change.
+//! The full form takes more than a kilobyte for a single tombstone, and FLUSHALL leaves one such
+//! collection for each key until all peers have confirmed the deletion. No command reads them
+//! meanwhile, so they are held as bytes. Operations that need more than a summary decode the full
+//! form, including its bookkeeping. The bytes exist only in memory, so their format may change.
 
 use super::tracking::DeltaTracking;
 use super::wire::{decode_member, encode_member};
@@ -20,15 +20,15 @@ use std::marker::PhantomData;
 pub struct Emptied<V> {
     bytes: Box<[u8]>,
     created: Stamp,
-    /// As [`Collection::tombstones_hash`].
+    /// The result of [`Collection::tombstones_hash`] before the collection was encoded.
     tombstones_hash: u64,
     has_member_tombstones: bool,
     values: PhantomData<fn() -> V>,
 }
 
 impl<V: Value> Emptied<V> {
-    /// Encodes a collection. Returns `None` if it has live members, no tombstones, tombstones of
-    /// more than `max` members, or bookkeeping for which the encoding has no room.
+    /// Encodes a collection. Returns `None` if it has live members, no tombstones, more than `max`
+    /// tombstones, or bookkeeping that the encoding cannot hold.
     pub fn of(full: &Collection<V>, max: usize) -> Option<Emptied<V>> {
         let is_emptied = full.is_empty() && !full.is_blank() && full.tombstones.len() <= max;
         let tracking = full.tracking.as_ref().filter(|_| is_emptied)?;
@@ -48,7 +48,8 @@ impl<V: Value> Emptied<V> {
             encode_member(&mut out, name, member);
         }
         let emptied = Emptied {
-            // A copy has no spare capacity, which an allocator may leave when it shrinks a block.
+            // The bytes are copied, because an allocator may keep the spare capacity of a block
+            // that it shrinks.
             bytes: out.finish().as_slice().into(),
             created: full.created,
             tombstones_hash: full.tombstones_hash(),
@@ -77,7 +78,8 @@ impl<V: Value> Emptied<V> {
         self.decode().expect("the bytes are those that `Emptied::encoding` has written")
     }
 
-    /// Changes the bookkeeping of the full form.
+    /// Decodes the collection, applies `edit`, which may only change its bookkeeping, and encodes
+    /// it again.
     fn edit<R>(&mut self, edit: impl FnOnce(&mut Collection<V>) -> R) -> R {
         let mut full = self.to_collection();
         let result = edit(&mut full);
@@ -165,14 +167,14 @@ impl<V: Value> Members for Emptied<V> {
         Members::part(&self.to_collection(), delta)
     }
 
-    /// Only live members are dropped, and there are none.
+    /// Does nothing, because only live members are dropped.
     fn drop_member(&mut self, _name: &[u8]) {}
 
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         self.edit(|full| full.mark_all_unsent(tombstones));
     }
 
-    /// A collection with baselines is not encoded.
+    /// Does nothing, because a collection with baselines is never encoded.
     fn note_baselines(&self, _own: &mut LocalContribution) {}
 
     fn encode(&self, out: &mut Encoder) {

@@ -1,4 +1,4 @@
-//! Changes of members by a guest: see `crdt/key/external.rs`.
+//! Changes of members by an external writer. `crdt/key/external.rs` explains the rules.
 
 use super::dots::{Dot, DotState};
 use super::member::Member;
@@ -7,7 +7,7 @@ use crate::{GuestWrite, Kind, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
-    /// Adds a member, or changes the value that the guest has given it.
+    /// Adds a member for an external writer, or changes the value that this writer has given it.
     pub fn put_as_guest(
         &mut self,
         write: &Write,
@@ -19,10 +19,10 @@ impl<V: Value> Collection<V> {
         if self.is_empty() {
             self.created = self.created.max(write.stamp());
         }
-        // As on a single server, SADD keeps the deadline that somebody else has given the member.
+        // As on a single server, SADD keeps the deadline that another writer has given the member.
         let state = DotState::Live(deadline.after(self.deadline_ms(name)));
         let dot = Dot::new(write.replica(), write.stamp(), state);
-        // An entry of the guest may arrive late, like that of a peer.
+        // An external writer's stream entry may arrive late, like a peer's.
         V::begin_merge(self);
         if self.tombstones.is_empty() && !self.contains(name) {
             self.add_as_guest(write, me, name, dot, edit);
@@ -38,7 +38,7 @@ impl<V: Value> Collection<V> {
         V::end_merge(&mut self.index, &self.series);
     }
 
-    /// Adds a member of which nothing is known.
+    /// Adds a member for an external writer, if the collection has no state of that member.
     fn add_as_guest(
         &mut self,
         write: &Write,
@@ -56,9 +56,9 @@ impl<V: Value> Collection<V> {
         self.note_change(name);
     }
 
-    /// Like [`Collection::put_as_guest`], but the counts of an expired member do not come back.
-    /// They do if the guest may have written before the expiry time, because it may have renewed
-    /// the member in time.
+    /// Like [`Collection::put_external`], but first removes the member if it has expired, so that
+    /// its old increments do not come back. The member is kept if the external writer may have
+    /// written before the expiry time, because that write may have renewed it.
     pub fn write_as_guest(
         &mut self,
         external: &GuestWrite,
@@ -77,12 +77,13 @@ impl<V: Value> Collection<V> {
         self.put_as_guest(&external.write, me, name, deadline, edit);
     }
 
-    /// What remains of a member that has expired, and that nobody has removed since.
+    /// The state of a member that has expired and has not been removed since.
     fn expired(&self, name: &[u8]) -> Option<&Member<V>> {
         self.tombstones.get(name).map(|tombstone| &tombstone.member).filter(|it| it.is_live())
     }
 
-    /// The expired members that the guest has written: those among `names`, or else all.
+    /// The expired members that the external writer `node` has written: those among `names`, or all
+    /// if `names` is `None`.
     pub(crate) fn expired_written_by(&self, node: u32, names: Option<&[&[u8]]>) -> Vec<Name> {
         let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.is_of_guest(node));
         match names {
@@ -91,7 +92,8 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes an expired member as a whole, because its expiry has ended all writes to it.
+    /// Removes an expired member with the writes of all replicas, because its expiry applies to all
+    /// of them.
     pub(crate) fn remove_expired(&mut self, write: &Write, me: Replica, name: &[u8]) {
         self.track(write.tombstones);
         self.begin_dot_range(me);
@@ -102,10 +104,10 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes what the guest has written of a member.
+    /// Removes an external writer's writes to a member.
     pub fn remove_as_guest(&mut self, write: &Write, me: Replica, name: &[u8]) {
         if V::KIND == Kind::Stream {
-            // A part of a stream has only one value, whichever node has written it, so it goes as a
+            // A part of a stream has a single value, whichever node wrote it, so it is removed as a
             // whole.
             if self.is_of_guest(name, write.replica().node) {
                 self.begin_dot_range(me);
@@ -119,23 +121,23 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Whether the guest has written the member, and nobody has removed that since.
+    /// Whether the member has a live dot of the external writer `node`.
     pub fn is_of_guest(&self, name: &[u8], node: u32) -> bool {
         self.live_member(name).is_some_and(|known| known.is_of_guest(node))
     }
 
-    /// Whether the guest has written any live member.
+    /// Whether the external writer `node` has written any live member.
     pub(crate) fn has_guest(&self, node: u32) -> bool {
         self.live().any(|(_, known)| known.is_of_guest(node))
     }
 
-    /// Whether a live member was written by anybody but the guest.
+    /// Whether any writer other than `node` has added a live member.
     pub(crate) fn has_other_writers(&self, node: u32) -> bool {
         let is_other = |dot: &Dot| dot.is_addition() && dot.replica.node != node;
         self.live().any(|(_, known)| known.dots().iter().any(is_other))
     }
 
-    /// Removes all that the guest has written.
+    /// Removes everything that the external writer of `write` has written.
     pub(crate) fn reset_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         let names = self.live().map(|(name, _)| name);
@@ -145,8 +147,8 @@ impl<V: Value> Collection<V> {
         names.iter().for_each(|name| self.remove_as_guest(write, me, name));
     }
 
-    /// Runs `edit` on what the guest has written of a member, and merges the result. This node
-    /// reports the change to its peers and its log, as nobody else does.
+    /// Runs `edit` on the external writer's part of a member, and merges the result. The change
+    /// goes into this node's next delta, because no other node replicates it.
     fn edit_external(
         &mut self,
         write: &Write,
@@ -169,7 +171,7 @@ impl<V: Value> Collection<V> {
         self.note_change(name);
     }
 
-    /// Drops what is removed or forgotten of a member.
+    /// Drops the tombstone of a member, or its dead dots and reset parts if it is live.
     fn drop_tombstones_of(&mut self, name: &[u8]) {
         self.tombstones.remove(name);
         let location = self.locate(name);
@@ -187,7 +189,7 @@ impl<V: Value> Member<V> {
         self.dots().iter().any(|dot| dot.is_live() && dot.replica.node == node)
     }
 
-    /// What the replicas of a node have written of the member.
+    /// The part of the member that the replicas of `node` have written.
     fn written_by(&self, node: u32) -> Member<V> {
         let dots = self.dots().iter().filter(|dot| dot.replica.node == node).copied();
         Member::new(dots.collect(), self.value.written_by(node))

@@ -1,4 +1,4 @@
-//! Gaps in a stream: dots that have arrived although earlier ones of their replica are missing.
+//! Causal gaps in a stream: dots that have arrived before earlier ones of the same replica.
 //! Consumer groups wait for the missing entries, which they would otherwise skip.
 
 use super::dots::Dot;
@@ -7,7 +7,7 @@ use super::{Collection, Value};
 use crate::GcEpoch;
 use headcount_base::{Replica, Stamp, Tag};
 
-/// The latest dot of a replica beyond those that are all known.
+/// A causal gap: the latest dot of a replica of which earlier dots are missing.
 #[derive(Clone, Copy, Debug)]
 struct DotGap {
     latest: Tag,
@@ -35,17 +35,17 @@ impl DotGaps {
 }
 
 impl<V: Value> Collection<V> {
-    /// Notes which gaps the state that was just `merged` has opened and closed.
+    /// Records which gaps the state that was just `merged` has opened and closed.
     pub(super) fn note_gaps(&mut self, merged: &Collection<V>, now: GcEpoch) {
         let Some(tracking) = &mut self.tracking else { return };
-        // The deltas of a node have the entries of its guests, but no range of dots for them.
+        // A node's deltas include the entries of its external writers, but no dot range for them.
         let sender =
             merged.tracking.as_ref().and_then(|it| it.dot_range).map(|dot_range| dot_range.replica);
         let is_external =
             |writer| sender.is_some_and(|node| node != writer && node.reports(writer));
         for (_, member) in merged.live() {
-            // A rejoining node of an earlier release repeats a write under a new replica, with the
-            // dead original beside it. That leaves no gap.
+            // When a node of an earlier release rejoins, it repeats a write under a new replica and
+            // includes the dead original. Such a write is not a gap.
             let is_repeated = |dot: &Dot| {
                 member.dots().iter().any(|it| {
                     it.stamp == dot.stamp && !it.is_live() && it.replica.node == dot.replica.node
@@ -62,8 +62,8 @@ impl<V: Value> Collection<V> {
         tracking.gaps = gaps;
     }
 
-    /// For each replica with a gap that was noticed in the GC epoch `since` or later, the stamp up
-    /// to which all of its dots are known.
+    /// For each replica with a gap that was noticed in the GC epoch `since` or later, returns the
+    /// stamp up to which all of its dots are known.
     pub(crate) fn gaps_since(&self, since: GcEpoch) -> impl Iterator<Item = Tag> {
         self.tracking.iter().flat_map(move |tracking| {
             let recent = tracking.gaps.0.iter().filter(move |gap| gap.noticed >= since);
@@ -71,8 +71,8 @@ impl<V: Value> Collection<V> {
         })
     }
 
-    /// Has the undelivered part of a removed `writer` say that it leaves no gap after what the
-    /// members have, which is `theirs`.
+    /// Gives the undelivered part of a removed `writer` a dot range that continues the cluster's
+    /// state `theirs`, so that merging the part opens no gap.
     pub(super) fn close_gap_after(&mut self, theirs: Option<&Collection<V>>, writer: Replica) {
         let known = theirs.and_then(|theirs| theirs.tracking.as_ref());
         let since = known.map_or(Stamp::NEVER, |known| known.seen(writer));
@@ -92,7 +92,8 @@ mod tests {
     use crate::collection::dots::DotState;
     use crate::collection::member::Member;
 
-    /// Number of gaps after merging one member with these dots, of replicas that are not known yet.
+    /// The number of gaps after merging one member with these dots, whose replicas are new to the
+    /// stream.
     fn gaps_after(dots: &[Dot]) -> usize {
         let mut merged = Collection::<()>::default();
         merged.put(b"entry", Member::new(dots.iter().copied().collect(), ()));

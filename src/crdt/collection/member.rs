@@ -1,4 +1,4 @@
-//! State of one member of a collection: its dots and its value.
+//! The state of one member of a collection: its dots and its value.
 
 use super::Value;
 use super::dots::{Dot, DotState, Dots};
@@ -14,7 +14,7 @@ pub struct Member<V> {
 }
 
 impl<V: Value> Member<V> {
-    /// A member with these dots, which must be ordered by replica.
+    /// Creates a member. `dots` must be ordered by replica.
     pub(super) fn new(dots: Dots, value: V) -> Member<V> {
         Member { dots, value }
     }
@@ -33,7 +33,7 @@ impl<V: Value> Member<V> {
         self.has_live_dot() && !self.dots.iter().any(Dot::is_addition)
     }
 
-    /// Whether an earlier dot would keep the member beyond the deadline that the latest has set.
+    /// Whether an earlier live dot has a later deadline than the latest dot, or none.
     pub fn hides_longer_dot(&self) -> bool {
         let Some(at_ms) = self.deadline_ms() else { return false };
         let lasts = |dot: &Dot| match dot.state() {
@@ -47,12 +47,12 @@ impl<V: Value> Member<V> {
         self.dots.iter().any(Dot::is_live)
     }
 
-    /// Whether nothing at all is known of the member, not even a tombstone.
+    /// Whether the member has no state at all, not even a dead dot.
     pub fn is_blank(&self) -> bool {
         self.dots.is_empty() && self.value.is_blank()
     }
 
-    /// Number of dead dots, plus one if something of the value is forgotten.
+    /// The number of dead dots, plus one if a part of the value is reset.
     pub fn partly_reset(&self) -> usize {
         let dead = self.dots.iter().filter(|dot| !dot.is_live()).count();
         dead + usize::from(self.value.tombstones_hash() != 0)
@@ -73,9 +73,9 @@ impl<V: Value> Member<V> {
         }
     }
 
-    /// The deadline that the latest live dot has set. The later command wins, as on a single Redis
-    /// server. But if an expired member leaves no tombstone, the last deadline counts: the member
-    /// has to stay as long as any node may bring back what it knows of it.
+    /// The member's deadline. As on a single Redis server, the latest write decides. For types
+    /// whose expired members leave no tombstone, the highest deadline of all dots decides instead:
+    /// the member has to stay as long as any node could bring back an older state of it.
     pub fn deadline_ms(&self) -> Option<u64> {
         let deadline = |dot: &Dot| match dot.state() {
             DotState::Live(deadline) => deadline,
@@ -87,7 +87,7 @@ impl<V: Value> Member<V> {
         }
     }
 
-    /// Adds a dot, or replaces that of the same replica.
+    /// Adds a dot, or replaces the dot of the same replica.
     pub(super) fn put(&mut self, dot: Dot) {
         match self.dots.binary_search_by_key(&dot.replica, |dot| dot.replica) {
             Ok(at) => self.dots[at] = dot,
@@ -95,8 +95,8 @@ impl<V: Value> Member<V> {
         }
     }
 
-    /// Removes the member: kills all dots that are known here and forgets the value. A concurrent
-    /// addition has a dot that is not known here, so it survives.
+    /// Removes the member: kills all observed dots and resets the value. A concurrent addition has
+    /// a dot that was not observed, so it survives.
     pub fn remove(&mut self) {
         for dot in &mut *self.dots {
             *dot = dot.killed();
@@ -128,27 +128,26 @@ impl<V: Value> Member<V> {
         self.dots.retain(|dot| keep(dot));
     }
 
-    /// Drops the dead dots and the forgotten part of the value of a live member.
+    /// Drops the dead dots and the reset part of the value of a live member.
     pub fn collect(&mut self) {
         self.retain(Dot::is_live);
         self.value.collect();
     }
 
-    /// The dead dots and the forgotten part of the value of a live member.
+    /// The dead dots and the reset part of the value of a live member.
     pub fn only_tombstones(&self) -> Member<V> {
         let dots = self.dots.iter().filter(|dot| !dot.is_live()).copied().collect();
         Member { dots, value: self.value.only_tombstones() }
     }
 
-    /// Like [`Member::only_tombstones`], but the whole member if part of its value is forgotten.
-    /// One command may have forgotten and written at once, and a peer must not receive only half of
-    /// it.
+    /// Like [`Member::only_tombstones`], but returns the whole member if part of its value is
+    /// reset. One command may both reset and write, and a peer must not receive only half of that.
     pub fn tombstones_to_send(&self) -> Member<V> {
         let part = self.only_tombstones();
         if part.value.is_blank() { part } else { self.clone() }
     }
 
-    /// Drops the dots that a deletion of the whole collection had seen.
+    /// Drops the dots that a reset vector covers.
     pub fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
         if !reset_vector.is_empty() {
             self.retain(|dot| reset_vector.get(dot.replica).is_none_or(|upto| dot.stamp > *upto));

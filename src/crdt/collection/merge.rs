@@ -8,9 +8,8 @@ use crate::{GcEpoch, Kind, Tombstones};
 use headcount_base::Name;
 
 impl<V: Value> Collection<V> {
-    /// Merges the state of another replica, or a delta. Returns false when the delta does not
-    /// follow on what is known here: an earlier delta was missed, and the collection must be pulled
-    /// whole.
+    /// Merges the state of another replica, or a delta. Returns false if the delta has a causal
+    /// gap: an earlier delta was missed, and the whole collection must be pulled.
     pub fn merge(&mut self, other: &Collection<V>, tombstones: Tombstones) -> bool {
         self.track(tombstones);
         let gc_epoch = tombstones.gc_epoch();
@@ -32,7 +31,8 @@ impl<V: Value> Collection<V> {
         self.tidy_expiry_queue();
         let mut is_contiguous = true;
         if let (Some(mine), Some(theirs)) = (&mut self.tracking, &other.tracking) {
-            // Forgotten stamps are known stamps, so a delta that carries them closes its own gap.
+            // Dots that the reset vector covers count as seen, so a reset vector can close a causal
+            // gap.
             mine.merge_seen(&other.reset_vector);
             is_contiguous = mine.merge_context(theirs);
         }
@@ -42,7 +42,7 @@ impl<V: Value> Collection<V> {
         is_contiguous
     }
 
-    /// Forgets in which order merges have brought the members.
+    /// Discards the order in which merges have added the members.
     pub fn forget_arrival_order(&mut self) {
         self.index.forget_arrival_order();
     }
@@ -82,7 +82,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Drops all dots that the forgotten stamps cover.
+    /// Drops all dots that the reset vector covers.
     pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
         let has_covered_dots = |member: &Member<V>| {
             let covers = |dot: &Dot| {
@@ -101,7 +101,7 @@ impl<V: Value> Collection<V> {
             self.finish_change(location, &name, member, before, gc_epoch);
         }
         if self.live().next().is_none() {
-            // As after a local DEL, a stream of the same name must not inherit the order of
+            // As after a local DEL, a new stream of the same name must not inherit the order of
             // arrival.
             self.index = V::Index::default();
         }
@@ -116,9 +116,9 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Completes a change that began with [`Collection::remove_from_index`]: puts the member back
-    /// and into the index or, if it is dead now, makes it a tombstone. Its deadline may differ from
-    /// `before`: when the latest dot is forgotten, an earlier one counts again.
+    /// Completes a change that began with [`Collection::remove_from_index`]. A member that is still
+    /// live goes back into the collection and its index; a dead one becomes a tombstone. `before`
+    /// is its previous deadline, which changes if the latest dot was removed.
     fn finish_change(
         &mut self,
         location: MemberLocation,
@@ -136,8 +136,8 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Adds a member of which the collection holds nothing yet: to the live members if it is live,
-    /// else to the tombstones. A member that has expired counts as live until the next
+    /// Adds a member that the collection has no state of: to the live members if it is live, and
+    /// otherwise to the tombstones. An expired member counts as live until the next
     /// `purge_expired`.
     pub(super) fn add_member_or_tombstone(
         &mut self,

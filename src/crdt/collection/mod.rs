@@ -1,5 +1,5 @@
-//! Collections whose members may carry a value and may expire: observed-remove maps in which a
-//! concurrent addition wins over a removal, merged member by member.
+//! Collections: add-wins observed-remove maps, whose members may carry a value and may expire.
+//! Every type except strings is one.
 
 mod bookkeeping;
 mod bound;
@@ -62,8 +62,8 @@ pub enum MemberDeadline {
 }
 
 impl MemberDeadline {
-    /// The deadline of a member after the write. `present` is the one that it has; `None` if there
-    /// is no such member.
+    /// The deadline of a member after the write. `present` is its deadline before, or `None` if the
+    /// member is new.
     fn after(self, present: Option<Option<u64>>) -> Option<u64> {
         match (self, present) {
             (MemberDeadline::Keep, present) => present.flatten(),
@@ -73,10 +73,10 @@ impl MemberDeadline {
         }
     }
 
-    /// The replica whose dot the write changes. A member of a set exists as long as an addition of
-    /// it does, so a change of its deadline must not count as an addition: the node writes it as
-    /// another replica. A member that carries a value exists only as long as the value does, so no
-    /// dot can bring it back.
+    /// The replica whose dot the write changes. A member of a set exists as long as one of its
+    /// additions is live, so the node writes a change of its deadline as another replica, whose
+    /// dots are no additions. Members with counted values need no such replica: they exist only
+    /// while their value does, so a dot alone cannot bring them back.
     fn writer<V: Value>(self, write: &Write) -> Replica {
         let is_addition = V::COUNTS || !matches!(self, MemberDeadline::Change(_));
         #[cfg(debug_assertions)]
@@ -92,20 +92,20 @@ impl MemberDeadline {
 #[derive(Clone, Debug)]
 struct Tombstone<V> {
     member: Member<V>,
-    /// GC epoch in which the member became a tombstone, or last changed as one. Local to this node,
-    /// so it is not merged.
+    /// The GC epoch in which the tombstone was created or last changed. It is local to this node
+    /// and is not merged.
     gc_epoch: GcEpoch,
 }
 
-/// Members with dots, and per replica the stamp up to which deletions of the whole collection have
-/// forgotten everything.
+/// An add-wins observed-remove map: members with their dots, and a *reset vector*, which has for
+/// each replica the stamp up to which DEL has removed all dots.
 ///
-/// An expired member disappears when [`Collection::purge_expired`] is called with a time at or past
-/// its deadline. Expiry writes nothing: every replica hides the member by its own clock, and a
-/// heartbeat that arrives later brings the member back.
+/// An expired member disappears when [`Collection::purge_expired`] is called at or after its
+/// deadline. Expiry is not replicated: each replica hides the member by its own clock, and a
+/// renewal that arrives later brings the member back.
 ///
-/// A node holds the whole state. A delta for its peers ([`Collection::take_delta`]) is incomplete,
-/// and only good for merging.
+/// The same type serves as a delta ([`Collection::take_delta`]), which is incomplete and can only
+/// be merged.
 #[derive(Clone, Debug, Default)]
 pub struct Collection<V: Value> {
     created: Stamp,
@@ -115,19 +115,19 @@ pub struct Collection<V: Value> {
     tombstones: BTreeMap<Name, Tombstone<V>>,
     reset_vector: ReplicaMap<Stamp>,
     expiry_queue: ExpiryQueue,
-    /// The live members, ordered by their values.
+    /// The index of the live members by their values.
     index: V::Index,
     /// `None` until the first write or merge that keeps tombstones.
     tracking: Option<Box<DeltaTracking>>,
 }
 
 impl<V: Value> Collection<V> {
-    /// Stamp at which the key last became a collection of this type.
+    /// The stamp at which the key last became a collection of this type.
     pub fn created(&self) -> Stamp {
         self.created
     }
 
-    /// Number of live members, as of the last `purge_expired`.
+    /// The number of live members, as of the last `purge_expired`.
     pub fn len(&self) -> usize {
         self.members.len() + self.series.len()
     }
@@ -143,7 +143,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Whether there is a live member with an addition of this replica.
+    /// Whether `member` is live and has a live dot of the replica `by`.
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
         let is_by = |member: MemberRef<'_, V>| {
             member.member().dots().iter().any(|dot| dot.replica == by && dot.is_live())
@@ -159,8 +159,8 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// The deadline that a replica has given to a live member, whether or not it is the one that
-    /// counts.
+    /// The deadline that `replica` has given to a live member, even if a later write has overridden
+    /// it.
     pub(crate) fn deadline_set_by(&self, member: &[u8], replica: Replica) -> Option<u64> {
         match self.live_member(member)?.dots().iter().find(|dot| dot.replica == replica)?.state() {
             DotState::Live(at_ms) => at_ms,
@@ -176,17 +176,16 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// As [`Collection::value`], with what is needed to unpack the value.
+    /// The value of a live member: an [`Unpacker`] if it is packed, and otherwise the value itself.
     pub fn unpacker(&self, member: &[u8]) -> Option<Either<Unpacker<'_>, &V>> {
         self.members.get(member).map(MemberRef::unpacker)
     }
 
-    /// The value of a live member in the form in which it is held.
+    /// The value of a live member, packed or not, as it is stored.
     pub fn value(&self, member: &[u8]) -> Option<Either<PackedValue<'_>, &V>> {
         self.members.get(member).map(MemberRef::value)
     }
 
-    /// The live members, ordered by their values.
     pub fn index(&self) -> &V::Index {
         &self.index
     }
@@ -195,8 +194,8 @@ impl<V: Value> Collection<V> {
         &mut self.index
     }
 
-    /// Every addition that is not removed, as member, tag and the deadline that the addition set.
-    /// Members that have expired are included, those of the series are not.
+    /// Every live addition, as the member, the tag and the deadline that it set. Expired members
+    /// are included; the members of the [`Series`] are not.
     pub fn additions(&self) -> impl Iterator<Item = (&[u8], Tag, Option<u64>)> {
         let live = self.members.iter().map(|known| (known.name(), known.member()));
         live.chain(self.dead()).flat_map(|(name, member)| {
@@ -223,14 +222,14 @@ impl<V: Value> Collection<V> {
         !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
     }
 
-    /// The sum of the digests of all live members; 0 where tombstones are dropped. Stable between
-    /// processes.
+    /// The sum of the digests of all live members, which is the same in every process. It is 0 on a
+    /// node that drops tombstones.
     pub fn digest(&self) -> u64 {
         let tracking = self.tracking.as_ref();
         tracking.map_or(0, |tracking| tracking.digest(|| self.digest_from_scratch()))
     }
 
-    /// [`Collection::digest`] computed from the members, not read from the running sum.
+    /// Computes [`Collection::digest`] from the members, without the running sum.
     pub fn digest_from_scratch(&self) -> u64 {
         let digests = self.live().map(|(name, member)| tracking::digest_of(&name, &member));
         digests.fold(0, u64::wrapping_add)
@@ -246,7 +245,8 @@ impl<V: Value> Collection<V> {
         self.is_empty() && self.tombstones.is_empty() && self.reset_vector.is_empty()
     }
 
-    /// The latest stamp in the collection. O(n), so only for states that are rarely written.
+    /// The latest stamp in the collection. The call reads all members, so it suits only states that
+    /// are rarely written.
     pub fn max_stamp(&self) -> Stamp {
         let dots = self.known().map(|(_, member)| member.max_stamp());
         let reset_vector = self.reset_vector.iter().map(|(_, upto)| *upto);
@@ -255,8 +255,8 @@ impl<V: Value> Collection<V> {
         dots.chain(reset_vector).chain(seen).chain([self.created]).max().unwrap_or_default()
     }
 
-    /// Heap bytes of the collection. The share of long names and values is estimated from the first
-    /// members.
+    /// The heap bytes of the collection. The size of long names and values is estimated from a
+    /// sample of the first members.
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let entry = size_of::<(Name, Member<V>)>() + 2 * size_of::<usize>();
@@ -271,7 +271,8 @@ impl<V: Value> Collection<V> {
             + self.tracking.as_ref().map_or(0, |tracking| tracking.heap_bytes())
     }
 
-    /// The live members, ordered by their names in a sequence, and otherwise by their positions.
+    /// The live members: sorted by name if the collection is a sequence, and otherwise in the order
+    /// in which they are stored.
     fn in_order(&self) -> Vec<(NameRef<'_>, Cow<'_, Member<V>>)> {
         let mut members: Vec<_> = self.live().collect();
         if V::IS_SEQUENCE {
@@ -285,47 +286,45 @@ impl<V: Value> Collection<V> {
         self.live().chain(self.dead().map(|(name, member)| (Left(name), member)))
     }
 
-    /// The tombstones.
     fn dead(&self) -> impl Iterator<Item = (&[u8], Cow<'_, Member<V>>)> {
         let tombstones = self.tombstones.iter();
         tombstones.map(|(name, tombstone)| (&**name, Cow::Borrowed(&tombstone.member)))
     }
 }
 
-/// Reading members where they stand, if all are in the table.
+/// Access to members without copying them, for types that have no [`Series`].
 impl<V: Value<Series = ()>> Collection<V> {
     /// The names of the live members.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
         self.members.iter().map(MemberRef::name)
     }
 
-    /// The live members with their values, in the form in which these are held.
+    /// The live members with their values, packed or not, as they are stored.
     pub fn values(
         &self,
     ) -> impl ExactSizeIterator<Item = (&[u8], Either<PackedValue<'_>, &V>)> + Clone {
         self.members.iter().map(|member| (member.name(), member.value()))
     }
 
-    /// The live members have numbers below this, by which they can be drawn at random. Not all
-    /// numbers have a member, and any change may assign them anew.
+    /// An exclusive upper bound of the numbers by which members can be drawn at random. Some
+    /// numbers have no member, and any change may renumber all members.
     pub fn numbers(&self) -> usize {
         self.members.numbers()
     }
 
-    /// The member with a number.
+    /// The member that has this number below [`Collection::numbers`], if any.
     pub fn numbered(&self, number: usize) -> Option<&[u8]> {
         self.members.numbered(number).map(MemberRef::name)
     }
 
-    /// Returns about `count` members from the cursor on, and the next cursor, which is 0 at the
-    /// end. A member that is there from the first call to the last is returned, whatever happens to
-    /// the others.
+    /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
+    /// As with SCAN, a member that exists during the whole scan is always returned.
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         self.members.scan(cursor, count)
     }
 }
 
-/// Compares what peers can observe. Whether expired members were purged yet makes no difference.
+/// Compares the replicated state. It makes no difference whether expired members have been purged.
 impl<V: Value> PartialEq for Collection<V> {
     fn eq(&self, other: &Collection<V>) -> bool {
         fn all<V: Value>(collection: &Collection<V>) -> BTreeMap<Name, Cow<'_, Member<V>>> {

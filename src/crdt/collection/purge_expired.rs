@@ -6,19 +6,19 @@ use super::{Collection, Index, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::Name;
 
-/// Members expire one by one up to this fraction of the collection (1/32), and in any case up to
-/// `ONE_BY_ONE_MIN`; if more are due, one pass over all members removes them.
+/// Expired members are removed one by one up to this fraction of the collection (1/32), or up to
+/// `ONE_BY_ONE_MIN` if that is more. One pass over all members removes any further ones.
 const ONE_BY_ONE_PART: usize = 32;
 const ONE_BY_ONE_MIN: usize = 256;
 
 impl<V: Value> Collection<V> {
     /// Removes the members that have expired at `now_ms` and returns their number.
     ///
-    /// The amortised cost is O(log n) for each heartbeat period of a member, however many
-    /// heartbeats it sends.
+    /// A member that is renewed again and again costs an amortised O(log n) for each of its
+    /// time-to-live periods, however often it is renewed within one.
     pub fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        // Removing a single member costs up to three cache misses. Once this many are due together,
-        // a pass over all members is cheaper, and costs no more than a constant for each of them.
+        // Removing a single member costs up to three cache misses. Once this many have expired
+        // together, a pass over all members is cheaper, and still costs O(1) for each expired one.
         let most = (self.members.len() / ONE_BY_ONE_PART).max(ONE_BY_ONE_MIN);
         let expired = self.purge_some_expired(now_ms, tombstones, most);
         if self.next_due_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
@@ -27,8 +27,8 @@ impl<V: Value> Collection<V> {
         expired + self.purge_in_one_pass(now_ms, tombstones)
     }
 
-    /// Like [`Collection::purge_expired`], but examines at most `max` members, so more may be due
-    /// afterwards.
+    /// Like [`Collection::purge_expired`], but examines at most `max` members, so expired ones may
+    /// remain.
     pub fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
         let tombstones = after_expiry::<V>(tombstones);
         let mut expired = 0;
@@ -76,7 +76,8 @@ impl<V: Value> Collection<V> {
     }
 }
 
-/// What happens to the tombstones of members that expire.
+/// Whether expired members of this type leave tombstones, on a node that otherwise treats them as
+/// `tombstones` says.
 pub(super) fn after_expiry<V: Value>(tombstones: Tombstones) -> Tombstones {
     if V::LEAVES_TOMBSTONES { tombstones } else { Tombstones::Drop }
 }

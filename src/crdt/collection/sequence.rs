@@ -6,7 +6,6 @@ use headcount_base::Name;
 
 /// The names of a sequence, in order.
 pub trait Ordered {
-    /// Number of members.
     fn count(&self) -> usize;
 
     /// The name of the member at an index.
@@ -15,14 +14,14 @@ pub trait Ordered {
 
 /// A sequence without tombstones, in one of its packed forms.
 pub trait Sequence: Ordered {
-    /// Inserts a member before that at `index`. `bytes` is its value, packed as kind 0. Returns
-    /// false if the form has no room for the member.
+    /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
+    /// form has no room for the member.
     fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool;
 
     /// Removes the member at an index and leaves no tombstone.
     fn remove_at(&mut self, index: usize);
 
-    /// As [`Sequence::remove_at`], on a node whose log records such removals.
+    /// Removes the member at an index without a tombstone, and returns what the log has to record.
     fn remove_at_logged(&mut self, index: usize) -> MemberRemoval;
 }
 

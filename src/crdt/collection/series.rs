@@ -1,8 +1,8 @@
-//! Live members that stand apart from the table of the others.
+//! Series: type-specific storage for live members, beside the hash table.
 //!
-//! The entries of a stream resemble each other and are read in their order, so they take much less
-//! memory in a form of their own. A type of value chooses that form by [`Value::Series`], and which
-//! members it has by their names. Members that expire are always in the table.
+//! The entries of a stream resemble each other and are read in order, so a form of their own takes
+//! much less memory. A type chooses that form by [`Value::Series`], and the name of a member
+//! decides whether the form holds it. Members with a deadline are always in the table.
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
@@ -13,9 +13,9 @@ use headcount_base::{Name, Tag};
 use std::borrow::Cow;
 use std::fmt::Debug;
 
-/// Members that resemble each other, in the order of their names.
+/// Type-specific storage for similar members, ordered by name.
 pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
-    /// Whether a member with this name belongs into the series.
+    /// Whether a member with this name belongs in the series.
     fn takes(_name: &[u8]) -> bool {
         false
     }
@@ -46,7 +46,7 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
         std::iter::empty()
     }
 
-    /// The names of the members of which anything is forgotten.
+    /// The names of the members that may have dead dots or reset parts.
     fn partly_reset(&self) -> Vec<Name> {
         Vec::new()
     }
@@ -56,18 +56,19 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     }
 }
 
-/// The series of values whose members are all in the table.
+/// The empty series, for types that keep all members in the table.
 impl<V: Value> Series<V> for () {}
 
-/// Where a live member is, or would be. Every change of the collection ends its use.
+/// The location at which a live member is or would be stored. Any change of the collection
+/// invalidates it.
 #[derive(Clone, Debug)]
 pub(super) enum MemberLocation {
     InTable(table::TableLocation),
-    /// The member is found by its name.
+    /// The member belongs in the series, which finds it by name.
     InSeries,
 }
 
-/// The name of a member, which a series does not hold as such.
+/// The name of a member: borrowed from the table, or built by a series, which stores no names.
 pub(super) type NameRef<'a> = Either<&'a [u8], Name>;
 
 impl<V: Value> Collection<V> {
@@ -78,7 +79,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// The place of a member that is not in the collection yet, which spares the search.
+    /// The location for a member that is known to be absent, without a search.
     pub(super) fn location_for(&self, name: &[u8]) -> MemberLocation {
         match V::Series::takes(name) {
             true => MemberLocation::InSeries,
@@ -86,8 +87,8 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Hands the member at a place out for a change. [`Collection::fill`] or [`Collection::clear`]
-    /// has to follow.
+    /// Returns the member at a location for a change. The caller has to call [`Collection::fill`]
+    /// or [`Collection::clear`] afterwards.
     pub(super) fn open(&mut self, location: &MemberLocation, name: &[u8]) -> Option<Member<V>> {
         match location {
             MemberLocation::InTable(location) => self.members.open(location),
@@ -95,7 +96,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Puts a member at a place.
+    /// Stores a member at its location.
     pub(super) fn fill(&mut self, location: MemberLocation, name: &[u8], member: Member<V>) {
         match location {
             MemberLocation::InTable(location) => self.members.put(location, name, member),
@@ -103,7 +104,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes what is at a place.
+    /// Removes the member at a location.
     pub(super) fn clear(&mut self, location: &MemberLocation, name: &[u8]) {
         match location {
             MemberLocation::InTable(location) => self.members.remove(location),
@@ -111,7 +112,7 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// A live member.
+    /// The member with this name, if it is live.
     pub(super) fn live_member(&self, name: &[u8]) -> Option<Cow<'_, Member<V>>> {
         match V::Series::takes(name) {
             true => self.series.get(name).map(Cow::Owned),
@@ -131,20 +132,20 @@ impl<V: Value> Collection<V> {
         self.live().map(|(name, _)| Name::from_slice(&name)).collect()
     }
 
-    /// The members that stand apart from the table.
+    /// The members that are stored in the type's [`Series`], not in the table.
     pub fn series(&self) -> &V::Series {
         &self.series
     }
 }
 
 impl<V: Value> Member<V> {
-    /// A member that one write has left.
+    /// Creates a member with a single live dot and no deadline.
     pub fn written(tag: Tag, value: V) -> Member<V> {
         let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(None));
         Member::new(Dots::One(dot), value)
     }
 
-    /// The only write of which anything is known, if the member has no deadline.
+    /// The tag of the member's dot, if it has only one, which is live and has no deadline.
     pub fn only_tag(&self) -> Option<Tag> {
         match self.dots() {
             [dot] if dot.state() == DotState::Live(None) => Some(Tag::new(dot.stamp, dot.replica)),

@@ -10,9 +10,9 @@ impl<V: Value> Collection<V> {
         !self.tombstones.is_empty()
     }
 
-    /// A hash that changes whenever more is forgotten; 0 when nothing is. Tombstones of single
-    /// members do not count, because [`Collection::has_member_tombstones`] reports them. An empty
-    /// collection counts as forgotten, so that it is collected.
+    /// A hash that changes whenever more of the collection is reset, and is 0 if nothing is. It
+    /// leaves out the tombstones of members, which [`Collection::has_member_tombstones`] reports.
+    /// An empty collection counts as reset, so that it is collected.
     pub fn tombstones_hash(&self) -> u64 {
         let partly_reset = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest());
         if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {

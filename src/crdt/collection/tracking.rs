@@ -1,5 +1,5 @@
-//! Replication state of a collection: which changes peers have not received, and which dots were
-//! seen.
+//! The replication state of a collection: its causal context, and the changes that peers have not
+//! received.
 
 use super::Value;
 use super::dots::{Dot, DotState};
@@ -13,8 +13,8 @@ use headcount_base::{Name, Replica, Stamp, Tag};
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The dots that a delta covers: all those of `replica` after `since`, up to `upto`. The delta
-/// follows on the one that ended at `since`.
+/// The dots that a delta covers: all dots of `replica` after `since` and up to `upto`. A receiver
+/// that has not seen all dots up to `since` has a causal gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DotRange {
     pub replica: Replica,
@@ -29,34 +29,35 @@ const BASELINES_MIN: usize = 16;
 pub(super) struct DeltaTracking {
     /// The range of dots that this state covers, if it is a delta.
     pub dot_range: Option<DotRange>,
-    /// Every dot of the replica up to this stamp is known here, if only as a forgotten one.
+    /// The causal context: for each replica, the stamp up to which all dots have been seen here,
+    /// whether they are live or removed.
     pub seen: ReplicaMap<Stamp>,
-    /// What the latest deltas covered that did not follow on what was seen.
+    /// The dots that the latest deltas after a causal gap have covered. They count as seen once the
+    /// gap is closed.
     ahead: Option<DotRange>,
-    /// Only streams record their gaps.
+    /// The causal gaps, which are recorded only for streams.
     pub gaps: DotGaps,
     unsent: UnsentMembers,
-    /// Baselines: what this node alone had contributed to the value of a member before it changed
-    /// it. The first entry for a member counts; in a delta each member has only one.
+    /// The baselines: what this node had contributed to the value of a member before it changed it.
+    /// Of several baselines of a member the first one is valid. A delta has only that one.
     pub baselines: Vec<(Name, LocalContribution)>,
-    /// Number of baselines that are already sorted and without duplicates.
+    /// The number of baselines that are already sorted and without duplicates.
     sorted_baselines: usize,
-    /// Number of tombstones that the last attempt to replace them by a bound has left.
+    /// The number of tombstones that were left after the last attempt to replace them by a bound.
     pub unbounded: usize,
-    /// See [`DeltaTracking::drained`].
+    /// The local replica, and the stamp up to which its changes were drained.
     drained: Tag,
-    /// The sum of the digests of all live members, once it was asked for. Only nodes with peers
-    /// need it.
+    /// The sum of the digests of all live members. It is computed on first use, because only nodes
+    /// with peers need it.
     digest: OnceLock<u64>,
-    /// Number of the tombstones within live members: dead dots and forgotten parts of values.
+    /// The number of dead dots and reset values within live members.
     partly_reset: usize,
-    /// The sum of a hash of each of these tombstones.
+    /// The sum of the hashes of the dead dots and reset values within live members.
     reset_digest: u64,
 }
 
 impl DeltaTracking {
-    /// The sum of the digests of all live members, whatever their order. `from_scratch` computes it
-    /// when it is first asked for.
+    /// The sum of the digests of all live members. The first call computes it with `from_scratch`.
     pub fn digest(&self, from_scratch: impl FnOnce() -> u64) -> u64 {
         *self.digest.get_or_init(from_scratch)
     }
@@ -75,8 +76,8 @@ impl DeltaTracking {
         self.dot_range.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
     }
 
-    /// The replica whose changes go to this node's stream, and the stamp up to which they were
-    /// drained.
+    /// The local replica, whose changes go to this node's batch log, and the stamp up to which they
+    /// were drained.
     pub fn drained(&self) -> Tag {
         self.drained
     }
@@ -89,8 +90,8 @@ impl DeltaTracking {
         self.seen.get(replica).copied().unwrap_or_default()
     }
 
-    /// For each replica that changes deadlines, the stamp up to which all its dots are known here:
-    /// the deltas of the replica for which it writes include them.
+    /// The causal context of the replicas that only change deadlines. Their dots travel in the
+    /// deltas of their node's main replica, so they are seen up to the same stamp.
     pub fn seen_deadlines(&self) -> ReplicaMap<Stamp> {
         let mut seen = ReplicaMap::default();
         for (replica, upto) in self.seen.iter() {
@@ -99,12 +100,13 @@ impl DeltaTracking {
         seen
     }
 
-    /// Whether the replica `me` has not changed the collection yet in this run.
+    /// Whether the replica `me` has yet to change the collection since this process started.
     pub fn is_first_change_by(&self, me: Replica) -> bool {
         self.drained.replica != me
     }
 
-    /// Starts the chain of deltas of `me`. Its earlier runs have sent dots up to the stamp `sent`.
+    /// Starts the dot ranges of `me`. Before this boot, the replica has sent dots up to the stamp
+    /// `sent`.
     pub fn begin_dot_range(&mut self, me: Replica, sent: Stamp) {
         self.drained = Tag::new(self.seen(me).max(sent), me);
     }
@@ -116,8 +118,8 @@ impl DeltaTracking {
         }
     }
 
-    /// Notes which dots another state has seen. Replicas that only change deadlines are left out:
-    /// their dots are seen with the others of their nodes.
+    /// Merges the seen stamps of another state. Replicas that only change deadlines are left out,
+    /// because the stamp of their node's main replica covers them.
     pub fn merge_seen(&mut self, seen: &ReplicaMap<Stamp>) {
         if seen.iter().any(|(replica, _)| replica.is_for_deadlines()) {
             let others = seen.iter().filter(|(replica, _)| !replica.is_for_deadlines());
@@ -126,8 +128,8 @@ impl DeltaTracking {
         self.seen.merge_with(seen, |mine, theirs| *mine = (*mine).max(*theirs));
     }
 
-    /// Merges the causal context of another state. Returns false if that state is a delta that does
-    /// not follow on what was seen here, because an earlier delta was missed.
+    /// Merges the causal context of another state. Returns false if that state is a delta with a
+    /// causal gap, because an earlier delta was missed.
     pub fn merge_context(&mut self, other: &DeltaTracking) -> bool {
         self.merge_seen(&other.seen);
         let is_contiguous = other.dot_range.is_none_or(|dot_range| self.add_dot_range(dot_range));
@@ -137,8 +139,8 @@ impl DeltaTracking {
         is_contiguous
     }
 
-    /// Notes that a delta has brought these dots. Returns false if they do not follow on what was
-    /// seen here. Once the dots before them are known, they count as seen, too.
+    /// Adds the dots of a delta to the causal context. Returns false if there is a gap before them.
+    /// They are then remembered, and count as seen once the gap is closed.
     fn add_dot_range(&mut self, dot_range: DotRange) -> bool {
         let is_contiguous = self.seen(dot_range.replica) >= dot_range.since;
         if is_contiguous {
@@ -178,7 +180,7 @@ impl DeltaTracking {
         }
     }
 
-    /// Heap bytes, including this struct.
+    /// The heap bytes, including the struct itself, which is boxed.
     pub fn heap_bytes(&self) -> usize {
         let baselines = self.baselines.capacity() * size_of::<(Name, LocalContribution)>();
         size_of::<DeltaTracking>()
@@ -188,19 +190,20 @@ impl DeltaTracking {
             + baselines
     }
 
-    /// Resets the running sums after all members were removed.
+    /// Clears the running sums after all members were removed.
     pub fn clear_sums(&mut self) {
         self.digest = OnceLock::new();
         self.clear_reset_parts();
     }
 
-    /// Resets the sums of the tombstones within live members, after all of them were dropped.
+    /// Clears the sums of the dead dots and reset values within live members, after all of these
+    /// were dropped.
     pub fn clear_reset_parts(&mut self) {
         self.partly_reset = 0;
         self.reset_digest = 0;
     }
 
-    /// Whether the latest baseline is that of this member, so that the member needs no other one.
+    /// Whether the last recorded baseline belongs to this member, which then needs no further one.
     pub fn is_latest_baseline(&self, name: &[u8]) -> bool {
         self.baselines.last().is_some_and(|(last, _)| **last == *name)
     }
@@ -208,7 +211,7 @@ impl DeltaTracking {
     /// Records the baseline of a member that this node is about to change.
     pub fn note_baseline(&mut self, name: &[u8], own: LocalContribution) {
         self.baselines.push((Name::from_slice(name), own));
-        // A member that changes repeatedly has several entries.
+        // A member that changes repeatedly gets several baselines. Sorting removes the duplicates.
         if self.baselines.len() > 2 * self.sorted_baselines.max(BASELINES_MIN) {
             self.sort_baselines();
         }
@@ -257,7 +260,7 @@ impl DeltaTracking {
     /// The range of dots that the next delta of `me` covers.
     pub fn next_dot_range(&self, me: Replica) -> DotRange {
         let since = if self.drained.replica == me { self.drained.stamp } else { Stamp::NEVER };
-        // `since` is above `seen` if a crash has taken earlier dots, but not the latest one.
+        // `since` exceeds `seen` if a crash has lost earlier dots but not the latest one.
         DotRange { replica: me, since, upto: self.seen(me).max(since) }
     }
 
@@ -270,22 +273,24 @@ impl DeltaTracking {
     }
 }
 
-/// The encoding within an [`Emptied`](super::Emptied) collection.
+/// The encoding of the tracking state within an [`Emptied`](super::Emptied) collection.
 impl DeltaTracking {
-    /// Whether [`DeltaTracking::encode`] keeps everything, if the collection has no live members.
+    /// Whether [`DeltaTracking::encode`] loses nothing, provided that the collection has no live
+    /// members.
     pub fn can_be_encoded(&self) -> bool {
-        // All fields are named, so that a new one is not forgotten here.
+        // The pattern names all fields, so that a new field does not compile until it is handled
+        // here.
         let DeltaTracking {
             dot_range,
             ahead,
             gaps,
             baselines,
             unsent,
-            // These are encoded.
+            // These fields are encoded.
             seen: _,
             drained: _,
             unbounded: _,
-            // These are 0 without baselines and live members.
+            // These fields are 0 if there are no baselines and no live members.
             sorted_baselines: _,
             digest: _,
             partly_reset: _,
@@ -302,7 +307,7 @@ impl DeltaTracking {
         out.stamps(&self.seen);
         out.tag(self.drained);
         out.varint(self.unbounded as u64);
-        // The number is 0 if everything is unsent, and else one more than that of the names.
+        // The number is 0 if everything is unsent, and otherwise the number of names plus one.
         out.varint(self.names().map_or(0, |names| names.len() as u64 + 1));
         self.names().into_iter().flatten().for_each(|name| out.bytes(name));
     }
@@ -320,9 +325,9 @@ impl DeltaTracking {
     }
 }
 
-/// Digest of a live member, stable between processes. Of its live dots only the latest one and
-/// those without a deadline count: when a member expires and is added again, nodes that collected
-/// it in between lack the earlier dots.
+/// The digest of a live member, which is the same in every process. It covers only the latest live
+/// dot and the live dots without a deadline: if a member expires and is added again, nodes that
+/// have collected it in between lack the earlier dots.
 pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let Some(latest) = member.latest() else { return 0 };
     let seed = xxh3_64(name);
@@ -335,7 +340,7 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     counted.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
 }
 
-/// Digest of what is dead in a live member.
+/// The digest of the dead dots and the reset part of the value of a live member.
 fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let seed = xxh3_64(name);
     let dead = member.dots().iter().filter(|dot| !dot.is_live());

@@ -1,16 +1,16 @@
-//! Which members of a collection the next delta has to report.
+//! The members of a collection that the next delta has to include.
 
 use headcount_base::Name;
 
 /// Members that this node has changed since the last delta.
 #[derive(Clone, Debug)]
 pub(super) enum UnsentMembers {
-    /// These members, some of them repeatedly.
+    /// The names of the changed members, possibly with duplicates.
     Names(Vec<Name>),
     /// There were more changes than members, so the next delta is the whole collection.
     All,
-    /// Part of the whole collection was reported. What is left are the members of the table from
-    /// this place on, and those that have changed since.
+    /// The whole collection is being sent in parts. The members of the table from this cursor on
+    /// are still unsent, and so are the named ones, which have changed meanwhile.
     From(u64, Vec<Name>),
 }
 
@@ -34,7 +34,7 @@ impl UnsentMembers {
         }
     }
 
-    /// Adds a member. `known` is the number of members and tombstones in the collection.
+    /// Adds a changed member. `known` is the number of members and tombstones in the collection.
     pub fn add(&mut self, name: &[u8], known: usize) {
         let (UnsentMembers::Names(names) | UnsentMembers::From(_, names)) = self else { return };
         if names.last().is_some_and(|last| **last == *name) {
@@ -47,7 +47,8 @@ impl UnsentMembers {
         }
     }
 
-    /// The names of the changed members; `None` if the next delta has others, too.
+    /// The names of the changed members, or `None` if the next delta includes unchanged members
+    /// too.
     pub fn names(&self) -> Option<&[Name]> {
         match self {
             UnsentMembers::Names(names) => Some(names),
@@ -55,7 +56,7 @@ impl UnsentMembers {
         }
     }
 
-    /// Drops repetitions from the names of changed members.
+    /// Removes duplicates from the names of changed members.
     pub fn tidy(&mut self) {
         if let UnsentMembers::Names(names) = self {
             names.sort_unstable();
@@ -63,7 +64,8 @@ impl UnsentMembers {
         }
     }
 
-    /// Takes out the names of `max` changed members. Returns `None` if there are no more than that.
+    /// Removes and returns the names of `max` changed members. Returns `None` if no more than that
+    /// are left.
     pub fn take_some(&mut self, max: usize) -> Option<Vec<Name>> {
         let UnsentMembers::Names(names) = self else { return None };
         let rest = names.len().checked_sub(max).filter(|rest| *rest > 0)?;
@@ -73,10 +75,8 @@ impl UnsentMembers {
         Some(some)
     }
 
-    /// If the whole collection is to be reported, the place where its next part begins, as
-    /// [`Collection::part_from`] takes it.
-    ///
-    /// [`Collection::part_from`]: super::Collection::part_from
+    /// If the whole collection is unsent, returns the cursor of its next part for
+    /// [`Collection::part_from`](super::Collection::part_from).
     pub fn next_cursor(&self) -> Option<Option<u64>> {
         match self {
             UnsentMembers::Names(_) => None,
@@ -85,7 +85,8 @@ impl UnsentMembers {
         }
     }
 
-    /// Notes that the part at [`UnsentMembers::next_cursor`] was reported, and where the next one begins.
+    /// Records that the part at [`UnsentMembers::next_cursor`] was sent. `next` is the cursor of
+    /// the part after it.
     pub fn continue_from(&mut self, next: u64) {
         *self = match std::mem::take(self) {
             UnsentMembers::From(_, names) if next == 0 => UnsentMembers::Names(names),

@@ -12,29 +12,29 @@ use std::fmt::Debug;
 
 /// The value of a member of a [`Collection`]: nothing in a set, a counter in a hash.
 ///
-/// The defaults are those of a value in which no replica counts.
-///
 /// A value is a CRDT, and every change of it comes with a new dot of the writer. So a replica that
-/// misses the change notices that it lacks the dot. Forgotten parts are replicated and collected
-/// like those of a counter.
+/// misses the change notices that it lacks the dot. Reset parts of a value are replicated and
+/// collected like those of a counter.
+///
+/// The default methods suit a value without increments.
 pub trait Value:
     InCollections + Clone + Debug + Default + PartialEq + Eq + Sized + Send + Sync + 'static
 {
-    /// Whether replicas count in the value, so that parts of it can be forgotten. DEL then forgets
-    /// the collection member by member: a stamp for the whole collection would hide the dots, but
-    /// leave what their writers had counted before.
+    /// Whether replicas increment the value, so that it can be partly reset. DEL then resets the
+    /// collection member by member. A reset vector would only remove the dots, and leave the
+    /// increments that their writers had made before.
     const COUNTS: bool = false;
 
-    /// Whether the names of the members say in which order they are shown. Packed collections keep
-    /// that order.
+    /// Whether users see the members in the order of their names. Packed collections then keep that
+    /// order.
     const IS_SEQUENCE: bool = false;
 
-    /// Whether a packed member may take more than 254 bytes. Members are searched from the first
-    /// one on, so they should be close together if there are many.
+    /// Whether a packed member may take more than 254 bytes. A packed collection is searched
+    /// linearly, so long members make lookups by name slow.
     const PACKS_LONG_MEMBERS: bool = Self::IS_SEQUENCE;
 
-    /// Whether an expired member is remembered until all peers have confirmed it. It need not be if
-    /// no earlier state of the member can have a later deadline.
+    /// Whether an expired member is kept as a tombstone until all peers have confirmed it. That is
+    /// unnecessary if no earlier state of the member can have a later deadline.
     const LEAVES_TOMBSTONES: bool = true;
 
     /// Whether a node without peers keeps no tombstones of members even in large collections,
@@ -45,17 +45,17 @@ pub trait Value:
     /// can replace their tombstones (`bound.rs`).
     const IS_QUEUE: bool = false;
 
-    /// A packed collection with more members is unpacked when it is written to.
+    /// The maximum number of members in a packed collection. A write to a full one unpacks it.
     const PACKED_MAX: usize = MEMBERS_MAX;
 
-    /// The order of the live members by their values.
+    /// The index of the live members by their values.
     type Index: Index<Self>;
 
-    /// The form of live members that resemble each other. `()` if all are in a table.
+    /// The type's own storage for similar members, or `()` if all members are in the table.
     type Series: Series<Self>;
 
-    /// The visible members of all incarnations that have not expired, as one collection that
-    /// `write` has written.
+    /// Joins the visible members of all unexpired incarnations into one collection, as if `write`
+    /// had written them.
     fn joined(key: &Key, write: &Write) -> Box<Collection<Self>> {
         let mut joined = Box::<Collection<Self>>::default();
         for members in key.members::<Self>(write.now_ms) {
@@ -73,9 +73,8 @@ pub trait Value:
     /// Called after the members of another state were merged.
     fn end_merge(_index: &mut Self::Index, _series: &Self::Series) {}
 
-    /// Whether a member that has stayed for long may get a new dot, so that it does not keep the
-    /// tombstones of later members from being replaced by a bound. A concurrent removal of the
-    /// member has no effect then.
+    /// Whether a long-lived member may get a new dot, so that a bound can replace the tombstones of
+    /// later members (`bound.rs`). A concurrent removal of the renewed member has no effect.
     fn is_renewable(_name: &[u8]) -> bool {
         false
     }
@@ -89,71 +88,71 @@ pub trait Value:
         true
     }
 
-    /// Forgets everything that this node has seen of the value.
+    /// Resets everything that this node has seen of the value.
     fn reset(&mut self) {
         self.drop_value();
     }
 
     fn merge(&mut self, other: &Self);
 
-    /// Drops what other replicas have written, because their additions are removed. Values that one
-    /// write replaces as a whole need no such thing unless a removal can leave some of several.
+    /// Drops the writes of the replicas that `is_kept` rejects, whose additions were removed. Only
+    /// values that keep a separate write for each replica need to implement this.
     fn keep_writes_of(&mut self, _is_kept: &dyn Fn(Replica) -> bool) {}
 
-    /// Drops what nobody needs once the member is removed.
+    /// Drops the contents that no replica needs once the member is removed.
     fn drop_value(&mut self) {}
 
-    /// Drops what is forgotten. Sound only once nothing can bring it back.
+    /// Drops the reset parts. The caller must know that the reset is causally stable.
     fn collect(&mut self) {}
 
-    /// A hash that changes whenever more of what [`Value::collect`] could drop is forgotten; 0 if
-    /// nothing is.
+    /// A hash of the reset parts that [`Value::collect`] could drop. It is 0 if there are none.
     fn tombstones_hash(&self) -> u64 {
         0
     }
 
-    /// The forgotten parts only.
+    /// Returns only the reset parts of the value.
     fn only_tombstones(&self) -> Self {
         Self::default()
     }
 
-    /// A seeded hash of the live parts, stable between processes.
+    /// A seeded hash of the live parts, which is the same in every process.
     fn digest(&self, seed: u64) -> u64;
 
     fn max_stamp(&self) -> Stamp {
         Stamp::NEVER
     }
 
-    /// What the replica `me` alone has contributed.
+    /// The increments of the replica `me` alone.
     fn own(&self, _me: Replica) -> LocalContribution {
         LocalContribution::default()
     }
 
-    /// The writes that were not `delivered`. `theirs` is the value that the members have now.
+    /// Returns the writes that were not `delivered`. `theirs` is the value that the cluster has
+    /// now.
     fn undelivered(&self, _delivered: &DeliveredWrites<'_>, _theirs: Option<&Self>) -> Self {
         self.clone()
     }
 
-    /// What the replicas of a node have contributed.
+    /// The part of the value that the replicas of a node have written.
     fn written_by(&self, _node: u32) -> Self {
         self.clone()
     }
 
-    /// Whether the value has counts of the replica `me` that `known` lacks.
+    /// Whether the value has increments of the replica `me` that `known` lacks.
     fn exceeds(&self, _me: Replica, _known: Option<&Self>) -> bool {
         false
     }
 
-    /// Heap bytes beyond the value itself.
+    /// The heap bytes of the value, without the value itself.
     fn heap_bytes(&self) -> usize {
         0
     }
 
     fn encode(&self, out: &mut Encoder);
 
-    /// Writes the value into a [`Packed`](super::Packed) collection and returns its kind, or `None`
-    /// if the value is too rare or too large to have a packed form. Nothing in a packed value is
-    /// forgotten.
+    /// Writes the value into a [`Packed`](super::Packed) collection and returns its kind. Returns
+    /// `None` if the value is too rare or too large to have a packed form. A value with reset parts
+    /// is never packed.
     fn pack(&self, _out: &mut Packer<'_>) -> Option<u8> {
         None
     }
@@ -174,17 +173,19 @@ pub trait Value:
         Either::Left(packed)
     }
 
+    /// Reads what [`Value::encode`] wrote.
+    ///
     /// # Errors
-    /// The bytes were not written by [`Value::encode`].
+    /// The bytes are malformed.
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
 }
 
-/// The live members of a collection, ordered by their values.
+/// An index of the live members of a collection by their values, such as the order of a sorted set.
 pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     fn add_member(&mut self, name: &[u8], value: &V);
 
-    /// Whether what the index has of a member with this name depends on its value. If not, the
-    /// member stays in the index while its value is changed.
+    /// Whether the indexed data of this member depends on its value. If not, the member stays in
+    /// the index while its value changes.
     fn depends_on_value(_name: &[u8]) -> bool {
         true
     }
@@ -192,18 +193,18 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     /// Removes a member that was added with this value.
     fn remove_member(&mut self, name: &[u8], value: &V);
 
-    /// Notes the deadline of a member that was added. Only called for values without
+    /// Adds the deadline of a new member. It is called only for types that do not set
     /// [`Value::LEAVES_TOMBSTONES`].
     fn add_deadline(&mut self, _at_ms: u64) {}
 
-    /// Removes a deadline that was added.
+    /// Removes a deadline that [`Index::add_deadline`] has added.
     fn remove_deadline(&mut self, _at_ms: u64) {}
 
-    /// Forgets in which order merges have brought the members.
+    /// Discards the order in which merges have added the members.
     fn forget_arrival_order(&mut self) {}
 
-    /// Whether the collection should keep the index although it is small: because the index has
-    /// more than can be computed from the members, or because most commands need it.
+    /// Whether even a small collection must stay in its full form to keep this index: because the
+    /// index cannot be rebuilt from the members, or because most commands need it.
     fn is_kept(&self) -> bool {
         false
     }
@@ -211,7 +212,7 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     fn heap_bytes(&self) -> usize;
 }
 
-/// The index of values that have no order.
+/// The empty index, for types that need none.
 impl<V> Index<V> for () {
     fn add_member(&mut self, _: &[u8], _: &V) {}
 

@@ -15,27 +15,27 @@ const RESET_VECTOR: u8 = 2;
 const SEEN: u8 = 4;
 const DOT_RANGE: u8 = 8;
 
-// Flags next to the replica of a dot.
+// The number of flags that are encoded together with the replica of a dot.
 const DOT_BITS: u32 = 3;
 /// Another dot of this member follows.
 const MORE: u8 = 1;
 const LIVE: u8 = 2;
 /// The dot has a deadline.
 const AT: u8 = 4;
-/// Stands in place of a dot if the member has none, only a partly forgotten value.
+/// The flags that replace the dots of a member that has none, only a partly reset value.
 const NO_DOT: u8 = AT;
 
-/// Length of an empty name and a dot.
+/// The minimum length of an encoded member: an empty name and one dot.
 const MEMBER_BYTES_MIN: usize = 3;
 
-/// What precedes the members of an encoded collection.
+/// The fields that precede the members of an encoded collection.
 #[derive(Default)]
 pub(super) struct CollectionHead<'a> {
     pub created: Stamp,
     pub reset_vector: Option<&'a ReplicaMap<Stamp>>,
     pub seen: Option<&'a ReplicaMap<Stamp>>,
     pub dot_range: Option<DotRange>,
-    /// Number of members, live ones and tombstones.
+    /// The number of members, live ones and tombstones.
     pub members: usize,
 }
 

@@ -7,8 +7,8 @@ use crate::{ReplicaMap, Tombstones, Write};
 
 impl<V: Value> Collection<V> {
     /// Changes the value of a member by `edit`, which must leave it live, and adds the member if it
-    /// does not exist. Returns true if the member is new; the remains of an earlier value are
-    /// forgotten first.
+    /// does not exist. Returns true if the member is new. Whatever is left of an earlier value is
+    /// then reset first.
     pub fn change(
         &mut self,
         write: &Write,
@@ -52,8 +52,8 @@ impl<V: Value> Collection<V> {
         present.is_none()
     }
 
-    /// Merges a value into that of a member. This is no write of a client and adds no dot, so it
-    /// neither outlasts a concurrent removal nor replaces a deadline that is still under way.
+    /// Merges `value` into the value of a member. Unlike a client's write, this adds no dot, so it
+    /// neither survives a concurrent removal nor overrides a deadline that is still in flight.
     pub fn correct(&mut self, name: &[u8], value: V, tombstones: Tombstones) {
         self.track(tombstones);
         self.merge_member(name, &Member::new(Dots::default(), value), tombstones.gc_epoch());
@@ -68,7 +68,7 @@ impl<V: Value> Collection<V> {
         }
         let location = self.locate(name);
         self.track(tombstones);
-        // The deadline goes with the member; its entries in the expiry queue are stale from now on.
+        // The member stays in the expiry queue, which skips it later.
         if let Some(mut member) = self.take_member(&location, name) {
             member.remove();
             self.add_tombstone(name, member, tombstones);
@@ -77,15 +77,15 @@ impl<V: Value> Collection<V> {
         true
     }
 
-    /// Drops a member with all that is known of it.
+    /// Drops a live member without leaving a tombstone.
     pub fn drop_member(&mut self, name: &[u8]) {
         let location = self.locate(name);
         self.take_member(&location, name);
     }
 
-    /// Forgets every dot that this node has seen (DEL). One stamp per replica is enough where all
-    /// dots up to that stamp are known. Other dots, and members that carry values, are removed one
-    /// by one.
+    /// Removes every dot that this node has seen (DEL). The reset vector covers the dots within the
+    /// causal context. Dots after a causal gap, and members with counted values, get a tombstone
+    /// each.
     pub fn reset(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
         let (members, former) = (self.members.drain(), std::mem::take(&mut self.tombstones));
@@ -102,7 +102,8 @@ impl<V: Value> Collection<V> {
                 .merge_with(&tracking.seen, |mine, theirs| *mine = (*mine).max(*theirs));
             deadlines = tracking.seen_deadlines();
         }
-        // Few sets need the stamps up to which changes of deadlines are forgotten.
+        // The reset vector gets stamps for the replicas that change deadlines only if they have
+        // dots here, which is rare.
         let mut had_deadlines = false;
         let mut drop_covered_dots = |member: &mut Member<V>| {
             member.drop_covered_dots(&self.reset_vector);

@@ -1,4 +1,4 @@
-//! Overlays of a counter: bits and HyperLogLog registers over its text.
+//! The overlays of a counter: bits and HyperLogLog registers over its base.
 
 use super::Counter;
 use crate::{
@@ -8,12 +8,12 @@ use crate::{
 use headcount_base::Replica;
 
 impl Counter {
-    /// The bits over the text, if any are live.
+    /// The bits over the string, if any are live.
     pub fn bits(&self) -> Option<&BitOverlay> {
         self.overlays.as_ref().map(|overlays| &overlays.bits).filter(|bits| bits.has_value())
     }
 
-    /// The registers over the text, if any are live.
+    /// The registers over the string, if any are live.
     pub fn registers(&self) -> Option<&RegisterOverlay> {
         let registers = self.overlays.as_ref().map(|overlays| &overlays.registers);
         registers.filter(|registers| registers.has_value())
@@ -24,12 +24,12 @@ impl Counter {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_value())
     }
 
-    /// Whether a replica of this node has written live bits or registers.
+    /// Whether a replica of `node` has written live bits or registers.
     pub fn has_cells_of(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node == node)
     }
 
-    /// Whether another node than this one has written live bits or registers.
+    /// Whether a node other than `node` has written live bits or registers.
     pub fn has_cells_of_others(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node != node)
     }
@@ -38,23 +38,23 @@ impl Counter {
         self.overlays.iter().flat_map(|all| all.bits.writers().chain(all.registers.writers()))
     }
 
-    /// Whether any count is live.
+    /// Whether the counter has live increments.
     pub fn is_counted(&self) -> bool {
         self.cells.iter().any(|(_, cell)| !cell.is_reset())
             || self.floats.iter().any(|(_, cell)| !cell.is_reset())
     }
 
-    /// Whether there are overlays, including forgotten ones that are not collected yet.
+    /// Whether there are overlays, including reset ones that are not collected yet.
     pub fn has_overlays(&self) -> bool {
         self.overlays.is_some()
     }
 
-    /// Whether any cells are fresh, that is, not yet known to be on all nodes.
+    /// Whether any overlay cell is unstable, that is, not yet known to be on all nodes.
     pub fn has_unstable_cells(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
-    /// Whether a bit is 1, in the overlay or, where that has none, in the text below.
+    /// Whether a bit is 1 in the overlay or, if the overlay lacks that bit, in the base.
     pub fn shows_bit(&self, position: u32) -> bool {
         let below = || {
             let byte = self.base.get().and_then(|(_, string)| string.get(position as usize / 8));
@@ -63,7 +63,7 @@ impl Counter {
         self.bits().and_then(|bits| bits.visible().get(position)).unwrap_or_else(below)
     }
 
-    /// Writes one bit over the text.
+    /// Writes one bit over the string.
     pub fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
         self.note_creation(write.stamp());
         self.overlays.get_or_insert_default().bits.put(write, position, u8::from(bit));
@@ -75,8 +75,9 @@ impl Counter {
         self.overlays.get_or_insert_default().registers.put(write, register.into(), rank);
     }
 
-    /// Takes the delta for the replication stream of `me`: the whole counter, except those cells,
-    /// and the base below them, that were sent before or that other nodes send.
+    /// Takes the delta for the batch log of `me`. It is the whole counter, except in one with
+    /// overlays: there it leaves out the overlay cells and the base that were sent before, or that
+    /// other nodes send.
     pub(crate) fn take_delta(&mut self, me: Replica) -> Counter {
         let Some(overlays) = &mut self.overlays else { return self.clone() };
         let is_all = overlays.is_all_unsent();
@@ -94,8 +95,8 @@ impl Counter {
         }
     }
 
-    /// The present state of the counter. Of bits, registers and the text beneath them it has only
-    /// what `delta` has changed.
+    /// The current state of the counter. If it has overlays, the result includes only those overlay
+    /// cells, and the base, that `delta` has changed.
     pub(crate) fn part(&self, delta: &Counter) -> Counter {
         let Some(overlays) = &self.overlays else { return self.clone() };
         let part = delta.overlays.as_ref().map(|delta| overlays.part(delta));
@@ -113,13 +114,13 @@ impl Counter {
         self.overlays.iter_mut().for_each(|overlays| overlays.mark_all_unsent());
     }
 
-    /// Forgets everything that this node has seen, including overlays (DEL).
+    /// Resets everything that this node has seen, including overlays (DEL).
     pub fn reset_with_overlays(&mut self, tombstones: Tombstones) {
         self.reset();
         self.reset_overlays(tombstones);
     }
 
-    /// Forgets the bits and registers that this node has seen, but not the text below them.
+    /// Resets the bits and registers that this node has seen, but not the base below them.
     pub(crate) fn reset_overlays(&mut self, tombstones: Tombstones) {
         self.overlays.iter_mut().for_each(|overlays| overlays.reset(tombstones));
         self.drop_blank_overlays();
@@ -133,8 +134,8 @@ impl Counter {
         }
     }
 
-    /// Makes cells plain up to the GC epoch `upto` and, if the `whole` key is confirmed, drops what
-    /// is forgotten. Sound only once nothing can bring it back.
+    /// Makes the overlay cells up to the GC epoch `upto` stable. If the `whole` key is causally
+    /// stable, also drops everything that is reset.
     pub fn collect_with_overlays(&mut self, upto: GcEpoch, whole: bool) {
         self.overlays.iter_mut().for_each(|overlays| overlays.collect(upto, whole));
         self.drop_blank_overlays();
@@ -143,18 +144,18 @@ impl Counter {
         }
     }
 
-    /// Drops what is forgotten, but leaves cells fresh.
+    /// Drops everything that is reset, but leaves the overlay cells unstable.
     pub fn drop_tombstones(&mut self) {
         self.overlays.iter_mut().for_each(|overlays| overlays.drop_tombstones());
         self.drop_blank_overlays();
         self.collect();
     }
 
-    /// Writes the visible text into the base and drops the overlays. Only for a node without peers
-    /// and log, where it does not matter which replica wrote which part.
+    /// Writes the visible string into the base and drops the overlays. Only a node without peers
+    /// and log may do this, because it loses which replica wrote which part.
     ///
-    /// Counters with counts, or with both bits and registers, stay as they are: they hold parts
-    /// that are hidden now, and that a merge may uncover.
+    /// A counter with increments, or with both bits and registers, stays as it is: it has hidden
+    /// parts that a merge may uncover.
     pub(crate) fn flatten(&mut self) {
         if !self.is_overlaid() {
             self.overlays = None;

@@ -5,10 +5,10 @@ use crate::{CounterCell, DeliveredWrites, FloatSlot, Tombstones};
 
 impl Counter {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
-    /// the members have now.
+    /// the cluster has now.
     ///
-    /// If they have deleted a slot, it comes back with the delivered counts forgotten. If it is
-    /// unknown which counts were delivered, it does not come back.
+    /// A counter cell that the cluster has deleted comes back with its delivered increments reset.
+    /// If it is unknown which increments were delivered, the cell does not come back.
     pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: &Counter) -> Counter {
         let (writer, mut part) = (delivered.writer, Counter::default());
         if self.base.is_live() && delivered.lacks(self.base.tag()) {

@@ -12,33 +12,33 @@ use headcount_base::{Replica, Stamp, Tag};
 // Flags in the first byte of a counter: which parts follow.
 const CREATED: u8 = 1;
 const BASE: u8 = 2;
-/// The base is forgotten, so only its tag follows.
+/// The base is reset, so only its tag follows.
 const NO_VALUE: u8 = 4;
 /// The base was written when the counter was created, so its stamp is left out.
 const BASE_AT_CREATION: u8 = 8;
 const CELLS: u8 = 16;
 const FLOATS: u8 = 32;
 const OVERLAYS: u8 = 64;
-/// The flags of a text that was written once.
+/// The flags of a string that was written once.
 const WRITTEN: u8 = CREATED | BASE | BASE_AT_CREATION;
 
-// Flags next to the replica of a slot.
+// The number of flags that are encoded together with the replica of a counter cell.
 const CELL_BITS: u32 = 4;
-/// Another slot follows.
+/// Another counter cell follows.
 const MORE: u8 = 1;
-/// The slot was opened when the counter was created, so its stamp is left out.
+/// The counter cell was opened when the counter was created, so its stamp is left out.
 const OPENED_AT_CREATION: u8 = 2;
-/// The slot has subtractions.
+/// The counter cell has subtractions.
 const SUBTRACTED: u8 = 4;
-/// Something in the slot is forgotten.
+/// Something in the counter cell is reset.
 const RESET: u8 = 8;
 
-/// Upper bound of decoded sums: more than a replica can count at one request per nanosecond, and
-/// low enough that sums of such sums do not overflow.
+/// The upper bound of decoded sums. It is more than a replica can reach at one request per
+/// nanosecond, and low enough that adding such sums does not overflow.
 const SUM_MAX: u128 = 1 << 120;
 const SEQ_MAX: u64 = 1 << 63;
-/// Upper bound of an encoded decimal: the largest numbers that Redis reads, added as often as
-/// possible.
+/// The maximum length of an encoded decimal. It allows for the largest number that Redis accepts,
+/// added as often as possible.
 const DECIMAL_BYTES_MAX: usize = 4_096;
 
 impl Counter {
@@ -105,7 +105,7 @@ impl Counter {
     }
 }
 
-/// Counters by themselves, as the store holds them in memory.
+/// The encoding of a single counter, in which the store holds some counters in memory.
 impl Counter {
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = Encoder::new(self.created);
@@ -121,11 +121,11 @@ impl Counter {
         Counter::decode(&mut Decoder::new(bytes)?)
     }
 
-    /// The stamp of the base in what [`Counter::to_bytes`] has written, if the base was written
-    /// when the counter was created.
+    /// Reads the stamp of the base from the output of [`Counter::to_bytes`]. Returns `None` unless
+    /// the base was written when the counter was created.
     ///
     /// # Errors
-    /// As for [`Counter::from_bytes`].
+    /// The bytes are malformed.
     pub fn base_stamp_in(bytes: &[u8]) -> Result<Option<Stamp>, Malformed> {
         let mut from = Decoder::new(bytes)?;
         let is_first = from.byte()? & (CREATED | BASE_AT_CREATION) == CREATED | BASE_AT_CREATION;
@@ -199,8 +199,8 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// Writes the replica with its flags, the stamp at which the slot was opened, the sums of additions
-/// and subtractions and, if something is forgotten, how much of each is not.
+/// Writes a counter cell: its replica and flags, the stamp at which it was opened, and the sums of
+/// additions and subtractions. If anything is reset, the live part of each sum follows.
 fn encode_cell(out: &mut Encoder, replica: Replica, cell: &CounterCell, created: Stamp, more: u8) {
     let [added, subtracted, added_reset, subtracted_reset] = cell.sums();
     let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
@@ -236,9 +236,9 @@ fn decode_cell(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Count
     Ok(CounterCell::of(opened, [added, subtracted, added - left.0, subtracted - left.1]))
 }
 
-/// Writes the replica with its flags, the stamp at which the slot was opened, the number and sum of
-/// additions and, if something is forgotten, the number of those that are not, and the forgotten
-/// sum.
+/// Writes a float cell: its replica and flags, the stamp at which it was opened, and the number and
+/// sum of its additions. If anything is reset, the number of live additions and the reset sum
+/// follow.
 fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatSlot, created: Stamp, more: u8) {
     let [(seq, sum), (seq_reset, sum_reset)] = cell.sums();
     let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
@@ -262,7 +262,7 @@ fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Floa
         0 => (seq, Decimal::default()),
         _ => (from.varint()?, decode_decimal(from)?),
     };
-    // A sum of no additions would be lost when the slot is encoded again.
+    // A reset sum of zero additions is refused, because encoding the cell again would lose it.
     let resets_nothing = flags & RESET != 0 && left == seq;
     if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || resets_nothing {
         return Err(Malformed("a sum out of range"));

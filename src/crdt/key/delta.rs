@@ -5,8 +5,8 @@ use crate::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, V
 use headcount_base::Replica;
 
 impl Key {
-    /// Takes the delta for the replication stream of `me`. It has the whole state of the key,
-    /// except for members and overlay cells that have not changed since the last call.
+    /// Takes the delta for the batch log of `me`. It has the whole state of the key, except for
+    /// members and overlay cells that have not changed since the last call.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Key {
         let part = |incarnation: &mut Incarnation| Incarnation {
@@ -18,8 +18,8 @@ impl Key {
         Key { incarnations: self.incarnations.iter_mut().map(part).collect() }
     }
 
-    /// The present state of everything that `delta`, which comes from another node, has changed.
-    /// Collections have only the members that it mentions.
+    /// The current state of everything that another node's `delta` has changed. Collections include
+    /// only the members that the delta mentions.
     pub fn part(&self, delta: &Key) -> Key {
         let of_delta = |incarnation: &&Incarnation| {
             delta.incarnations.iter().find(|theirs| theirs.id == incarnation.id)
@@ -36,7 +36,7 @@ impl Key {
         Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
     }
 
-    /// Returns all tombstones of the key: forgotten, removed and expired state, and expired
+    /// Returns all tombstones of the key: reset, removed and expired state, and expired
     /// incarnations as a whole.
     pub fn only_tombstones(&self, now_ms: u64) -> Key {
         let incarnations =
@@ -75,8 +75,8 @@ impl Key {
         members.for_each(|(_, members)| members.note_baselines(own));
     }
 
-    /// Whether `other` has counts of the replica `me` that this key lacks. If `me` is this node, it
-    /// has lost some of its own counts.
+    /// Whether `other` has increments of the replica `me` that this key lacks. If `me` is this
+    /// node's replica, the node has lost some of its own increments.
     pub fn is_behind_on(&self, me: Replica, other: &Key) -> bool {
         other.incarnations.iter().any(|theirs| {
             let mine = self.incarnations.iter().find(|mine| mine.id == theirs.id);
@@ -86,7 +86,7 @@ impl Key {
         })
     }
 
-    /// Whether one of these nodes has written a string or a field that has not expired.
+    /// Whether a node that `is_among` accepts has written an unexpired string or field of the key.
     pub fn has_record_of(&self, is_among: &dyn Fn(u32) -> bool, now_ms: u64) -> bool {
         self.present(now_ms).any(|incarnation| {
             let string = incarnation.counter.base().get().map(|(tag, _)| tag);
@@ -99,11 +99,11 @@ impl Key {
 
 /// Returns all tombstones of an incarnation, for a peer that has the live state.
 ///
-/// If anything in the incarnation is forgotten, its string and its small collections are included
-/// as a whole. The reason is that one command may both forget and write, as SET does on a set, and
-/// this node may crash before it sends the other part. For the same reason the deadline goes only
-/// with a value: a SET writes both. Without any live data the deadline is included, too, because
-/// digests leave such incarnations out.
+/// If anything in the incarnation is reset, its string and its small collections are included
+/// whole. One command may both reset and write, as SET does on a set, and this node may crash
+/// before it sends the other half. For the same reason a live incarnation's deadline is sent only
+/// together with a value: SET writes both. An incarnation without live data always includes its
+/// deadline, because digests leave such incarnations out.
 fn tombstones_to_send(incarnation: &Incarnation) -> Incarnation {
     let mut dead = tombstones_of(incarnation);
     if dead.counter != Counter::default() || dead.collections != Collections::default() {

@@ -1,18 +1,19 @@
-//! Changes by a guest: a server outside of the cluster whose writes this node merges, such as the
-//! Redis that `headcount follow` follows.
+//! Changes by an *external writer*: a server outside the cluster whose writes this node merges
+//! (GUEST), such as the Redis that `headcount follow` follows.
 //!
-//! A guest does not know what others write here. So each of its changes applies only to the part of
-//! the state that the guest itself has written, and the result is merged as if it came from a peer
-//! that has heard of nobody else. Increments add up, and a removal leaves what others have written.
+//! An external writer does not see what others write here. So each of its changes applies only to
+//! the part of the state that it has written itself, and the result is merged as if it came from a
+//! peer that has never synchronised. Increments add up, and a removal leaves what others have
+//! written.
 //!
-//! A guest's writes may arrive late. Of two texts or deadlines the later one counts, so these
-//! writes get the stamp of a moment before which they were not made ([`GuestWrite::as_of`]).
-//! Otherwise an old text would replace one that was written here meanwhile.
+//! Its writes may arrive late. Strings and deadlines are last-writer-wins, so they are stamped with
+//! the earliest time at which they can have been written ([`ExternalWrite::as_of`]). Otherwise an
+//! old string would replace one that was written here meanwhile.
 //!
-//! All replica ids of a guest have the same node id. A single bit or HyperLogLog register loses
-//! the id of its writer, and only the writers of all of them together stay known. So a string that
-//! clients here have changed in place is theirs as a whole: a guest's SET replaces all of it, and
-//! its DEL leaves all of it.
+//! All replicas of an external writer have the same node id. A stable bit or HyperLogLog register
+//! does not record its writer; only the set of all writers is known. So a string whose bits local
+//! clients have changed counts as theirs as a whole: an external SET replaces all of it, and an
+//! external DEL leaves all of it.
 
 use super::Key;
 use crate::{
@@ -23,14 +24,14 @@ use headcount_base::{Replica, Stamp, Tag};
 
 #[derive(Clone, Copy, Debug)]
 pub struct GuestWrite {
-    /// The write as this node merges it, with a replica that belongs to the guest.
+    /// The write as this node merges it. Its replica belongs to the external writer.
     pub write: Write,
-    /// The earliest time at which the guest can have written.
+    /// The earliest time at which the external writer can have made the write.
     pub as_of: Stamp,
 }
 
 impl GuestWrite {
-    /// The tag with which the guest writes a register whose last stamp is `before`.
+    /// The tag with which the external writer writes a register whose last stamp is `before`.
     pub fn tag_after(&self, before: Stamp) -> Tag {
         let stamp = self.as_of.max(Stamp(before.0.saturating_add(1)));
         Tag::new(stamp.min(self.write.stamp()), self.write.replica())
@@ -38,7 +39,7 @@ impl GuestWrite {
 }
 
 impl Key {
-    /// Changes the guest's part of a string or counter.
+    /// Changes the external writer's part of a string or counter.
     pub fn edit_text_as_guest(&mut self, write: &Write, edit: impl FnOnce(&mut Counter)) {
         self.clear_deadlines_if_missing(write.now_ms);
         let counter = &mut self.writable(write).counter;
@@ -47,7 +48,7 @@ impl Key {
         merge_part(counter, &part, write);
     }
 
-    /// Writes a text over what the guest has written or counted.
+    /// Writes a string over what the external writer has written or incremented.
     pub fn set_text_as_guest(&mut self, external: &GuestWrite, string: &[u8]) {
         let write = &external.write;
         let node = write.replica().node;
@@ -63,8 +64,9 @@ impl Key {
         }
     }
 
-    /// Adds to the guest's count. As in INCR, a string with bits over it is first written as one
-    /// text. That text is the guest's only if nobody else has a part in it.
+    /// Adds an increment of an external writer. As in INCR, a string with overlays is first
+    /// flattened into its base. That base is attributed to the external writer only if no other
+    /// writer has a part in it.
     pub fn add_as_guest(&mut self, write: &Write, me: Replica, by: i128) {
         let node = write.replica().node;
         if self.present(write.now_ms).any(Incarnation::is_overlaid) {
@@ -72,25 +74,28 @@ impl Key {
             let tag = if is_shared { Tag::new(write.stamp(), me) } else { write.tag };
             self.flatten_if(&Write { tag, ..*write }, Incarnation::is_overlaid);
         }
-        // A slot without counts is not visible.
+        // A counter cell without increments is not visible, so adding 0 to a missing value writes
+        // `0`.
         self.edit_text_as_guest(write, |part| match by == 0 && !part.has_value() {
             true => part.write(write.tag, b"0"),
             false => part.add(write.tag, by),
         });
     }
 
-    /// Attributes to the guest a text that `me` has just written for it, in place.
+    /// Attributes a string that `me` has just written in place to the external writer of `write`.
     pub fn give_text_to_guest(&mut self, write: &Write, me: Replica) {
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms)) {
             incarnation.counter.attribute_base(me, write.replica());
         }
     }
 
-    /// Sets or removes the deadline, unless somebody else has done so later.
+    /// Sets or removes the deadline for an external writer, unless another writer has done so
+    /// later.
     pub fn expire_as_guest(&mut self, external: &GuestWrite, at_ms: Option<u64>) {
         let now_ms = external.write.now_ms;
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
-            // A deadline is later than the one that ended the incarnation before.
+            // The tag must be later than the incarnation's id, because it becomes the id of the
+            // next incarnation.
             let known = incarnation.deadline.tag();
             let before = match known.replica.node == external.write.replica().node {
                 true => known.stamp.max(incarnation.id.stamp),
@@ -101,7 +106,8 @@ impl Key {
         }
     }
 
-    /// Changes the members of a collection by methods such as [`Collection::put_as_guest`].
+    /// Changes a collection for an external writer. `edit` calls methods such as
+    /// [`Collection::put_external`].
     pub fn edit_members_as_guest<V: Value>(
         &mut self,
         write: &Write,
@@ -113,7 +119,7 @@ impl Key {
         collections.drop_blank();
     }
 
-    /// Forgets all that the guest has written (DEL).
+    /// Resets all that the external writer has written (DEL).
     pub fn delete_as_guest(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         if !self.present(write.now_ms).any(|incarnation| incarnation.has_other_writers(node)) {
@@ -123,7 +129,8 @@ impl Key {
         present.for_each(|incarnation| incarnation.reset_external(write, me));
     }
 
-    /// Whether the guest has written a field that has expired: one of `names`, or else any.
+    /// Whether the external writer `node` has written a field that has expired: one of `names`, or
+    /// any if `names` is `None`.
     pub fn has_expired_fields_of(&self, node: u32, names: Option<&[&[u8]]>, now_ms: u64) -> bool {
         let mut hashes = self.present(now_ms).filter_map(Incarnation::members::<Field>);
         hashes.any(|hash| !hash.expired_written_by(node, names).is_empty())
@@ -139,17 +146,18 @@ impl Key {
         }
     }
 
-    /// Whether anything that the guest has written is visible.
+    /// Whether anything that the external writer `node` has written is visible.
     pub fn has_guest(&self, node: u32, now_ms: u64) -> bool {
         self.present(now_ms).any(|incarnation| incarnation.has_guest(node))
     }
 
-    /// Whether somebody else has set or removed the deadline after the guest had last done so.
+    /// Whether another writer has set or removed the deadline since the external writer `node` last
+    /// did.
     pub fn is_deadline_overridden(&self, node: u32, now_ms: u64) -> bool {
         let Some(incarnation) = self.present(now_ms).last() else { return false };
         let (tag, at_ms) = (incarnation.deadline.tag(), incarnation.deadline.at_ms());
-        // A deletion leaves the tag of the deadline that it has forgotten, which is earlier than
-        // whatever was written since.
+        // A deletion resets the deadline but keeps its tag. Unlike a PERSIST, that tag is earlier
+        // than the value that was written since.
         let created =
             incarnation.live_types().map(|(created, _)| created).max().unwrap_or_default();
         let is_meant = at_ms.is_some() || tag.stamp > created;
@@ -214,7 +222,7 @@ fn merge_part(counter: &mut Counter, part: &Counter, write: &Write) {
 mod tests {
     use super::*;
 
-    const GUEST: Replica = Replica { node: 9, epoch: 1 };
+    const EXTERNAL: Replica = Replica { node: 9, epoch: 1 };
     const ME: Replica = Replica { node: 1, epoch: 1 };
 
     fn write(now_ms: u64, replica: Replica) -> Write {
@@ -222,14 +230,14 @@ mod tests {
         Write { now_ms, tag, tombstones: Tombstones::KEEP }
     }
 
-    /// The next incarnation has the tag of the deadline as its id, and has to be the newest one.
+    /// The tag of the deadline becomes the id of the next incarnation, which has to sort last.
     #[test]
     fn what_is_written_after_a_late_deadline_lasts() {
         let mut key = Key::default();
         key.add(&write(100, ME), 1);
         key.set_deadline(&write(101, ME), Some(200));
         key.add(&write(210, ME), 1);
-        let external = GuestWrite { write: write(220, GUEST), as_of: Stamp::at_ms(90) };
+        let external = GuestWrite { write: write(220, EXTERNAL), as_of: Stamp::at_ms(90) };
         key.expire_as_guest(&external, Some(300));
         assert_eq!(key.deadline_ms(220), Some(300));
         for (now_ms, expected) in [(310, 1), (311, 2), (312, 3)] {

@@ -10,8 +10,8 @@ impl Key {
     /// Returns a hash of the key's name and live state, which is 0 only if nothing is live. All
     /// nodes compute equal hashes for equal states. [`Key::purge_expired`] must run first.
     ///
-    /// Forgotten and expired state is left out, so that a node that has collected it has the
-    /// fingerprint of one that has not.
+    /// Reset and expired state is left out, so that the fingerprint does not depend on whether a
+    /// node has collected it.
     pub fn fingerprint(&self, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
         for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
@@ -31,8 +31,8 @@ impl Key {
         form.fingerprint(name)
     }
 
-    /// The fingerprint of a key with only its first incarnation, in which replicas have counted and
-    /// nothing else was written. `cells` are ordered by replica, and nothing of them is forgotten.
+    /// The fingerprint of a key that has only its first incarnation, and nothing but increments in
+    /// it. `cells` must be ordered by replica and have no reset part.
     pub fn fingerprint_of_count<'s>(
         name: &[u8],
         deadline: &DeadlineRegister,

@@ -9,14 +9,15 @@ use either::{Left, Right};
 use headcount_base::decimal::Decimal;
 
 impl Key {
-    /// Drops a member of a collection with all that is known of it.
+    /// Drops a live member from every collection of the key, without leaving a tombstone.
     pub fn drop_member(&mut self, name: &[u8]) {
         let incarnations = self.incarnations.iter_mut();
         let collections = incarnations.flat_map(|incarnation| incarnation.collections.each_mut());
         collections.for_each(|members| members.drop_member(name));
     }
 
-    /// Lets the entries of the key's stream count as having arrived in the order of their ids.
+    /// Discards the order of arrival of the key's stream, as if its entries had arrived in the
+    /// order of their ids.
     pub fn forget_arrival_order(&mut self) {
         let incarnations = self.incarnations.iter_mut();
         let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
@@ -51,7 +52,7 @@ impl Key {
     }
 
     /// Sets or clears the deadline of a member in every incarnation that has it. Returns false if
-    /// none has.
+    /// the member does not exist.
     pub fn expire_member<V: Value>(
         &mut self,
         write: &Write,
@@ -98,7 +99,7 @@ impl Key {
         reading.value()
     }
 
-    /// Writes a hash field (HSET). Like SET, this forgets all counts that the node has seen.
+    /// Writes a hash field (HSET). Like SET, this resets all increments that the node has seen.
     /// Returns true if the field is new.
     pub fn write_field(
         &mut self,
@@ -107,7 +108,8 @@ impl Key {
         string: &[u8],
         deadline: MemberDeadline,
     ) -> bool {
-        // The field is removed from older incarnations, whose value would otherwise be added.
+        // The field is removed from older incarnations, whose increments would otherwise be added
+        // to the new value.
         self.change_field(
             write,
             name,
@@ -190,7 +192,7 @@ impl Key {
         is_new
     }
 
-    /// The collection in the incarnation that new writes belong to.
+    /// The collection in the incarnation that receives new writes.
     pub(super) fn newest_members<V: Value>(&mut self, write: &Write) -> &mut Collection<V> {
         V::among_mut(&mut self.writable(write).collections).get_or_insert_default()
     }

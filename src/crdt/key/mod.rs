@@ -36,16 +36,16 @@ pub enum Deadline {
 /// The state of a key: its incarnations by id. Merging two states merges the incarnations with the
 /// same id. Almost every key has just one.
 ///
-/// Users see all incarnations that have not expired, joined. If several types are live, the one
-/// that was created last is visible, and the others stay hidden until they are forgotten.
+/// Users see the join of all unexpired incarnations. If several types are live, the one that was
+/// created last is visible, and the others stay hidden until they are reset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Key {
-    /// Ordered by id.
+    /// The incarnations, ordered by id.
     incarnations: SmallVec<[Incarnation; 1]>,
 }
 
 impl Key {
-    /// A key that has only its first incarnation.
+    /// Creates a key that has only its first incarnation.
     pub fn first_incarnation(
         deadline: DeadlineRegister,
         counter: Counter,
@@ -68,8 +68,8 @@ impl Key {
         }
     }
 
-    /// Takes out the collections of the newest incarnation, for a key that the store will hold in
-    /// another form.
+    /// Removes and returns the collections of the newest incarnation, so that the store can hold
+    /// the key in another form.
     #[must_use]
     pub fn take_collections(&mut self) -> Collections {
         self.incarnations
@@ -78,13 +78,13 @@ impl Key {
             .unwrap_or_default()
     }
 
-    /// The newest incarnation. Writes go there, unless it has expired.
+    /// The newest incarnation, which receives all writes until it expires.
     pub fn newest(&self) -> Option<&Incarnation> {
         self.incarnations.last()
     }
 
-    /// Adds to the live slot of a replica, in the newest incarnation, what the store has counted
-    /// for it beside the key.
+    /// Adds increments that the store has accumulated outside of the key to a replica's live
+    /// counter cell in the newest incarnation.
     pub fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
         if let Some(incarnation) = self.incarnations.last_mut() {
             incarnation.counter.count(replica, added, subtracted);
@@ -116,7 +116,7 @@ impl Key {
         self.members(now_ms)
     }
 
-    /// The collections that together make the visible one. [`Key::purge_expired`] must run first.
+    /// The collections whose join is the visible one. [`Key::purge_expired`] must run first.
     pub fn members<V: Value>(&self, now_ms: u64) -> impl Iterator<Item = &Collection<V>> {
         self.present(now_ms).filter_map(Incarnation::members).filter(|members| !members.is_empty())
     }
@@ -126,7 +126,7 @@ impl Key {
         self.deadline(now_ms)?.at_ms()
     }
 
-    /// The register of the visible deadline, or `None` if nothing is present.
+    /// The register of the visible deadline, or `None` if all incarnations have expired.
     pub fn deadline(&self, now_ms: u64) -> Option<DeadlineRegister> {
         self.present(now_ms)
             .map(|incarnation| incarnation.deadline)
@@ -141,8 +141,7 @@ impl Key {
         incarnations.chain(members.filter_map(|(_, members)| members.next_due_ms())).min()
     }
 
-    /// Whether several types are live, because nodes created them without having heard of each
-    /// other.
+    /// Whether several types are live, because nodes have created them concurrently.
     pub fn has_type_conflict(&self, now_ms: u64) -> bool {
         let mut kinds =
             self.present(now_ms).flat_map(Incarnation::live_types).map(|(_, kind)| kind);
@@ -161,7 +160,8 @@ impl Key {
         self.clear_deadlines_if_missing(write.now_ms);
         self.flatten_if(write, Incarnation::is_overlaid);
         if by == 0 && self.kind(write.now_ms).is_none() {
-            // A slot without counts is not visible, so `INCRBY k 0` on a missing key writes `0`.
+            // A counter cell without increments is not visible, so `INCRBY k 0` on a missing key
+            // writes `0`.
             return self.writable(write).counter.write(write.tag, b"0");
         }
         self.writable(write).counter.add(write.tag, by);
@@ -178,14 +178,15 @@ impl Key {
         if !by.is_zero() || !is_shown {
             self.clear_deadlines_if_missing(write.now_ms);
             self.flatten_if(write, Incarnation::is_overlaid);
-            // Adding 0 creates a missing key, and changes how a text reads: `3.0` becomes `3`. It
-            // must not write a text as SET does, because that could win over a concurrent SET.
+            // Adding 0 creates a missing key and normalises the number: `3.0` becomes `3`. It must
+            // not write the base as SET does, because that could win over a concurrent SET.
             self.writable(write).counter.add_decimal(write.tag, &by);
         }
         true
     }
 
-    /// Writes a text (SET, and commands that write a changed text, such as APPEND and SETRANGE).
+    /// Writes the whole string (SET, and commands that write a changed copy, such as APPEND and
+    /// SETRANGE).
     pub fn set_text(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
         self.clear_deadlines_if_missing(write.now_ms);
         self.incarnations.iter_mut().for_each(|incarnation| incarnation.reset(write.tombstones));
@@ -235,9 +236,9 @@ impl Key {
         result
     }
 
-    /// Forgets everything that this node has seen, in every incarnation (DEL). Deadlines stay,
-    /// because they still end what other nodes have written meanwhile. A write that creates the key
-    /// again forgets them, and so does [`Key::forget_unused_deadlines`].
+    /// Resets everything that this node has seen, in every incarnation (DEL). Deadlines stay,
+    /// because they apply to concurrent writes of other nodes. A write that creates the key again
+    /// resets them, and so does [`Key::reset_unused_deadlines`].
     pub fn delete(&mut self, write: &Write) {
         for incarnation in &mut self.incarnations {
             incarnation.reset(write.tombstones);
@@ -252,8 +253,7 @@ impl Key {
     }
 
     /// Merges the state of another replica, or a delta ([`Key::take_delta`]). Returns false if the
-    /// delta does not follow on what is known here: an earlier one was missed, and the key must be
-    /// pulled whole.
+    /// delta has a causal gap: an earlier one was missed, and the whole key must be pulled.
     pub fn merge(&mut self, other: &Key, tombstones: Tombstones) -> bool {
         let mut is_contiguous = true;
         for theirs in &other.incarnations {
@@ -263,8 +263,8 @@ impl Key {
             {
                 Ok(at) => at,
                 Err(at) => {
-                    // Merged into an empty incarnation, not copied: what has expired by the
-                    // sender's clock may not have expired by this node's clock.
+                    // The state is merged into an empty incarnation and not copied, because what
+                    // has expired by the sender's clock may still be live by this node's.
                     self.incarnations.insert(at, Incarnation::new(theirs.id));
                     at
                 }
@@ -301,8 +301,8 @@ impl Key {
         }
     }
 
-    /// The incarnation that a write goes to: the newest one or, if that has expired, a new one. The
-    /// id of the new one is the tag of the expired deadline, so that two nodes which see the same
+    /// The incarnation that receives a write: the newest one or, if that has expired, a new one.
+    /// The id of the new one is the tag of the expired deadline, so all nodes that see the same
     /// deadline pass open the same incarnation.
     fn writable(&mut self, write: &Write) -> &mut Incarnation {
         #[cfg(debug_assertions)]
@@ -324,7 +324,8 @@ impl Key {
                 incarnation.deadline.write(write.tag, Some(at_ms));
             }
             match self.incarnations.binary_search_by_key(&id, |incarnation| incarnation.id) {
-                // Unreachable: the deadline of the newest incarnation is later than its id.
+                // This case cannot occur, because the deadline of the newest incarnation is later
+                // than its id.
                 Ok(at) => self.incarnations[at] = incarnation,
                 Err(at) => self.incarnations.insert(at, incarnation),
             }
@@ -333,8 +334,8 @@ impl Key {
         &mut self.incarnations[newest]
     }
 
-    /// [`Key::writable`] with the planted defect `SingleIncarnation`: the data of an expired
-    /// incarnation is deleted, and the incarnation goes on.
+    /// [`Key::writable`] with the planted defect `SingleIncarnation`, which empties an expired
+    /// incarnation and reuses it.
     #[cfg(debug_assertions)]
     fn writable_again(&mut self, write: &Write) -> &mut Incarnation {
         if self.incarnations.is_empty() {

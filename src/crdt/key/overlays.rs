@@ -1,4 +1,4 @@
-//! Writes bits and HyperLogLog registers over the text of a key.
+//! Writes bits and HyperLogLog registers over the string of a key.
 
 use super::{Deadline, Key};
 use crate::{Incarnation, Write};
@@ -9,25 +9,27 @@ impl Incarnation {
         self.counter.is_overlaid()
     }
 
-    /// Whether bits cannot be written over the present value: it has counts or visible registers.
+    /// Whether the value must be flattened before bits are written, because it has increments or
+    /// visible registers.
     fn blocks_bits(&self) -> bool {
-        // Bits hide registers.
+        // Registers are visible only if there are no bits over them.
         let shows_registers = self.counter.registers().is_some() && self.counter.bits().is_none();
         self.counter.is_counted() || shows_registers
     }
 
-    /// Whether registers cannot be written over the present value: it has counts or bits.
+    /// Whether the value must be flattened before registers are raised, because it has increments
+    /// or bits.
     fn blocks_registers(&self) -> bool {
         self.counter.is_counted() || self.counter.bits().is_some()
     }
 }
 
 impl Key {
-    /// Writes bits over the visible text (SETBIT, BITFIELD). The value of a counter or HyperLogLog
-    /// is first written as a text, as by SET.
+    /// Writes bits over the visible string (SETBIT, BITFIELD). The value of a counter or
+    /// HyperLogLog is first written as the base, as by SET.
     ///
-    /// A bit is also cleared in older incarnations that show it. Otherwise it would come back when
-    /// the newest one expires.
+    /// A cleared bit is also cleared in older incarnations that have it set. Otherwise it would
+    /// come back when the newest one expires.
     pub fn put_bits(&mut self, write: &Write, bits: impl IntoIterator<Item = (u32, bool)>) {
         self.clear_deadlines_if_missing(write.now_ms);
         self.flatten_if(write, Incarnation::blocks_bits);
@@ -45,8 +47,8 @@ impl Key {
         }
     }
 
-    /// Raises registers over the visible text, which must be a HyperLogLog or missing (PFADD,
-    /// PFMERGE). If there are bits over the text, both are first written as one text, as by SET.
+    /// Raises registers over the visible string, which must be a HyperLogLog or missing (PFADD,
+    /// PFMERGE). A string with bits over it is first flattened into the base, as by SET.
     pub fn raise_registers(&mut self, write: &Write, raised: impl IntoIterator<Item = (u16, u8)>) {
         self.clear_deadlines_if_missing(write.now_ms);
         self.flatten_if(write, Incarnation::blocks_registers);
@@ -55,8 +57,8 @@ impl Key {
         each.for_each(|(register, rank)| counter.raise_register(write, register, rank));
     }
 
-    /// Replaces the value by its visible text, as a SET of that text would, if `blocks` is true for
-    /// an incarnation that has not expired.
+    /// Replaces the value by its visible string, as a SET of that string would, if `blocks` is true
+    /// for an incarnation that has not expired.
     pub(super) fn flatten_if(&mut self, write: &Write, blocks: impl Fn(&Incarnation) -> bool) {
         if !self.present(write.now_ms).any(blocks) {
             return;

@@ -1,10 +1,10 @@
-//! Cancels what a client has repeated on another node, in all incarnations of a key.
+//! Cancels commands that a client has retried on another node, in all incarnations of a key.
 
 use super::Key;
 use crate::{Cancel, RepeatedCounts, StreamPart, Tombstones, Write};
 
 impl Key {
-    /// Cancels repeated counts of a string. Returns false if they were cancelled already.
+    /// Cancels the repeated increments of a counter. Returns false if they were cancelled already.
     pub fn cancel_counts(&mut self, now_ms: u64, repeats: &RepeatedCounts<i64>) -> bool {
         let mut has_changed = false;
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
@@ -16,7 +16,7 @@ impl Key {
         has_changed
     }
 
-    /// Cancels repeated counts of a field or score.
+    /// Cancels the repeated increments of a field or score.
     pub fn cancel_counts_of<V: Cancel>(
         &mut self,
         write: &Write,
@@ -32,8 +32,8 @@ impl Key {
         }
     }
 
-    /// Removes the entries of a stream that were added again under the same idempotency token, for
-    /// the tokens in the state that was just `merged`. Returns whether there were any.
+    /// Removes the entries of a stream that were added twice under one of the idempotency tokens in
+    /// the state that was just `merged`. Returns whether there were any.
     pub fn remove_repeated_entries(&mut self, merged: &Key, tombstones: Tombstones) -> bool {
         let mut has_removed = false;
         for theirs in &merged.incarnations {

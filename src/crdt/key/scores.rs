@@ -10,8 +10,8 @@ impl Key {
         Score::combined(self.members::<Score>(now_ms).filter_map(|set| set.get(name)))
     }
 
-    /// Writes a score (ZADD). What is seen of the old score is forgotten, and older incarnations
-    /// lose the member.
+    /// Writes a score (ZADD). The observed part of the old score is reset, and the member is
+    /// removed from older incarnations.
     pub fn write_score(
         &mut self,
         write: &Write,
@@ -28,7 +28,8 @@ impl Key {
         set.change(write, name, deadline, |value| value.write(write.tag, score));
     }
 
-    /// Adds in the newest incarnation whatever changes the visible score to `to` (ZINCRBY).
+    /// Increments the score in the newest incarnation so that the visible score becomes `to`
+    /// (ZINCRBY).
     pub fn count_score_to(&mut self, write: &Write, name: &[u8], to: f64) {
         self.clear_deadlines_if_missing(write.now_ms);
         let seen = self.score(write.now_ms, name);

@@ -7,9 +7,9 @@ use smallvec::SmallVec;
 use xxhash_rust::xxh3::Xxh3Default;
 
 impl Key {
-    /// A hash that changes whenever more is forgotten or expires; 0 if nothing is forgotten or
-    /// expired. Tombstones of members are left out, because [`Key::has_member_tombstones`] reports
-    /// them.
+    /// A hash that changes whenever more is reset or expires, and is 0 if nothing is reset or
+    /// expired. It leaves out the tombstones of members, which [`Key::has_member_tombstones`]
+    /// reports.
     pub fn tombstones_hash(&self, now_ms: u64) -> u64 {
         let mut hasher = Xxh3Default::new();
         let mut any = false;
@@ -26,7 +26,7 @@ impl Key {
         if any { hasher.digest().max(1) } else { 0 }
     }
 
-    /// Whether any collection has tombstones of members, or any overlay has fresh cells.
+    /// Whether any collection has tombstones of members, or any overlay has unstable cells.
     pub fn has_member_tombstones(&self) -> bool {
         let mut members =
             self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());

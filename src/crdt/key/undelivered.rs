@@ -4,12 +4,13 @@ use super::Key;
 use crate::{DeadlineRegister, DeliveredWrites, Incarnation, MissingWrites, Tombstones};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// The epoch in the tag of a deadline that a rejoining node has written again.
+/// The epoch in the tag of a deadline that a rejoining node writes again. It wins over every other
+/// epoch at the same stamp.
 const REJOIN_EPOCH: u32 = u32::MAX;
 
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
-    /// the members have now. The result is blank if there is nothing to bring back.
+    /// the cluster has now. The result is blank if there is nothing to bring back.
     pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: &Key, now_ms: u64) -> Key {
         // The result must not depend on whether expired members have been removed yet.
         let mut theirs = theirs.clone();
@@ -52,13 +53,15 @@ fn undelivered(
         }
         _ => mine.deadline,
     };
-    // To a member that has sealed an incarnation, a state with another deadline is a new one.
+    // The cluster's deadline is kept. A node on which the expired incarnation is causally stable
+    // would take a state with another deadline for a new incarnation.
     part.deadline.merge(&theirs.deadline);
     Some(part)
 }
 
-/// The deadline of a value that the members lack, as if written now. They may have deleted the key
-/// with a later deadline and forgotten that, and a restart brings this state back from their logs.
+/// Writes the deadline of a value that the cluster lacks again, with the current time. The cluster
+/// may have deleted the key with a later deadline and collected the tombstone, which a restart
+/// would bring back from its logs.
 fn renewed(part: &Incarnation, writer: Replica, now_ms: u64) -> DeadlineRegister {
     let (tag, at_ms) = (part.deadline.tag(), part.deadline.at_ms());
     if !part.has_value() || at_ms.is_none_or(|at_ms| at_ms <= now_ms) {
@@ -67,12 +70,12 @@ fn renewed(part: &Incarnation, writer: Replica, now_ms: u64) -> DeadlineRegister
     written_after(tag.max(Tag::new(Stamp::at_ms(now_ms), writer)), at_ms)
 }
 
-/// A deadline that wins over the one written at `tag`, and over no later write.
+/// A deadline that wins over the write with this tag, and over no later write.
 fn written_after(Tag { stamp, replica }: Tag, at_ms: Option<u64>) -> DeadlineRegister {
     DeadlineRegister::written(Tag::new(stamp, Replica { epoch: REJOIN_EPOCH, ..replica }), at_ms)
 }
 
-/// Whether the members may lack a deadline that the node has written, or has brought back at an
+/// Whether the cluster may lack a deadline that the node has written, or has brought back at an
 /// earlier rejoin.
 fn lacks(delivered: &DeliveredWrites<'_>, deadline: DeadlineRegister) -> bool {
     let Tag { stamp, replica } = deadline.tag();
@@ -80,8 +83,9 @@ fn lacks(delivered: &DeliveredWrites<'_>, deadline: DeadlineRegister) -> bool {
     delivered.lacks(Tag::new(stamp, if is_from_rejoin { delivered.writer } else { replica }))
 }
 
-/// Whether the members have no use for an incarnation that has expired here at `at_ms`. They begin
-/// a key that they have dropped under the same id again, and the old deadline must not end it.
+/// Whether an incarnation that has expired here at `at_ms` must not be brought back. When the
+/// cluster creates a dropped key again, it reuses the incarnation's id, and the old deadline must
+/// not expire that new key.
 fn has_expired_for_cluster(
     mine: &Incarnation,
     delivered: &DeliveredWrites<'_>,
@@ -89,16 +93,18 @@ fn has_expired_for_cluster(
     at_ms: u64,
 ) -> bool {
     match theirs.live_types().min() {
-        // A member that did not know the key may have created it, too, while others kept it.
+        // A late creation does not prove a new key: a node that lacked the key may have created it
+        // too, while the others kept it.
         Some((created, _)) => {
             created.ms() > at_ms && !(lacks(delivered, mine.deadline) && have_overlap(mine, theirs))
         }
-        // An absent member may have earlier writes that this deadline has to end.
+        // An unreachable node may have earlier writes to which this deadline has to apply.
         None => !lacks(delivered, mine.deadline),
     }
 }
 
-/// Whether `theirs` has a live write that `mine` knows, so that deleting `mine` would remove it.
+/// Whether `theirs` has a live write that `mine` has observed, so that deleting `mine` would remove
+/// it.
 fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
     let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
     deleted.reset(Tombstones::KEEP);
@@ -110,7 +116,7 @@ fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
     live(rest) != live(theirs.clone())
 }
 
-/// The deadline that goes with the undelivered `part` of an incarnation whose deadline is `mine`.
+/// The deadline to send with the undelivered `part` of an incarnation whose deadline is `mine`.
 fn deadline_of(
     part: &Incarnation,
     mine: DeadlineRegister,
@@ -121,7 +127,8 @@ fn deadline_of(
     let survives_removal =
         part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
     if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
-        // Members forget the deadline of a removed key, and some may still remember that.
+        // The cluster resets the deadline of a deleted key. Some nodes may still have that reset,
+        // so this deadline has to win over it.
         return written_after(mine.tag().max(theirs.deadline.tag()), mine.at_ms());
     }
     if is_undelivered { mine } else { DeadlineRegister::default() }

@@ -15,13 +15,13 @@ const COUNTER: u8 = 8;
 const SET: u8 = 16;
 /// Another incarnation follows.
 const MORE: u8 = 32;
-/// Stands in place of an incarnation if the key has none.
+/// The byte that replaces the incarnations of a key that has none.
 const NO_INCARNATION: u8 = 64;
-/// Stands in place of an incarnation before a [`TextPatch`].
+/// The byte that replaces the incarnations before a [`StringPatch`].
 const PATCH: u8 = NO_INCARNATION | COUNTER;
-/// Stands in place of an incarnation if the key was removed.
+/// The byte that replaces the incarnations of a key that was removed.
 const REMOVED: u8 = NO_INCARNATION | SET;
-/// Stands in place of an incarnation before the name of a member that was removed.
+/// The byte that replaces the incarnations before the name of a removed member.
 const REMOVED_MEMBER: u8 = NO_INCARNATION | ID;
 /// A second byte with flags follows.
 const OTHERS: u8 = 128;
@@ -37,7 +37,7 @@ impl Encoder {
         }
     }
 
-    /// Encodes a delta. [`Decoder::delta`] is the inverse. Only logs contain patches and removals.
+    /// Encodes a delta, which [`Decoder::delta`] reads. Patches and removals may only go into logs:
     /// [`Decoder::key`] rejects them.
     pub fn delta(&mut self, delta: &Delta<'_>) {
         match delta {
@@ -56,7 +56,7 @@ impl Encoder {
         }
     }
 
-    /// Writes a first incarnation that has only one collection.
+    /// Writes a key that has only its first incarnation and one collection in it.
     fn members_alone(&mut self, deadline: &DeadlineRegister, members: &dyn Members) {
         self.flags(deadline_flags(deadline), flag_of(members.kind()));
         self.deadline(deadline);
@@ -106,7 +106,7 @@ impl Encoder {
     }
 }
 
-/// Returns the flag of a type of collections: [`SET`], or one in the second byte.
+/// Returns the flag of a collection type: [`SET`], or a flag in the second byte.
 fn flag_of(kind: Kind) -> u16 {
     match kind {
         Kind::String => 0,
@@ -120,22 +120,22 @@ fn deadline_flags(deadline: &DeadlineRegister) -> u8 {
         | flag_if(deadline.at_ms().is_some(), AT)
 }
 
-/// What changed in a key, in the form that takes the least work to encode.
+/// The changes of a key, in the form that is cheapest to encode.
 pub enum Delta<'a> {
     Plain(Plain<'a>),
     /// The changes of a key's only collection ([`Members::encode_delta`]), and the key's deadline.
     Members(DeadlineRegister, &'a dyn Members),
     Key(&'a Key),
-    /// For the log of a node without peers.
+    /// A change within a long string. Only the log of a node without peers records it.
     Patch(TextPatch<'a>),
-    /// The key was removed, with all that was known of it. For the log of a node without peers.
+    /// The key was removed without a tombstone. Only the log of a node without peers records this.
     Removed,
-    /// The key's only collection has lost this member, with all that was known of it. For the log
-    /// of a node without peers.
+    /// This member of the key's only collection was removed without a tombstone. Only the log of a
+    /// node without peers records this.
     RemovedMember(&'a [u8]),
 }
 
-/// A key or a delta that was read, in the form that takes the least work.
+/// A decoded key or delta, in the form that is cheapest to decode.
 #[derive(Clone, Debug)]
 pub enum KeyDelta<'a> {
     Plain(Plain<'a>),
@@ -158,10 +158,10 @@ impl KeyDelta<'_> {
 
 impl<'a> Decoder<'a> {
     /// Reads a key like [`Decoder::key`], but leaves a [`Plain`] one in its compact form. It also
-    /// reads what only logs contain.
+    /// reads the patches and removals that only logs contain.
     ///
     /// # Errors
-    /// Like [`Decoder::key`].
+    /// The bytes are malformed or incomplete.
     pub fn delta(&mut self) -> Result<KeyDelta<'a>, Malformed> {
         let start = self.checkpoint();
         // If the bytes are malformed, `Decoder::key` fails too, and says why.

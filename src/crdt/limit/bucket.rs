@@ -1,13 +1,13 @@
-//! Amounts that end, as bytes.
+//! The encoding of a holder's reservations.
 
 use headcount_base::codec::{Reader, put_varint};
 use headcount_base::limit::Portion;
 
-/// What a taker has taken until a time. DEL forgets as much of it as it has seen.
+/// The amount that a holder has reserved until one expiry time, and how much of it DEL has reset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LimitBucket {
     pub ends_ms: u64,
-    /// At most `i64::MAX`, as all amounts.
+    /// The reserved amount. Like all amounts, it is at most `i64::MAX`.
     pub taken: u64,
     pub reset: u64,
 }
@@ -27,14 +27,14 @@ impl LimitBucket {
         self.taken = self.taken.max(amount);
     }
 
-    /// Adds an amount, or what another bucket has.
+    /// Adds a reserved and a reset amount, such as those of another bucket.
     pub fn add(&mut self, taken: u64, reset: u64) {
         let sum = |one: u64, other: u64| one.saturating_add(other).min(i64::MAX as u64);
         (self.taken, self.reset) = (sum(self.taken, taken), sum(self.reset, reset));
     }
 }
 
-/// Reads what [`put_buckets`] has written.
+/// An iterator over the buckets that [`put_buckets`] has written.
 #[derive(Clone)]
 pub(super) struct BucketReader<'p> {
     reader: Reader<'p>,
@@ -60,13 +60,14 @@ impl Iterator for BucketReader<'_> {
     }
 }
 
-/// Encodes buckets, which must be sorted by their ends. Files and peers hold these bytes:
+/// Encodes buckets, which must be sorted by expiry time. The format is part of the files and the
+/// peer protocol:
 ///
 /// | bytes | contents |
 /// |---|---|
-/// | 1–10 | the end, as the difference from the one before |
-/// | 1–10 | twice what was taken, plus 1 if some of it is forgotten |
-/// | 0–10 | what is forgotten |
+/// | 1–10 | the expiry time, as the difference from the one before |
+/// | 1–10 | twice what was taken, plus 1 if some of it is reset |
+/// | 0–10 | what is reset |
 pub(super) fn put_buckets(buckets: &[LimitBucket]) -> Vec<u8> {
     let mut out = BucketWriter::new(6 + 4 * buckets.len());
     buckets.iter().for_each(|bucket| out.put(*bucket));
@@ -76,7 +77,7 @@ pub(super) fn put_buckets(buckets: &[LimitBucket]) -> Vec<u8> {
 /// Encodes buckets one by one.
 pub(super) struct BucketWriter {
     pub bytes: Vec<u8>,
-    /// The end of the last bucket.
+    /// The expiry time of the last bucket.
     pub last_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What one taker has taken.
+//! The reservations of one holder of a limit.
 
 use super::Limit;
 use super::bucket::{BucketReader, BucketWriter, LimitBucket, put_buckets};
@@ -11,30 +11,31 @@ use headcount_base::limit::Portion;
 use headcount_base::{Stamp, Tag};
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// What a taker has taken, as of its latest write.
+/// The reservations of a holder, as of its latest write.
 ///
-/// Only one replica writes to a window, and it has all that it has ever written. So of two states
-/// the later one is complete, but for what a deletion has forgotten meanwhile. What a name holds is
-/// replaced as a whole.
+/// Only one replica writes to a window, and it has all of its own writes. So of two states the
+/// later one is complete, except for what a concurrent DEL has reset. The reservation of a named
+/// holder is replaced as a whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldAmounts {
     tag: Tag,
     is_window: bool,
-    /// As [`put_buckets`] has written them.
+    /// The buckets, encoded by [`put_buckets`].
     buckets: Box<[u8]>,
 }
 
-/// Maximum number of buckets in a window. If there were more, the earliest ones would end together.
+/// The maximum number of buckets in a window. Beyond it, the earliest buckets are joined and expire
+/// together.
 const BUCKETS_MAX: usize = 128;
-/// Maximum length of a bucket.
+/// The maximum length of an encoded bucket.
 const BUCKET_BYTES_MAX: usize = 30;
 
-/// The kind in packed collections is the sum of these.
+/// The flags that make up the kind of a packed value.
 const OF_NAME: u8 = 1;
 const WITH_TAG: u8 = 2;
 
 impl HeldAmounts {
-    /// What a name holds since the write with this tag.
+    /// Creates the value of a named holder with one reservation.
     pub fn by_name(tag: Tag, reservation: Portion) -> HeldAmounts {
         HeldAmounts {
             tag,
@@ -43,13 +44,14 @@ impl HeldAmounts {
         }
     }
 
-    /// Adds an amount to a window, and drops what has ended.
+    /// Adds a reservation to a window, and drops the expired ones.
     pub fn add(&mut self, tag: Tag, reservation: Portion, now_ms: u64) {
         let (buckets, _) = HeldAmounts::added(&self.buckets, reservation, now_ms);
         *self = HeldAmounts { tag, is_window: true, buckets: buckets.into() };
     }
 
-    /// The packed value of a window after adding an amount, and when the last portion ends.
+    /// Returns the encoded buckets of a window after adding a reservation, and their last expiry
+    /// time.
     pub fn added(window: &[u8], reservation: Portion, now_ms: u64) -> (Vec<u8>, u64) {
         let mut out = BucketWriter::new(window.len() + BUCKET_BYTES_MAX);
         let (mut new, mut count) = (Some(reservation), 0);
@@ -81,25 +83,25 @@ impl HeldAmounts {
         BucketReader::new(&self.buckets).map(LimitBucket::reservation)
     }
 
-    /// The portions of a packed value.
+    /// The reservations of a packed value.
     pub fn packed_portions(value: PackedValue<'_>) -> impl Iterator<Item = Portion> + Clone {
         BucketReader::new(HeldAmounts::packed_buckets(value)).map(LimitBucket::reservation)
     }
 
-    /// The buckets of a packed value, which [`HeldAmounts::added`] takes.
+    /// The encoded buckets of a packed value, as input for [`HeldAmounts::added`].
     pub fn packed_buckets(value: PackedValue<'_>) -> &[u8] {
         if value.kind & WITH_TAG == 0 { value.bytes } else { value.after_tag().rest() }
     }
 
-    /// The buckets, which [`HeldAmounts::added`] takes.
+    /// The encoded buckets, as input for [`HeldAmounts::added`].
     pub fn buckets(&self) -> &[u8] {
         &self.buckets
     }
 
-    /// Notes what another state has forgotten.
+    /// Merges the resets of another state.
     fn merge_resets(&mut self, other: &HeldAmounts) {
         if !self.is_window {
-            // Of a name, either the whole write is forgotten or nothing.
+            // The write of a named holder is reset either as a whole or not at all.
             if other.tag == self.tag && other.buckets.is_empty() {
                 self.buckets = Box::default();
             }
@@ -113,7 +115,8 @@ impl HeldAmounts {
         for theirs in reset {
             match buckets.binary_search_by_key(&theirs.ends_ms, |mine| mine.ends_ms) {
                 Ok(at) => buckets[at].reset(theirs.reset),
-                // A complete state lacks only buckets that have ended.
+                // A complete state lacks only expired buckets, so the bucket is added only to a
+                // state of tombstones, which has no tag.
                 Err(at) if self.tag == Tag::NEVER => buckets.insert(at, theirs),
                 Err(_) => {}
             }
@@ -122,7 +125,7 @@ impl HeldAmounts {
     }
 }
 
-/// Joins the earliest of too many buckets.
+/// Joins the earliest buckets until no more than [`BUCKETS_MAX`] are left.
 fn join_earliest(buckets: &[u8]) -> Vec<u8> {
     let mut buckets: Vec<LimitBucket> = BucketReader::new(buckets).collect();
     while buckets.len() > BUCKETS_MAX {
@@ -141,10 +144,10 @@ impl Value for HeldAmounts {
     type Index = LimitIndex;
     type Series = ();
 
-    /// A copy has one window, of the replica that has made it. Those of others would meet what is
-    /// forgotten of an earlier copy.
+    /// Joins all incarnations. A copy gets a single window, of the replica that makes it, because
+    /// the resets of an earlier copy would apply to the windows of other replicas.
     fn joined(key: &Key, write: &Write) -> Box<Limit> {
-        // A reader, who writes nothing, sees who has taken what.
+        // A reader passes no tag, and sees the original holders.
         let is_copy = write.tag != Tag::NEVER;
         let (mut joined, mut window) = (Box::<Limit>::default(), HeldAmounts::default());
         for limit in key.members::<HeldAmounts>(write.now_ms) {
@@ -174,7 +177,8 @@ impl Value for HeldAmounts {
         *self == HeldAmounts::default()
     }
 
-    /// Another node may have replaced what a name holds. That is not this node's to bring back.
+    /// Returns a named holder's reservation only if this node wrote it and has not delivered it.
+    /// The reservation may be another node's, which this node must not bring back.
     fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
@@ -187,8 +191,9 @@ impl Value for HeldAmounts {
         }
     }
 
-    /// A window remembers what is forgotten, because its replica may be adding to the same buckets.
-    /// A name keeps the tag, so that no earlier write counts again.
+    /// Resets the observed reservations. A window keeps the reset amounts, because its replica may
+    /// be adding to the same buckets. A named holder keeps its tag, so that no earlier write wins
+    /// again.
     fn reset(&mut self) {
         if !self.is_window {
             self.buckets = Box::default();
@@ -208,7 +213,8 @@ impl Value for HeldAmounts {
         }
     }
 
-    /// The parts that are forgotten. Without a tag, a window is not taken for complete.
+    /// Returns only the reset parts. A window is returned without a tag, so that no merge takes it
+    /// for a complete state.
     fn only_tombstones(&self) -> HeldAmounts {
         if !self.is_window {
             let is_reset = self.buckets.is_empty();

@@ -1,25 +1,24 @@
-//! The names of a limit's members.
+//! Holders: the members of a limit, and the encoding of their names.
 
 use headcount_base::codec::{Reader, put_varint};
 use headcount_base::{Name, Replica, Stamp};
 
-/// Who has taken something from a limit.
+/// The holder of reservations in a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Taker<'n> {
-    /// Requests without a name that a replica has let pass since `opened`. If the limit is deleted,
-    /// the replica continues under a new stamp, so that nobody mistakes the new amounts for those
-    /// that are forgotten.
+    /// The unnamed requests that a replica has admitted since `opened`. After a DEL, the replica
+    /// opens a window with a new stamp, so that the reset does not apply to new amounts.
     Window { replica: Replica, opened: Stamp },
-    /// The name that a client has given.
+    /// A holder that the client has named.
     Name(&'n [u8]),
 }
 
-/// The first bytes of the members' names, which files and peers hold.
+/// The first byte of a member's name. The values are part of the files and the peer protocol.
 const WINDOW: u8 = 0;
 const NAME: u8 = 1;
 
 impl<'n> Taker<'n> {
-    /// The name as the collection holds it.
+    /// Encodes the holder as the name of a member.
     pub fn to_name(self) -> Name {
         let mut name = Vec::with_capacity(size_of::<Name>());
         match self {
@@ -37,7 +36,7 @@ impl<'n> Taker<'n> {
         Name::from_slice(&name)
     }
 
-    /// Reads a name. Returns `None` if this release does not know the kind.
+    /// Decodes the name of a member. Returns `None` if this release does not know its kind.
     pub fn of(name: &'n [u8]) -> Option<Taker<'n>> {
         let (kind, rest) = name.split_first()?;
         match *kind {
@@ -53,7 +52,7 @@ impl<'n> Taker<'n> {
         }
     }
 
-    /// Whether this is the name of a window of the replica.
+    /// Whether `name` is the name of a window of the replica `me`.
     pub fn is_window_of(name: &[u8], me: Replica) -> bool {
         matches!(Taker::of(name), Some(Taker::Window { replica, .. }) if replica == me)
     }

@@ -1,4 +1,4 @@
-//! What was taken from a limit by all takers together, so that a request need not read them all.
+//! The index of a limit: sums over all holders, so that a request need not read each of them.
 
 use super::held_amounts::HeldAmounts;
 use super::holder::Taker;
@@ -8,27 +8,28 @@ use headcount_base::limit::{Portion, Usage};
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
 
-/// The index of a limit. No operation takes more than logarithmic time in the number of takers.
+/// The index of a limit. No operation takes more than logarithmic time in the number of holders.
 #[derive(Clone, Debug, Default)]
 pub struct LimitIndex {
-    /// The amounts of all portions, by their ends.
+    /// The amounts of all reservations, by expiry time.
     amounts: SumTree,
-    /// Number of different ends in `amounts`.
+    /// The number of distinct expiry times in `amounts`.
     len: usize,
-    /// Number of takers by their deadlines. A name that has given back stays beyond its portion.
+    /// The number of holders for each deadline. A named holder that has released its amount stays
+    /// longer than its reservation.
     deadlines: BTreeMap<u64, u32>,
     windows: Vec<Name>,
 }
 
 impl LimitIndex {
-    /// Visits the sum of the portions for each end.
+    /// Visits the sum of the reservations for each expiry time.
     pub fn for_each_sum(&self, mut visit: impl FnMut(Portion)) {
         self.amounts.for_each(&mut |ends_ms, amount| {
             visit(Portion { ends_ms, amount: u64::try_from(amount).unwrap_or(u64::MAX) });
         });
     }
 
-    /// As [`Usage::of`] for all portions.
+    /// Computes the usage of the limit as [`Usage::of`] does, without visiting each reservation.
     pub fn usage(&self, own: Portion, now_ms: u64) -> Usage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
         let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
@@ -40,7 +41,8 @@ impl LimitIndex {
         usage
     }
 
-    /// As [`Usage::wait_ms`] for all portions.
+    /// Computes how long a request has to wait as [`Usage::wait_ms`] does, without visiting each
+    /// reservation.
     pub fn wait_ms(&self, usage: &Usage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
         let most_before = u128::from(max.checked_sub(amount)?);
         Some(match usage.others <= most_before {
@@ -49,21 +51,22 @@ impl LimitIndex {
         })
     }
 
-    /// When the last taker expires.
+    /// The time at which the last holder expires.
     pub fn last_deadline_ms(&self) -> Option<u64> {
         self.deadlines.last_key_value().map(|(at_ms, _)| *at_ms)
     }
 
-    /// The name of a replica's window.
+    /// The member name of a replica's window.
     pub fn window_of(&self, me: Replica) -> Option<&Name> {
         self.windows.iter().find(|name| Taker::is_window_of(name, me))
     }
 
-    /// When no more than `most` is left of what others have taken, which is more than that now.
+    /// The time at which the reservations of other holders will have fallen to `most`. They must
+    /// exceed it now.
     fn time_when_left(&self, usage: &Usage, most: u128) -> u64 {
         let with_own = self.amounts.total().saturating_sub(most);
         let at_ms = self.amounts.time_of_sum(with_own.saturating_sub(usage.own.amount.into()));
-        // From its end on, the own portion is part of the sums.
+        // From its expiry time on, the requester's own reservation is part of the prefix sums.
         match usage.own.amount > 0 && at_ms >= usage.own.ends_ms {
             true => self.amounts.time_of_sum(with_own),
             false => at_ms,
@@ -73,9 +76,7 @@ impl LimitIndex {
 
 impl Index<HeldAmounts> for LimitIndex {
     fn add_member(&mut self, name: &[u8], taken: &HeldAmounts) {
-        for Portion { ends_ms, amount } in
-            taken.portions().filter(|reservation| reservation.amount > 0)
-        {
+        for Portion { ends_ms, amount } in taken.portions().filter(|held| held.amount > 0) {
             self.len += usize::from(self.amounts.add(ends_ms, amount.into()));
         }
         if matches!(Taker::of(name), Some(Taker::Window { .. })) {
@@ -84,9 +85,7 @@ impl Index<HeldAmounts> for LimitIndex {
     }
 
     fn remove_member(&mut self, name: &[u8], taken: &HeldAmounts) {
-        for Portion { ends_ms, amount } in
-            taken.portions().filter(|reservation| reservation.amount > 0)
-        {
+        for Portion { ends_ms, amount } in taken.portions().filter(|held| held.amount > 0) {
             self.len -= usize::from(self.amounts.subtract(ends_ms, amount.into()));
         }
         self.windows.retain(|known| **known != *name);
@@ -118,7 +117,8 @@ mod tests {
     use proptest::sample::select;
 
     proptest! {
-        /// The oracle is the scan of all portions that small limits and linearizable keys use.
+        /// The oracle is the linear scan of all reservations, which small limits and linearizable
+        /// keys use.
         #[test]
         fn the_index_answers_as_a_scan_of_all_reservations_does(
             last_ms in select(&[3, 63, (1 << 20) - 1, u64::MAX]),
@@ -128,27 +128,27 @@ mod tests {
             ),
             requests in prop::collection::vec((any::<u64>(), 0..20usize, 0..9u64, 0..30u64), 60),
         ) {
-            let (mut ends, mut held) = (LimitIndex::default(), Vec::<Portion>::new());
+            let (mut index, mut held) = (LimitIndex::default(), Vec::<Portion>::new());
             for ((ends_ms, amount, removed), request) in changes.into_iter().zip(requests) {
                 if removed < held.len() {
                     let reservation = held.swap_remove(removed);
-                    ends.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
+                    index.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
                 } else {
                     let reservation = Portion { ends_ms: ends_ms & last_ms, amount };
-                    ends.add_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
+                    index.add_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
                     held.push(reservation);
                 }
                 let (now_ms, own, amount, max) = request;
                 let (now_ms, own) = (now_ms & last_ms, held.get(own).copied().unwrap_or_default());
                 let usage = Usage::of(held.iter().copied(), own, now_ms);
-                prop_assert_eq!(ends.usage(own, now_ms), usage);
+                prop_assert_eq!(index.usage(own, now_ms), usage);
                 let wait_ms = usage.wait_ms(held.iter().copied(), amount, max, now_ms);
-                prop_assert_eq!(ends.wait_ms(&usage, amount, max, now_ms), wait_ms);
+                prop_assert_eq!(index.wait_ms(&usage, amount, max, now_ms), wait_ms);
             }
             for reservation in held {
-                ends.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
+                index.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
             }
-            prop_assert_eq!((ends.len, ends.amounts.total()), (0, 0));
+            prop_assert_eq!((index.len, index.amounts.total()), (0, 0));
         }
     }
 }

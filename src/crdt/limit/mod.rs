@@ -1,17 +1,15 @@
-//! Limits: what was taken from them, each amount until a time of its own.
+//! Limits: amounts that are reserved until their expiry times.
 //!
-//! A limit is a collection. Each of its members, a *taker*, is one of two kinds:
+//! A limit is a collection. Each of its members is a *holder* of one of two kinds:
 //!
-//! - A *window* has the amounts of all requests without a name that one replica has let pass, by
-//!   the time at which they end. Of two states the later one counts, without what either has
-//!   forgotten.
-//! - A *name* holds one amount until it ends. The later write counts.
+//! - A *window* has the amounts of all unnamed requests that one replica has admitted, by expiry
+//!   time. Of two states the later one wins, minus what either has reset.
+//! - A *named holder* has one reservation, which is last-writer-wins.
 //!
-//! What has ended has ended on every node, by its own clock. So an expired taker leaves no
-//! tombstone ([`Value::LEAVES_TOMBSTONES`]), and a partition of any length leaves nothing behind.
-//! For the same reason a name that gives back or shortens what it holds stays in the collection
-//! until the earlier amount would have ended: a node that has missed the change would bring that
-//! amount back.
+//! Every node expires a reservation by its own clock. So an expired holder leaves no tombstone
+//! ([`Value::LEAVES_TOMBSTONES`]), however long a partition lasts. For the same reason, a named
+//! holder that releases or shortens its reservation stays in the collection until the earlier one
+//! would have expired: a node that has missed the change would otherwise bring it back.
 
 mod bucket;
 mod held_amounts;

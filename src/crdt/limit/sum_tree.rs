@@ -1,4 +1,4 @@
-//! Amounts by time, with the sums of all earlier ones.
+//! Amounts by time, with prefix sums.
 //!
 //! The tree is a binary trie without nodes that have one child (Morrison, "PATRICIA", 1968). It
 //! needs no rebalancing, and is at most 64 levels deep: about log₂ n for times that are spread
@@ -39,7 +39,8 @@ impl SumTree {
         true
     }
 
-    /// Subtracts an amount that was added at this time. Returns whether nothing is left there.
+    /// Subtracts an amount that was added at this time. Returns whether the time has no amount
+    /// left.
     pub fn subtract(&mut self, at_ms: u64, amount: u128) -> bool {
         let Some(children) = &mut self.children else {
             let is_here = self.at_ms == at_ms && self.sum > 0;
@@ -84,7 +85,7 @@ impl SumTree {
         }
     }
 
-    /// Whether the time has the bits that all times in this tree share.
+    /// Whether the time has the prefix of bits that all times in this tree share.
     fn covers(&self, at_ms: u64) -> bool {
         match self.children {
             Some(_) => (at_ms ^ self.at_ms) >> self.at_ms.trailing_zeros() <= 1,

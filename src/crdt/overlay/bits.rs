@@ -13,7 +13,7 @@ const CHUNK_BITS: u32 = CHUNK_BYTES as u32 * 8;
 
 type ChunkWords = [u64; WORDS];
 
-/// The bits that were written over a text. A written 0 hides a 1 in the text below it. As in
+/// The bits that were written over a string. A written 0 hides a 1 in the string below it. As in
 /// SETBIT, bit 0 is the highest bit of the first byte.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bitmap {
@@ -22,8 +22,8 @@ pub struct Bitmap {
     digest: u64,
 }
 
-/// The written bits of one section of the text. `ones` marks those that are 1, and `zeros` those
-/// that are 0. Most chunks have no written zeros and save their memory.
+/// The written bits of one section of the string. `ones` marks those that are 1, and `zeros` those
+/// that are 0. Most chunks have no written zeros and do not allocate that array.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct BitChunk {
     ones: Box<ChunkWords>,
@@ -37,7 +37,7 @@ impl Default for BitChunk {
 }
 
 impl Bitmap {
-    /// The bit at `position`, or `None` if none was written over the text there.
+    /// The bit at `position`, or `None` if the overlay has no bit there.
     pub fn get(&self, position: u32) -> Option<bool> {
         let chunk = self.chunks.get(&(position / CHUNK_BITS))?;
         let (word, mask) = word_and_mask(position);
@@ -45,7 +45,7 @@ impl Bitmap {
         if chunk.ones[word] & mask != 0 { Some(true) } else { is_zero().then_some(false) }
     }
 
-    /// The minimum length in bytes of a text with these bits.
+    /// The minimum length in bytes of a string with these bits.
     pub fn len_bytes(&self) -> usize {
         let Some((number, chunk)) = self.chunks.last_key_value() else { return 0 };
         let last =
@@ -54,7 +54,7 @@ impl Bitmap {
         *number as usize * CHUNK_BYTES + bytes
     }
 
-    /// Writes the bits over `bytes`, a section of the text that begins at the byte `offset`.
+    /// Writes the bits over `bytes`, a section of the string that begins at the byte `offset`.
     pub fn write_over(&self, offset: usize, bytes: &mut [u8]) {
         let end = offset + bytes.len();
         let first = u32::try_from(offset / CHUNK_BYTES).unwrap_or(u32::MAX);
@@ -159,8 +159,8 @@ impl OverlayCells for Bitmap {
         }
     }
 
-    /// Two states show different values of a bit only if they come from two backups. The later
-    /// state wins then. If neither is later, 1 wins, so that all nodes agree.
+    /// Adds the bits of `other`. Two states disagree on a bit only if they come from different
+    /// backups. The later state wins then. If neither is later, 1 wins, so that all nodes agree.
     fn join(&mut self, other: &Bitmap, later: Option<Later>) {
         let theirs_win = |is_one| later.map_or(is_one, |later| later == Later::Theirs);
         for (position, is_one) in other.cells() {
@@ -232,8 +232,8 @@ fn words(from: &mut Decoder<'_>) -> Result<ChunkWords, Malformed> {
     Ok(words)
 }
 
-/// Writes the written ones and zeros of one word over `bytes`, a section of the text. `position` is
-/// the byte offset of the word in the text, and `offset` that of the section.
+/// Writes the ones and zeros of one word over `bytes`, a section of the string. `position` is the
+/// byte offset of the word in the string, and `offset` is that of the section.
 fn write_word_over(one: u64, zero: u64, position: usize, offset: usize, bytes: &mut [u8]) {
     if one | zero == 0 {
         return;

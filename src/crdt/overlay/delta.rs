@@ -1,21 +1,21 @@
-//! Deltas: parts of an overlay, to be merged into what peers hold.
+//! Deltas: parts of an overlay that peers merge into their state.
 
 use super::{Overlay, OverlayCells, UnstableCell, is_within, raise};
 use crate::{DeliveredWrites, GcEpoch, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// Changes of this node that it has not yet handed to its replication stream.
+/// This node's changes to an overlay since the last delta.
 #[derive(Clone, Debug)]
 pub(super) struct UnsentChanges<K> {
     cells: UnsentCells<K>,
-    /// Whether anything was forgotten.
+    /// Whether anything was reset.
     has_reset: bool,
 }
 
 #[derive(Clone, Debug)]
 enum UnsentCells<K> {
     Some(Vec<K>),
-    /// All fresh cells that this node wrote.
+    /// All unstable cells that this node has written.
     AllUnstable,
     /// All cells of all writers.
     All,
@@ -28,7 +28,8 @@ impl<K> Default for UnsentChanges<K> {
 }
 
 impl<K: Ord> UnsentChanges<K> {
-    /// Records that this node wrote a cell. `unstable` is the number of fresh cells in the overlay.
+    /// Records that this node has written a cell. `unstable` is the number of unstable cells in the
+    /// overlay.
     pub fn note(&mut self, key: K, unstable: usize) {
         let UnsentCells::Some(keys) = &mut self.cells else { return };
         if keys.last() == Some(&key) {
@@ -58,16 +59,16 @@ impl<K: Ord> UnsentChanges<K> {
 }
 
 impl<C: OverlayCells> Overlay<C> {
-    /// Takes the delta for the replication stream of `me`: the cells that it has written since the
-    /// last call, also for guests, and what it has forgotten. Other nodes send what they have
-    /// written.
+    /// Takes the delta for the batch log of `me`: its resets and the cells that it has written
+    /// since the last call, including those of its external writers. Other nodes send their own
+    /// cells.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Overlay<C> {
         let unsent_changes = std::mem::take(&mut self.unsent_changes);
         let mut part = Overlay::default();
         for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
-            // Without its tombstone, a forgotten stamp would look live to a peer that has already
-            // collected both.
+            // A seen stamp that the reset vector covers is sent only together with that vector.
+            // Alone it would look live to a peer that has collected both.
             if unsent_changes.has_reset || !is_within(&self.reset_vector, Tag::new(*seen, replica))
             {
                 raise(&mut part.seen, replica, *seen);
@@ -99,8 +100,8 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
-    /// The present state of the cells in `delta` that are still fresh. The others have become
-    /// plain, so all members hold them.
+    /// The current state of the cells in `delta` that are still unstable. All nodes already have
+    /// the others.
     pub fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
         let mut part = Overlay::default();
         let known = delta.unstable.keys().filter_map(|key| Some((key, self.unstable.get(key)?)));
@@ -118,7 +119,7 @@ impl<C: OverlayCells> Overlay<C> {
         self.unsent_changes.cells = UnsentCells::All;
     }
 
-    /// The forgotten parts only.
+    /// Returns only the reset parts of the overlay.
     pub fn only_tombstones(&self) -> Overlay<C> {
         let (reset_vector, stable_reset) = (self.reset_vector.clone(), self.stable_reset.clone());
         let mut part = Overlay { reset_vector, stable_reset, ..Overlay::default() };
@@ -127,15 +128,15 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
-    /// The live cells that were not `delivered`, and that the members' state `theirs` lacks.
+    /// The live cells that were not `delivered`, and that the cluster's state `theirs` lacks.
     pub fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
         theirs: Option<&Overlay<C>>,
     ) -> Overlay<C> {
         let mut part = Overlay::default();
-        // An undelivered cell can be plain only if the node had no other members then. All plain
-        // cells get the latest stamp, because they have none of their own.
+        // An undelivered cell can be stable only if the node had no peers at the time. Stable cells
+        // have no stamps of their own, so they all get the writer's latest one.
         let stable = self.stable.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
         if let Some(tag) = stable.filter(|tag| delivered.lacks(*tag)) {
             self.visible.each(|position, value| part.add_received(position, tag, Some(value)));
@@ -149,9 +150,9 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
-    /// Whether a fresh cell of another state was seen here, if only as a forgotten one. A later
-    /// cell of the same writer does not prove that, because its stream may have had a gap: if the
-    /// cell is plain here, its place must also show a value.
+    /// Whether this state has seen an unstable cell of another state, as live or as reset. A later
+    /// cell of the same writer does not prove that, because there may have been a causal gap. So if
+    /// the cell is stable here, its position must also have a visible value.
     fn has_seen(&self, key: C::Key, unstable: &UnstableCell) -> bool {
         if let Some(known) = self.unstable.get(&key) {
             return known.tag >= unstable.tag;
@@ -162,7 +163,7 @@ impl<C: OverlayCells> Overlay<C> {
             || (is_shown && is_within(&self.seen, unstable.tag))
     }
 
-    /// Adds a fresh cell of which nothing is known yet.
+    /// Adds an unstable cell that the overlay does not have yet.
     pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell) {
         raise(&mut self.seen, unstable.tag.replica, unstable.tag.stamp);
         if let Some(value) = unstable.value {

@@ -1,12 +1,12 @@
-//! Overlays: cells over a text, which merge one by one. They are the bits of a string ([`BitOverlay`]) or
-//! the registers of a HyperLogLog ([`RegisterOverlay`]).
+//! Overlays: *overlay cells* that lie over a string and merge one by one. They are the bits of a
+//! bitmap ([`BitOverlay`]) or the registers of a HyperLogLog ([`RegisterOverlay`]).
 //!
-//! A written cell is *fresh*: it has a tag, by which the later of two writes wins. (A register
-//! keeps the latest rank of each writer, and shows the highest.) Tags take far more memory than
-//! bits, so a cell becomes *plain*, without a tag, once all members of the cluster are known to
-//! hold it. DEL and SET forget fresh cells one by one, and plain cells all together: the node that
-//! deletes has seen all of them, because they became plain only after it had confirmed them. See
-//! "Bits and registers that lose their timestamps" in docs/design/replication.md for the argument.
+//! A newly written cell is *unstable*: it has a tag, by which the later of two writes wins. (A
+//! register keeps the latest rank of each writer, and the highest one is visible.) Tags take far
+//! more memory than bits, so a cell drops its tag and becomes *stable* once all nodes are known to
+//! have it. DEL and SET reset unstable cells one by one, and all stable cells together. The
+//! deleting node has seen all stable cells, because they became stable only after it had confirmed
+//! them. Rule R6 in docs/design/replication.md has the argument.
 
 mod bits;
 mod delta;
@@ -33,10 +33,10 @@ pub type RegisterOverlay = Overlay<RegisterRanks>;
 
 /// The visible cells of an overlay, without tags.
 pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
-    /// What identifies a fresh cell. For bits it is the place alone, and the later write wins. For
-    /// registers it is the place and the writer, and the highest rank of all writers is visible.
+    /// The identity of an unstable cell. For bits it is the position, and the later write wins. For
+    /// registers it is the position and the writer, and the highest rank of all writers is visible.
     type Key: Copy + Ord + Debug + Default;
-    /// The highest valid place; `VALUE_MAX` is the highest valid value.
+    /// The highest valid position. `VALUE_MAX` is the highest valid value.
     const POSITION_MAX: u32;
     const VALUE_MAX: u8;
     /// Whether a new value replaces the old one. Otherwise the higher of the two is visible.
@@ -48,7 +48,7 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn put(&mut self, position: u32, value: u8);
     /// Whether the value, or one that has replaced it, is visible at `position`.
     fn shows(&self, position: u32, value: u8) -> bool;
-    /// Calls `see` with the place and the value of each visible cell.
+    /// Calls `see` with the position and the value of each visible cell.
     fn each(&self, see: impl FnMut(u32, u8));
     /// Removes the visible value.
     fn clear(&mut self, position: u32);
@@ -56,18 +56,20 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// wins.
     fn join(&mut self, other: &Self, later: Option<Later>);
     fn is_empty(&self) -> bool;
-    /// The sum of a hash of each cell, stable between processes.
+    /// The sum of the hashes of all cells, which is the same in every process.
     fn digest(&self) -> u64;
     fn heap_bytes(&self) -> usize;
     fn encode(&self, out: &mut super::wire::Encoder);
+    /// Reads what `encode` wrote.
+    ///
     /// # Errors
-    /// The bytes were not written by `encode`.
+    /// The bytes are malformed.
     fn decode(
         from: &mut super::wire::Decoder<'_>,
     ) -> Result<Self, headcount_base::codec::Malformed>;
 }
 
-/// Which of two merged states has seen everything that the other has seen, and more.
+/// Which of two merged states has seen strictly more than the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Later {
     Mine,
@@ -85,33 +87,34 @@ impl Later {
     }
 }
 
-/// A cell that some members of the cluster may not hold yet.
+/// An overlay cell that some nodes may not have yet, and that therefore keeps its tag.
 #[derive(Clone, Copy, Debug)]
 struct UnstableCell {
     tag: Tag,
-    /// `None` if the cell is forgotten.
+    /// The cell's value, or `None` if it is reset.
     value: Option<u8>,
-    /// GC epoch in which the cell was written here, or last changed. Local to this node, so it is
-    /// not merged.
+    /// The GC epoch in which the cell last changed here. It is local to this node and is not
+    /// merged.
     gc_epoch: GcEpoch,
 }
 
-/// Cells over a text. The module documentation explains fresh and plain cells.
+/// Bits or registers over a string. The module documentation explains unstable and stable cells.
 #[derive(Clone, Debug, Default)]
 pub struct Overlay<C: OverlayCells> {
-    /// Fresh and plain cells together, as users see them.
+    /// The unstable and stable cells together, as users see them.
     visible: C,
     unstable: BTreeMap<C::Key, UnstableCell>,
-    /// The latest stamp of each writer's plain cells.
+    /// For each writer, the latest stamp of its stable cells.
     stable: ReplicaMap<Stamp>,
-    /// The latest stamp of each writer's cells, of all that this node has seen.
+    /// For each writer, the latest stamp of all its cells that this node has seen.
     seen: ReplicaMap<Stamp>,
-    /// The stamp of each writer up to which DEL and SET have forgotten. The plain cells are dropped
-    /// once all their stamps are covered.
+    /// For each writer, the stamp up to which DEL and SET have reset its cells. The stable cells
+    /// are dropped once this vector covers all their stamps.
     reset_vector: ReplicaMap<Stamp>,
-    /// The latest stamp of each writer's cells that were plain when they were forgotten. They may
-    /// be fresh on other nodes, and are forgotten there up to this stamp: all of them had been
-    /// seen, because a cell becomes plain only after all earlier writes have arrived.
+    /// For each writer, the latest stamp of its cells that were stable when they were reset. Other
+    /// nodes may still hold these cells as unstable, and reset all of them up to this stamp. The
+    /// reset has observed them all, because a cell becomes stable only after all earlier writes
+    /// have arrived.
     stable_reset: ReplicaMap<Stamp>,
     unsent_changes: UnsentChanges<C::Key>,
 }
@@ -131,13 +134,14 @@ impl<C: OverlayCells> Overlay<C> {
         !self.has_value() && self.unstable.is_empty() && self.reset_vector.is_empty()
     }
 
-    /// Whether any cell is fresh.
+    /// Whether any cell is unstable.
     pub fn has_unstable(&self) -> bool {
         !self.unstable.is_empty()
     }
 
-    /// The replicas that have written the visible cells, some of them twice. A plain cell has no
-    /// writer of its own, so a replica is included even if others have overwritten all its cells.
+    /// The replicas that have written the visible cells, possibly with duplicates. Stable cells do
+    /// not record their writers, so a replica is included even if others have overwritten all its
+    /// cells.
     pub fn writers(&self) -> impl Iterator<Item = Replica> {
         let all = self.live_stamps().chain(self.stable.iter()).map(|(replica, _)| replica);
         all.filter(|_| self.has_value())
@@ -155,15 +159,15 @@ impl<C: OverlayCells> Overlay<C> {
         self.unsent_changes.note(key, self.unstable.len());
     }
 
-    /// Forgets everything that this node has seen (DEL, SET).
+    /// Resets everything that this node has seen (DEL, SET).
     pub fn reset(&mut self, tombstones: Tombstones) {
         let Tombstones::Keep(gc_epoch) = tombstones else {
             *self = Overlay::default();
             return;
         };
         join(&mut self.reset_vector, &self.seen);
-        // A cell that an earlier deletion had not seen may be older than what that deletion forgot,
-        // and `seen` may no longer cover it.
+        // A cell that an earlier reset had not observed may be older than that reset's stamp, which
+        // `seen` may have dropped since.
         join(&mut self.reset_vector, &self.stable);
         for unstable in self.unstable.values_mut().filter(|unstable| unstable.value.is_some()) {
             raise(&mut self.reset_vector, unstable.tag.replica, unstable.tag.stamp);
@@ -197,7 +201,7 @@ impl<C: OverlayCells> Overlay<C> {
                 dead.push(*key);
             }
         }
-        // Nothing plain is left below the dead cells, and rebuilding is faster.
+        // Without stable cells, rebuilding all visible cells at once is correct and faster.
         must_rebuild |= !dead.is_empty() && self.stable.is_empty();
         if must_rebuild {
             self.rebuild_visible();
@@ -209,8 +213,8 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
-    /// Makes cells plain up to the GC epoch `upto` and, if the `whole` key is confirmed, drops what
-    /// is forgotten. Sound only once all members of the cluster hold the cells.
+    /// Makes the cells up to the GC epoch `upto` stable, which all nodes must have. If the `whole`
+    /// key is causally stable, also drops the reset vectors.
     pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
         #[cfg(debug_assertions)]
         let upto = match headcount_base::planted::is(headcount_base::planted::Bug::PlainTooEarly) {
@@ -232,7 +236,7 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
-    /// Keeps only live fresh cells, for a state that goes to peers which have never heard of it.
+    /// Keeps only the live unstable cells, for a state of which no peer has received anything yet.
     pub fn drop_tombstones(&mut self) {
         let unstable = std::mem::take(&mut self.unstable).into_iter();
         let living = unstable.filter(|(_, unstable)| unstable.value.is_some());
@@ -240,7 +244,8 @@ impl<C: OverlayCells> Overlay<C> {
         living.for_each(|(key, unstable)| self.add_unstable(key, unstable));
     }
 
-    /// A hash that changes whenever more is forgotten; 0 if nothing is. Fresh cells are left out.
+    /// A hash that changes whenever more is reset, and is 0 if nothing is. Unstable cells are left
+    /// out.
     pub fn tombstones_hash(&self) -> u64 {
         if self.reset_vector.is_empty() && self.has_value() {
             return 0;
@@ -251,7 +256,7 @@ impl<C: OverlayCells> Overlay<C> {
         hasher.digest().max(1)
     }
 
-    /// A hash of the live cells, the same whether they are plain or fresh.
+    /// A hash of the live cells, which does not depend on whether they are stable.
     pub fn digest(&self) -> u64 {
         let mut hasher = Xxh3Default::new();
         hasher.update(&self.visible.digest().to_le_bytes());
@@ -274,7 +279,7 @@ impl<C: OverlayCells> Overlay<C> {
         tags.max().unwrap_or(Tag::NEVER)
     }
 
-    /// Heap bytes, including this struct.
+    /// The heap bytes, including the struct itself.
     pub fn heap_bytes(&self) -> usize {
         let maps = [&self.seen, &self.stable, &self.reset_vector, &self.stable_reset];
         size_of::<Overlay<C>>()
@@ -284,7 +289,7 @@ impl<C: OverlayCells> Overlay<C> {
             + maps.into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
     }
 
-    /// The latest stamp of each writer's cells, unless a deletion has forgotten it.
+    /// The latest stamp of each writer's cells, unless the reset vector covers it.
     fn live_stamps(&self) -> impl Iterator<Item = (Replica, &Stamp)> {
         let is_live = |replica, stamp| !is_within(&self.reset_vector, Tag::new(stamp, replica));
         self.seen.iter().filter(move |(replica, stamp)| is_live(*replica, **stamp))
@@ -294,8 +299,8 @@ impl<C: OverlayCells> Overlay<C> {
         self.unstable.get(&key).and_then(|unstable| unstable.value)
     }
 
-    /// Forgets the fresh cells that were plain where they were forgotten. Returns those that were
-    /// live.
+    /// Resets the unstable cells that another node has reset as stable ones. Returns those that
+    /// were live.
     fn apply_stable_reset(&mut self, gc_epoch: GcEpoch) -> Vec<C::Key> {
         let mut dead = Vec::new();
         for (key, unstable) in &mut self.unstable {
@@ -307,8 +312,8 @@ impl<C: OverlayCells> Overlay<C> {
         dead
     }
 
-    /// Merges a fresh cell of another state. Returns true if a visible value has to be rebuilt,
-    /// because it was forgotten or has become lower.
+    /// Merges an unstable cell of another state. Returns true if a visible value has to be rebuilt,
+    /// because it was reset or has become lower.
     fn merge_unstable(&mut self, key: C::Key, theirs: &UnstableCell, gc_epoch: GcEpoch) -> bool {
         let value = theirs.value.filter(|_| !is_within(&self.stable_reset, theirs.tag));
         let theirs = &UnstableCell { value, ..*theirs };
@@ -325,12 +330,12 @@ impl<C: OverlayCells> Overlay<C> {
         if let Some(value) = theirs.value {
             self.visible.put(C::position(key), value);
         }
-        // A later value of one writer is lower only if the earlier one was forgotten in between.
+        // A later value of one writer is lower only if the earlier one was reset in between.
         let is_less = theirs.value.is_none() || (!C::REPLACES && theirs.value < before);
         before.is_some() && is_less
     }
 
-    /// Rebuilds the visible cells from the fresh ones alone.
+    /// Rebuilds the visible cells from the unstable ones alone.
     fn rebuild_visible(&mut self) {
         self.visible = C::default();
         for (key, unstable) in &self.unstable {
@@ -340,7 +345,7 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
-    /// Rebuilds one visible cell from its fresh values.
+    /// Rebuilds one visible cell from its unstable values.
     fn rebuild_cell(&mut self, key: C::Key) {
         let position = C::position(key);
         self.visible.clear(position);
@@ -351,8 +356,8 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
-    /// Merges the plain cells of another state. They come mixed with its fresh ones, so the fresh
-    /// cells of this state are applied again on top.
+    /// Merges the stable cells of another state. That state has them only mixed with its unstable
+    /// ones, so the unstable cells of this state are applied again on top.
     fn join_stable(&mut self, other: &Overlay<C>, later: Option<Later>) {
         self.visible.join(&other.visible, later);
         join(&mut self.stable, &other.stable);
@@ -363,7 +368,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 }
 
-/// Compares the replicated state. What was sent of it makes no difference.
+/// Compares the replicated state, and ignores which changes have been sent.
 impl<C: OverlayCells> PartialEq for Overlay<C> {
     fn eq(&self, other: &Self) -> bool {
         self.visible == other.visible
@@ -383,7 +388,7 @@ impl PartialEq for UnstableCell {
 
 impl<C: OverlayCells> Eq for Overlay<C> {}
 
-/// The keys that a cell can have, over all possible writers.
+/// The range of the keys of all unstable cells at a position, whoever wrote them.
 fn keys_of<C: OverlayCells>(position: u32) -> RangeInclusive<C::Key> {
     const LAST: Replica = Replica { node: u32::MAX, epoch: u32::MAX };
     C::key(position, Replica::NOBODY)..=C::key(position, LAST)
@@ -402,9 +407,9 @@ fn covers(upto: &ReplicaMap<Stamp>, stamps: &ReplicaMap<Stamp>) -> bool {
     stamps.iter().all(|(replica, stamp)| upto.get(replica).is_some_and(|upto| upto >= stamp))
 }
 
-/// Whether a deletion that has forgotten `theirs` removes the `stable` cells of a state that has
-/// itself `reset_vector` so much. It removes all of them or none: a deletion that is new to the state
-/// had seen them all, and one that is not new has already had its effect.
+/// Whether the incoming reset vector `theirs` removes the `stable` cells of a state whose own
+/// vector is `reset_vector`. It removes all of them or none: a reset that is new to the state has
+/// observed them all, and a known one has already taken effect.
 fn is_stable_reset(
     stable: &ReplicaMap<Stamp>,
     reset_vector: &ReplicaMap<Stamp>,

@@ -1,4 +1,4 @@
-//! All overlays over one text.
+//! All overlays over one string.
 
 use super::{BitOverlay, RegisterOverlay};
 use crate::wire::{Decoder, Encoder, flag_if};
@@ -15,8 +15,8 @@ const REGISTERS: u8 = 2;
 pub struct Overlays {
     pub bits: BitOverlay,
     pub registers: RegisterOverlay,
-    /// Tag of the base below that this node's replication stream has received last. Local to this
-    /// node, so it is not merged.
+    /// The tag of the base that was last put into a delta. It is local to this node and is not
+    /// merged.
     sent_base: Tag,
 }
 
@@ -79,7 +79,7 @@ impl Overlays {
         }
     }
 
-    /// As [`Overlay::part`](super::Overlay::part), for each overlay.
+    /// Applies [`Overlay::part`](super::Overlay::part) to bits and registers.
     pub fn part(&self, delta: &Overlays) -> Overlays {
         let (bits, registers) = (&delta.bits, &delta.registers);
         Overlays {
@@ -94,13 +94,13 @@ impl Overlays {
         self.registers.mark_all_unsent();
     }
 
-    /// Whether the next delta must hold everything, including the text below.
+    /// Whether the next delta must include everything, the base too.
     pub fn is_all_unsent(&self) -> bool {
         self.bits.is_all_unsent() || self.registers.is_all_unsent()
     }
 
-    /// Whether the next delta of `me` must hold this base. A live base may be long, so only its
-    /// writer sends it, and only once; a forgotten one is short and is always sent.
+    /// Whether the next delta of `me` must include this base. A live base may be long, so only its
+    /// writer sends it, and only once. A reset base is short and is always sent.
     pub fn must_send_base(&mut self, me: Replica, base: &Register) -> bool {
         let is_known = base.tag() == self.sent_base || !me.reports(base.tag().replica);
         self.sent_base = base.tag();
@@ -127,7 +127,7 @@ impl Overlays {
         self.bits.max_tag().max(self.registers.max_tag())
     }
 
-    /// Heap bytes, including this struct.
+    /// The heap bytes, including the struct itself.
     pub fn heap_bytes(&self) -> usize {
         self.bits.heap_bytes() + self.registers.heap_bytes() + size_of::<Tag>()
     }
@@ -160,7 +160,7 @@ impl Overlays {
     }
 }
 
-/// Compares the replicated state. What was sent of it makes no difference.
+/// Compares the replicated state, and ignores which changes have been sent.
 impl PartialEq for Overlays {
     fn eq(&self, other: &Overlays) -> bool {
         self.bits == other.bits && self.registers == other.registers

@@ -6,12 +6,12 @@ use crate::wire::{Decoder, Encoder};
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
 
-/// Maximum number of raised registers that are stored individually. With more of them, an array of
-/// all registers takes less memory.
+/// The maximum number of raised registers that are stored individually. With more of them, an array
+/// of all registers takes less memory.
 const SPARSE_MAX: usize = 1_024;
 
-/// The ranks of the registers that were raised. An entry of rank 0 only marks that the HyperLogLog
-/// exists.
+/// The ranks of the registers that were raised. A register with rank 0 only marks that the
+/// HyperLogLog exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterRanks {
     storage: RankStorage,

@@ -5,17 +5,17 @@ use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
 
-/// Flag of a fresh cell that is forgotten. It is encoded together with the cell's replica.
+/// The flag of an unstable cell that is reset. It is encoded together with the cell's replica.
 const RESET: u8 = 1;
-/// Number of flags that are encoded together with a replica.
+/// The number of flags that are encoded together with a replica.
 const FLAG_BITS: u32 = 1;
-/// Minimum length of an encoded fresh cell: its place, its replica and its stamp.
+/// The minimum length of an encoded unstable cell: its position, its replica and its stamp.
 const UNSTABLE_BYTES_MIN: usize = 3;
 
 impl<C: OverlayCells> Overlay<C> {
-    /// Writes the four maps of stamps (`seen`, `stable`, `reset_vector`, `stable_reset`), and then the fresh
-    /// cells. Each consists of the distance from the previous cell's place, the replica, the stamp
-    /// and, unless the cell is forgotten, the value. If any cell is plain, all visible cells
+    /// Writes the four maps of stamps (`seen`, `stable`, `reset_vector`, `stable_reset`), and then
+    /// the unstable cells. Each consists of the distance from the previous cell, the replica, the
+    /// stamp and, unless the cell is reset, the value. If any cell is stable, all visible cells
     /// follow.
     pub(crate) fn encode(&self, out: &mut Encoder) {
         self.stamps().into_iter().for_each(|stamps| out.stamps(stamps));

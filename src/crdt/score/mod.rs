@@ -1,5 +1,5 @@
-//! Scores of sorted sets: what ZADD wrote, and what each replica has counted on top of it by
-//! ZINCRBY.
+//! Scores of sorted sets: the base that ZADD wrote, and each replica's ZINCRBY increments on top of
+//! it.
 
 mod order;
 mod packed;
@@ -19,20 +19,20 @@ pub use sum::DoubleDouble;
 pub use value::SortedSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Bytes that are hashed for one replica.
+/// The number of bytes that are hashed for one replica's share.
 const SHARE_BYTES: usize = 10 * size_of::<u64>();
 
-/// A score: per replica a base (ZADD) and a slot (ZINCRBY). Its value is the latest live base plus
-/// the sum of all live counts.
+/// A score: for each replica a *share*, which consists of a base (ZADD) and a counter cell
+/// (ZINCRBY). The value is the latest live base plus the sum of all live increments.
 ///
-/// Each replica has a base of its own, so that when a later ZADD is removed, an earlier one that
-/// the removal had not seen becomes visible again. On a single node, scores equal those of plain
-/// doubles bit by bit: a slot keeps its rounding error, and where that is not enough ZINCRBY writes
-/// a base.
+/// Each replica has its own base, so that removing a later ZADD uncovers an earlier one that the
+/// removal had not observed. On a single node, scores equal those of plain doubles bit by bit: a
+/// cell keeps its rounding error, and where that is not enough ZINCRBY writes a base.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Score(ScoreForm);
 
-/// Each score has the smallest form that can hold it, so equal scores compare equal.
+/// The representations of a score. A score always has the smallest form that can hold it, so equal
+/// scores compare equal.
 #[derive(Clone, Debug)]
 enum ScoreForm {
     /// Only the base of one replica.
@@ -40,7 +40,7 @@ enum ScoreForm {
         tag: Tag,
         score: f64,
     },
-    /// Only the counts of one replica.
+    /// Only the increments of one replica.
     Counted {
         replica: Replica,
         opened: Stamp,
@@ -66,21 +66,21 @@ impl Score {
         }
     }
 
-    /// The score of a member over several incarnations: their latest base, plus the counts of all
-    /// of them.
+    /// The score of a member over several incarnations: their latest base, plus the increments of
+    /// all of them.
     pub fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
         let scores: SmallVec<[ReplicaMap<ScoreShare>; 1]> =
             scores.map(|score| score.0.widened()).collect();
         total(scores.iter().flat_map(|shares| shares.iter())).map(DoubleDouble::round)
     }
 
-    /// Whether nothing is known of the score, not even a tombstone.
+    /// Whether the score has no state at all, not even a tombstone.
     pub fn is_blank(&self) -> bool {
         matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
     }
 
-    /// Writes a score and forgets what this node has seen of the old one (ZADD). `score` must not
-    /// be NaN.
+    /// Writes a score and resets what this node has seen of the old one (ZADD). `score` must not be
+    /// NaN.
     pub fn write(&mut self, tag: Tag, score: f64) {
         if self.is_blank()
             || matches!(&self.0, ScoreForm::Written { tag: before, .. } if before.replica == tag.replica)
@@ -95,8 +95,8 @@ impl Score {
         });
     }
 
-    /// Adds whatever changes the score to exactly `to` (ZINCRBY), or writes `to` as a base if no
-    /// sum gives exactly that. `to` must not be NaN.
+    /// Increments the score so that it becomes exactly `to` (ZINCRBY), or writes `to` as a base if
+    /// no increment gives exactly that. `to` must not be NaN.
     pub fn count_to(&mut self, tag: Tag, to: f64) {
         if let ScoreForm::Counted { replica, sum, seq, .. } = &mut self.0
             && *replica == tag.replica
@@ -120,7 +120,7 @@ impl Score {
         }
     }
 
-    /// Forgets everything that this node has seen of the score (ZREM).
+    /// Resets everything that this node has seen of the score (ZREM).
     pub fn reset(&mut self) {
         self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
     }
@@ -134,7 +134,8 @@ impl Score {
         });
     }
 
-    /// Drops what is entirely forgotten. Sound only once nothing can bring it back.
+    /// Drops the bases and cells that are entirely reset. The caller must know that the reset is
+    /// causally stable.
     pub fn collect(&mut self) {
         if self.has_tombstones() {
             self.change(|shares| {
@@ -154,7 +155,7 @@ impl Score {
         }
     }
 
-    /// The forgotten parts only.
+    /// Returns only the reset parts of the score.
     pub fn only_tombstones(&self) -> Score {
         let mut part = ReplicaMap::default();
         if let ScoreForm::Shared(shares) = &self.0 {
@@ -168,7 +169,7 @@ impl Score {
         Score::of(part)
     }
 
-    /// What the replica `me` alone has counted.
+    /// The increments of the replica `me` alone.
     pub fn own(&self, me: Replica) -> Option<LocalScore> {
         let share = self.shares(|shares| shares.get(me).copied())?;
         let ScoreCell { opened, seq, sum, .. } = share.cell;
@@ -198,7 +199,7 @@ impl Score {
         Score::of(part)
     }
 
-    /// What the replicas of a node have written and counted.
+    /// The part of the score that the replicas of `node` have written or incremented.
     pub fn written_by(&self, node: u32) -> Score {
         let mut part = ReplicaMap::default();
         self.shares(|shares| {
@@ -216,7 +217,7 @@ impl Score {
         self.shares(stamps).unwrap_or_default()
     }
 
-    /// Whether the score has counts of the replica `me` that `known` lacks.
+    /// Whether the score has increments of the replica `me` that `known` lacks.
     pub fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
         let cell = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.cell));
         let known = known.and_then(cell);
@@ -226,7 +227,7 @@ impl Score {
         })
     }
 
-    /// A seeded hash of the live parts, stable between processes.
+    /// A seeded hash of the live parts, which is the same in every process.
     pub fn digest(&self, seed: u64) -> u64 {
         let living = |share: &ScoreShare| {
             let mut share = *share;
@@ -235,8 +236,7 @@ impl Score {
         self.digest_of(seed, living)
     }
 
-    /// A hash that changes whenever more of what [`Score::collect`] could drop is forgotten; 0 if
-    /// nothing is.
+    /// A hash of the reset parts that [`Score::collect`] could drop. It is 0 if there are none.
     pub fn tombstones_hash(&self) -> u64 {
         if !self.has_tombstones() {
             return 0;
@@ -280,7 +280,7 @@ impl Score {
         xxh3_64_with_seed(&bytes, seed)
     }
 
-    /// Calls `read` with the score in its widest form.
+    /// Calls `read` with the shares of all replicas, whichever form the score has.
     fn shares<R>(&self, read: impl FnOnce(&ReplicaMap<ScoreShare>) -> R) -> R {
         read(&self.widened())
     }
@@ -325,7 +325,7 @@ impl ScoreForm {
         Some(ScoreForm::Counted { replica, opened: cell.opened, sum, seq })
     }
 
-    /// The share of the only replica, unless the score has the widest form.
+    /// The only replica and its share, if the score has one of the compact forms.
     fn only_share(&self) -> Option<(Replica, ScoreShare)> {
         match self {
             ScoreForm::Shared(_) => None,
@@ -381,7 +381,7 @@ fn is_sum(score: f64) -> bool {
     score.is_finite() && score.to_bits() != (-0.0f64).to_bits()
 }
 
-/// The latest live base plus all live counts; `None` if nothing is live.
+/// The latest live base plus all live increments, or `None` if nothing is live.
 fn total<'s>(
     shares: impl Iterator<Item = (Replica, &'s ScoreShare)> + Clone,
 ) -> Option<DoubleDouble> {
@@ -396,7 +396,7 @@ fn total<'s>(
     Some(cells.fold(base.unwrap_or_default(), |sum, (_, share)| sum.plus(share.cell.value())))
 }
 
-/// The slot with which the replica of `tag` makes the score exactly `to`, if there is one.
+/// The counter cell with which the replica of `tag` makes the score exactly `to`, if there is one.
 fn cell_to(shares: &ReplicaMap<ScoreShare>, tag: Tag, to: f64) -> Option<ScoreCell> {
     if !is_sum(to) {
         return None;

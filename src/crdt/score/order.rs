@@ -88,7 +88,8 @@ impl ScoreOrder {
         ranks.map(|ranked| (&*ranked.name, ranked.score))
     }
 
-    /// Heap bytes of the order. The share of long names is estimated from the first members.
+    /// The heap bytes of the order. The size of long names is estimated from a sample of the first
+    /// members.
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let spilled: usize =

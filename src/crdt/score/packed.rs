@@ -8,19 +8,19 @@ use either::Either;
 use headcount_base::codec::Reader;
 use headcount_base::{Replica, Tag};
 
-/// A score that was written with the member's latest dot.
+/// The kind of a score that was written with the member's latest dot.
 const WRITTEN: u8 = 0;
-/// A tag, then the score that was written with it.
+/// The kind of a score that is preceded by the tag of its write.
 const TAGGED: u8 = 1;
-/// The tag of a slot, the number of its increments, then their sum.
+/// The kind of a single counter cell: its tag, the number of its increments, then their sum.
 const COUNTED: u8 = 2;
-/// The visible score, then the share of each replica: see [`pack_shares`].
+/// The kind of a score with several parts, which [`pack_shares`] writes.
 const SHARED: u8 = 3;
 
 // Flags of a share: which parts follow.
 const BASE: u8 = 1;
 const CELL: u8 = 2;
-/// The sum of the slot has a rounding error.
+/// The sum of the counter cell has a rounding error.
 const LOW: u8 = 4;
 
 impl Score {
@@ -65,7 +65,7 @@ impl Score {
         Score(ScoreForm::Counted { replica, opened, sum: PackedValue::read_number(reader), seq })
     }
 
-    /// The visible score in the form in which it is held; `None` if nothing is live.
+    /// The visible value of a score, packed or not. Returns `None` if nothing is live.
     pub fn visible(score: Either<PackedValue<'_>, &Score>) -> Option<f64> {
         score.either(|packed| Some(Score::of_packed(packed)), Score::get)
     }
@@ -86,8 +86,8 @@ impl Score {
     }
 }
 
-/// Writes the visible score, then for each replica its base and its slot, each with its tag.
-/// Returns `None` if anything in them is forgotten.
+/// Writes the visible score, then for each replica its base and its counter cell, each with its
+/// tag. Returns `None` if anything in them is reset.
 fn pack_shares(shares: &ReplicaMap<ScoreShare>, out: &mut Packer<'_>) -> Option<u8> {
     out.number_with_len(total(shares.iter())?.round());
     for (replica, ScoreShare { base, cell }) in shares.iter() {

@@ -5,7 +5,8 @@ use super::{DoubleDouble, Score};
 use crate::{RepeatedCounts, RepeatedSlot, ReplicaMap};
 
 impl Score {
-    /// The state that cancels these counts when it is merged; `None` if they are cancelled already.
+    /// Returns a state that cancels these increments when it is merged, or `None` if they are
+    /// cancelled already.
     pub(crate) fn cancellation(&self, repeats: &RepeatedCounts<f64>) -> Option<Score> {
         let RepeatedSlot { writer, opened, .. } = repeats.cell;
         let cell_of = |replica| {
@@ -20,7 +21,7 @@ impl Score {
                 let cell = opposite_of(&counted, &repeats.counts)?;
                 share.merge(&ScoreShare { cell, ..ScoreShare::default() });
             }
-            // The writer's slot was forgotten as a whole, and then collected or replaced.
+            // The writer's counter cell was reset as a whole, and then collected or replaced.
             None => share.reset(),
         }
         let mut part = ReplicaMap::default();
@@ -29,8 +30,8 @@ impl Score {
     }
 }
 
-/// The slot with the opposite of those `counts` that are in the slot `counted`; `None` if their sum
-/// is out of range.
+/// Builds the cancelling cell for those `counts` that the cell `counted` includes. Returns `None`
+/// if their sum is out of range.
 fn opposite_of(counted: &ScoreCell, counts: &[(u128, f64)]) -> Option<ScoreCell> {
     let upto = |seq: u64| {
         let counts = counts.iter().filter(|(at, _)| *at <= seq.into());

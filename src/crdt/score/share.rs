@@ -1,28 +1,29 @@
-//! The contribution of one replica to a score.
+//! Shares: one replica's part of a score.
 
 use super::DoubleDouble;
 use crate::LocalScore;
 use headcount_base::Stamp;
 
-/// The base that a replica wrote, and the slot in which it counts.
+/// One replica's part of a score: the base that it has written, and the counter cell with its
+/// increments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScoreShare {
     pub base: ScoreBase,
     pub cell: ScoreCell,
 }
 
-/// The latest score that a replica wrote, unless it is forgotten. Only scores that were seen are
-/// forgotten, so the forgotten stamp never exceeds the latest one.
+/// The latest score that a replica has written, unless it is reset. Only observed scores are reset,
+/// so one stamp is enough for both the write and its reset.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ScoreBase {
-    /// `Stamp::NEVER` if the replica wrote no score.
+    /// The stamp of the write, or `Stamp::NEVER` if the replica has written no score.
     pub stamp: Stamp,
     pub score: Option<f64>,
 }
 
-/// The sum of a replica's increments, their number `seq`, and how much of both is forgotten. Only
-/// the owning replica counts, so the state with the higher `seq` wins. The default, all zeros,
-/// means that there is no slot.
+/// One replica's increments of a score: their sum, their number `seq`, and how much of both is
+/// reset. Only the owning replica increments, so the state with the higher `seq` wins. The default,
+/// all zeros, means that there is no cell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScoreCell {
     pub opened: Stamp,
@@ -33,7 +34,7 @@ pub(super) struct ScoreCell {
 }
 
 impl ScoreShare {
-    /// The tombstone of the increments that a baseline has recorded.
+    /// Creates a share that resets the increments which a baseline has recorded.
     pub fn reset_of(own: &LocalScore) -> ScoreShare {
         let sum = DoubleDouble::of_bits(own.sum);
         let mut cell = ScoreCell { opened: own.opened, seq: own.seq, sum, ..ScoreCell::default() };
@@ -56,7 +57,8 @@ impl ScoreShare {
         self.cell.merge(&other.cell);
     }
 
-    /// Drops what is entirely forgotten. Returns false if nothing live is left.
+    /// Drops the base and the cell if they are entirely reset. Returns false if nothing live is
+    /// left.
     pub fn collect(&mut self) -> bool {
         if self.base.score.is_none() {
             self.base = ScoreBase::default();
@@ -67,7 +69,7 @@ impl ScoreShare {
         self.has_value()
     }
 
-    /// The forgotten parts only.
+    /// Returns only the reset parts of the share.
     pub fn tombstone(&self) -> ScoreShare {
         let base = if self.base.is_reset() { self.base } else { ScoreBase::default() };
         let cell =
@@ -90,7 +92,7 @@ impl ScoreBase {
         self.stamp != Stamp::NEVER && self.score.is_none()
     }
 
-    /// The later score wins. At equal stamps, it is forgotten if either state has forgotten it.
+    /// Merges another state. The later write wins. At equal stamps, a reset in either state wins.
     fn merge(&mut self, other: ScoreBase) {
         if other.stamp > self.stamp || (other.stamp == self.stamp && other.score.is_none()) {
             *self = other;
@@ -112,12 +114,12 @@ impl ScoreCell {
         self.seq > 0 || self.opened != Stamp::NEVER
     }
 
-    /// Whether everything in the slot is forgotten.
+    /// Whether everything in the counter cell is reset.
     pub fn is_reset(&self) -> bool {
         self.seq == self.seq_reset
     }
 
-    /// The sum of the increments that are not forgotten.
+    /// The sum of the increments that are not reset.
     pub fn value(&self) -> DoubleDouble {
         match self.seq_reset {
             0 => self.sum,
@@ -125,7 +127,7 @@ impl ScoreCell {
         }
     }
 
-    /// The slot after adding `by`. A slot that is entirely forgotten is replaced by one that is
+    /// The counter cell after adding `by`. A cell that is entirely reset is replaced by one that is
     /// opened at `stamp`. Returns `None` if the sum is out of range.
     pub fn plus(&self, by: DoubleDouble, stamp: Stamp) -> Option<ScoreCell> {
         let cell = match self.is_reset() {
@@ -141,9 +143,10 @@ impl ScoreCell {
         self.sum_reset = self.sum;
     }
 
-    /// Merges another state of the slot. The slot that was opened later replaces the other one. Of
-    /// two states of one slot, the later sum and the later forgotten sum win. Only in a slot that
-    /// cancels repeated counts can two different sums be equally late. Their bits decide then.
+    /// Merges another state of the cell. A cell that was opened later replaces the other one.
+    /// Otherwise the sum with more increments wins, and so does the reset sum with more increments.
+    /// Only a cell that cancels repeated increments can have two different sums of equally many.
+    /// Their bits decide then.
     fn merge(&mut self, other: &ScoreCell) {
         if other.opened > self.opened {
             *self = *other;
@@ -158,7 +161,8 @@ impl ScoreCell {
         }
     }
 
-    /// The slot without its live counts. Merging it still replaces a slot that was opened earlier.
+    /// The cell without its live increments. Merging it still replaces a cell that was opened
+    /// earlier.
     pub fn tombstone(&self) -> ScoreCell {
         ScoreCell { seq: self.seq_reset, sum: self.sum_reset, ..*self }
     }

@@ -113,7 +113,8 @@ fn doubles() -> impl Strategy<Value = f64> {
 }
 
 proptest! {
-    /// One replica writes or, where nothing is collected, two that have seen each other's writes.
+    /// Either one replica writes or, if nothing is collected, two that see each other's writes at
+    /// once.
     #[test]
     fn one_node_has_plain_doubles(
         ops in prop::collection::vec((0u8..6, doubles(), any::<bool>()), 1..40),

@@ -7,23 +7,23 @@ use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Stamp;
 use headcount_base::codec::Malformed;
 
-// Flags next to a replica.
+// The number of flags that are encoded together with the replica of a share.
 const SHARE_BITS: u32 = 5;
 /// The replica has written a base.
 const BASE: u8 = 1;
-/// The base is forgotten, so only its stamp follows.
+/// The base is reset, so only its stamp follows.
 const NO_SCORE: u8 = 2;
 const CELL: u8 = 4;
-/// Something in the slot is forgotten.
+/// Something in the counter cell is reset.
 const RESET: u8 = 8;
 /// The sums have rounding errors, which follow them.
 const LOW: u8 = 16;
 
-/// Length of a replica, a stamp and a score.
+/// The minimum length of an encoded share: a replica, a stamp and a score.
 const SHARE_BYTES_MIN: usize = 3;
 /// Whole numbers up to this magnitude are exact as doubles, and are written as varints.
 const WHOLE_MAX: f64 = (1u64 << 53) as f64;
-/// Stands before a double that is not written as a varint.
+/// The marker before a double that is not written as a varint.
 const ANY_DOUBLE: u64 = 1;
 
 impl Score {
@@ -90,7 +90,8 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
     }
     if flags & RESET != 0 {
         let seq = share.cell.seq.checked_sub(from.varint()?).ok_or(OUT_OF_RANGE)?;
-        // A sum of no additions would be lost when the share is encoded again.
+        // A reset sum of zero increments is refused, because encoding the share again would lose
+        // it.
         if seq == 0 {
             return Err(OUT_OF_RANGE);
         }
@@ -102,8 +103,8 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
     Ok(share)
 }
 
-/// Upper bound of decoded numbers of increments: more than a replica can reach at one request per
-/// nanosecond.
+/// The upper bound of decoded numbers of increments: more than a replica can reach at one request
+/// per nanosecond.
 const SEQ_MAX: u64 = 1 << 63;
 const OUT_OF_RANGE: Malformed = Malformed("a score out of range");
 

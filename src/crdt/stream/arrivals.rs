@@ -1,41 +1,44 @@
 //! The order in which the entries of a stream have arrived on this node.
 //!
-//! An entry of another node can arrive after one with a higher id. A client that reads a stream by
-//! the last id that it has seen would miss it. So such entries are noted as *late*, each with the
-//! highest id that the stream had when it arrived. The order of arrival is that of the ids, with
-//! the late entries moved after that id. The notes exist only in memory.
+//! An entry of another node can arrive after one with a higher id. A client that reads from the
+//! last id that it has seen would miss it. So each run of such *late* entries gets a *note*
+//! ([`LateRange`]) with the highest id that the stream had when they arrived. The order of arrival
+//! is the order of the ids, with the late entries moved after that id. The notes exist only in
+//! memory.
 
 use super::{EntryId, StreamEntries, StreamEntry};
 use crate::Series;
 use headcount_base::Replica;
 use std::collections::{BTreeMap, VecDeque};
 
-/// Notes whose entries were all deleted are kept for the readers that have stopped at one of them.
-/// Beyond this number, only the latest ones are kept.
+/// The number of latest notes that are kept even if all their entries were deleted, because a
+/// reader may have stopped at one of these entries.
 const EMPTY_NOTES_KEPT: usize = 1_024;
 
-/// All entries of one writer within a range of ids, which have arrived late and together.
+/// A note on late entries: all entries of one writer within a range of ids, which have arrived
+/// together.
 #[derive(Clone, Copy, Debug)]
 struct LateRange {
-    /// Rises with the order of arrival.
+    /// The sequence number of the note, which rises with the order of arrival.
     number: u64,
     /// The highest id that the stream had when the entries arrived.
     after: EntryId,
     writer: Replica,
     first: EntryId,
     last: EntryId,
-    /// Whether `first` and `last` were ids of entries. A note that is split gets other bounds.
+    /// Whether `first` and `last` are ids of entries. Splitting a note gives it bounds that are
+    /// not.
     are_entries: [bool; 2],
 }
 
 /// The notes on the late entries of a stream. The ranges of one writer do not overlap.
 #[derive(Clone, Debug, Default)]
 pub struct Arrivals {
-    /// Ordered by `number` and `first`, and therefore by `after`.
+    /// The notes, ordered by `number` and `first`, and therefore by `after`.
     notes: VecDeque<LateRange>,
     /// The number of each note, by its writer and its first id.
     numbers: BTreeMap<(Replica, EntryId), u64>,
-    /// The number of notes that the last search for empty ones has left.
+    /// The number of notes that were left after the last sweep for empty ones.
     swept: usize,
 }
 
@@ -59,7 +62,8 @@ impl Arrivals {
         self.notes.back().map_or(EntryId::MIN, |late| late.after)
     }
 
-    /// The id of the entry that arrived last. `highest` is the highest id that was ever there.
+    /// The id of the entry that arrived last. `highest` is the highest id that the stream has ever
+    /// had.
     pub fn last(&self, highest: EntryId) -> EntryId {
         self.notes.back().filter(|late| late.after >= highest).map_or(highest, |late| late.last)
     }
@@ -89,9 +93,9 @@ impl Arrivals {
         rest.into_iter().flatten().chain(pieces.flatten())
     }
 
-    /// Notes that one merge has brought these entries, whose ids are up to `after`. `deleted` is
-    /// the highest id that was deleted of a writer. Below it each entry gets a note of its own,
-    /// because a range could include a deleted entry at which a reader has stopped.
+    /// Records the `late` entries of one merge, before which the stream's highest id was `after`.
+    /// `deleted` returns the highest deleted id of a writer. Below that id each entry gets its own
+    /// note, because a range could include a deleted entry at which a reader has stopped.
     pub fn note(
         &mut self,
         mut late: Vec<(Replica, EntryId)>,
@@ -129,12 +133,12 @@ impl Arrivals {
         !self.is_empty() && self.index_of(entry.tag().replica, entry.id()).is_some()
     }
 
-    /// The index of the note whose range has an id of a writer.
+    /// The index of the writer's note whose range contains `id`.
     fn index_of(&self, writer: Replica, id: EntryId) -> Option<usize> {
         self.index_before(writer, id).filter(|at| id <= self.notes[*at].last)
     }
 
-    /// The index of the writer's note with the highest range that begins at or before an id.
+    /// The index of the writer's last note that begins at or before `id`.
     fn index_before(&self, writer: Replica, id: EntryId) -> Option<usize> {
         let ((_, first), number) =
             self.numbers.range((writer, EntryId::MIN)..=(writer, id)).next_back()?;
@@ -154,7 +158,8 @@ impl Arrivals {
         if let Some(entry) = entries.find(seen) {
             return self.index_of(entry.tag().replica, seen);
         }
-        // Ranges of several writers may have the id. If a node has chosen it, it names the node.
+        // The ranges of several writers may contain the id. A generated id ends in the id of its
+        // node, which identifies the writer.
         let was_entry_of = |at: &usize| {
             let LateRange { writer, first, last, are_entries: [is_first, is_last], .. } =
                 self.notes[*at];
@@ -169,7 +174,7 @@ impl Arrivals {
     }
 
     /// Cuts the range of `new` out of the earlier notes of its writer. They overlap if `new` fills
-    /// a gap in what the writer has sent.
+    /// a causal gap.
     fn make_room_for(&mut self, new: &LateRange) {
         while let Some(at) = self.index_before(new.writer, new.last)
             && self.notes[at].last >= new.first
@@ -193,7 +198,8 @@ impl Arrivals {
         }
     }
 
-    /// Drops the notes before which no entry is left, and most of those whose entries are deleted.
+    /// Drops the notes that precede all remaining entries, and most notes whose entries are all
+    /// deleted.
     fn drop_unused(&mut self, entries: &StreamEntries) {
         let first = entries.range(EntryId::MIN..=EntryId::MAX).next().map(|entry| entry.id());
         while let Some(late) = self.notes.front().copied()

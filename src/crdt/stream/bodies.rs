@@ -1,12 +1,12 @@
-//! What the parts of a stream contain. Files and peers hold these bytes, so a later release may
-//! only append to them.
+//! The encoded contents (*bodies*) of the parts of a stream. They are part of the files and the
+//! peer protocol, so a later release may only append to them.
 
 use super::EntryId;
 use crate::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_base::{Name, Replica};
 
-/// Many entries are not longer.
+/// The initial capacity for the body of an entry, which is enough for many entries.
 const BODY_BYTES: usize = 128;
 
 /// Writes the fields and values of an entry.
@@ -16,7 +16,7 @@ pub fn put_fields<'f>(fields: impl Iterator<Item = &'f [u8]>) -> Vec<u8> {
     body
 }
 
-/// The fields and values of an entry, in turn.
+/// The fields and values in the body of an entry, alternating.
 pub fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> + Clone {
     let mut reader = Reader::new(body);
     std::iter::from_fn(move || reader.bytes().ok())
@@ -31,7 +31,7 @@ pub(super) fn read_id(reader: &mut Reader<'_>) -> Result<EntryId, Malformed> {
     Ok(EntryId { ms: reader.varint()?, seq: reader.varint()? })
 }
 
-/// Writes a number that may be unknown.
+/// Writes an optional number: 0 for `None`, and otherwise the number plus 1.
 fn put_known(out: &mut Vec<u8>, number: Option<u64>) {
     put_varint(out, number.map_or(0, |number| number.saturating_add(1)));
 }
@@ -40,11 +40,11 @@ fn read_known(reader: &mut Reader<'_>) -> Result<Option<u64>, Malformed> {
     Ok(reader.varint()?.checked_sub(1))
 }
 
-/// Up to which entry of each writer a group has been served. Nodes that are cut off from each other
-/// add entries whose ids interleave, so a single id would hide those that arrive later.
+/// For each writer, the id up to which a consumer group has delivered its entries. Partitioned
+/// nodes add entries whose ids interleave, so a single id would hide those that arrive later.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Delivered {
-    /// Holds for all writers.
+    /// The id up to which the entries of all writers are delivered.
     pub floor: EntryId,
     pub writers: ReplicaMap<EntryId>,
 }
@@ -54,7 +54,7 @@ impl Delivered {
         self.writers.get(writer).map_or(self.floor, |upto| self.floor.max(*upto))
     }
 
-    /// The highest id, which XINFO reports.
+    /// The highest delivered id, which XINFO reports.
     pub fn last(&self) -> EntryId {
         self.writers
             .iter()
@@ -98,15 +98,15 @@ impl Delivered {
     }
 }
 
-/// What a group has read. Its own part says where it begins, and that of each node what the node
-/// has delivered since.
+/// How far a consumer group has read. The group's own part holds its starting point, and the part
+/// of each node holds what that node has delivered since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupProgress {
-    /// The stamp of XGROUP CREATE or SETID, to tell progress since then from earlier progress.
+    /// The stamp of the last XGROUP CREATE or SETID. Progress with another stamp is ignored.
     pub since: u64,
     pub delivered: Delivered,
-    /// Number of entries of the stream up to the last one that was delivered; `None` if deletions
-    /// have made that uncertain.
+    /// The number of entries up to the last delivered one, or `None` if deletions have made that
+    /// uncertain.
     pub read: Option<u64>,
     /// Whether nodes have added or delivered entries concurrently, so that `read` is not reliable.
     pub is_concurrent: bool,
@@ -122,8 +122,10 @@ impl GroupProgress {
         body
     }
 
+    /// Decodes the body of a group or progress part.
+    ///
     /// # Errors
-    /// The bytes are no progress.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<GroupProgress, Malformed> {
         let mut reader = Reader::new(body);
         let since = reader.varint()?;
@@ -133,12 +135,12 @@ impl GroupProgress {
     }
 }
 
-/// When a consumer was last heard of, in Unix milliseconds.
+/// The times of a consumer's last activity, in Unix milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerActivity {
-    /// When it last asked for entries, or claimed some.
+    /// The time at which the consumer last asked for entries or claimed some.
     pub seen_ms: u64,
-    /// When it last got any.
+    /// The time at which the consumer last received an entry.
     pub active_ms: Option<u64>,
 }
 
@@ -150,22 +152,24 @@ impl ConsumerActivity {
         body
     }
 
+    /// Decodes the body of a consumer part.
+    ///
     /// # Errors
-    /// The bytes are no activity.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<ConsumerActivity, Malformed> {
         let mut reader = Reader::new(body);
         Ok(ConsumerActivity { seen_ms: reader.varint()?, active_ms: read_known(&mut reader)? })
     }
 }
 
-/// An entry that was delivered but not acknowledged. If its consumer gave it back (XNACK), it has
-/// neither a consumer nor a time.
+/// An entry that was delivered but not acknowledged. If its consumer has returned it (XNACK), it
+/// has neither a consumer nor a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PendingEntry {
     pub consumer: Name,
-    /// When it was last delivered, in Unix milliseconds.
+    /// The time of the last delivery, in Unix milliseconds.
     pub delivered_ms: u64,
-    /// How often it was delivered.
+    /// The number of deliveries.
     pub count: u64,
 }
 
@@ -174,12 +178,12 @@ impl PendingEntry {
     /// that no consumer can process.
     pub const COUNT_MAX: u64 = i64::MAX as u64;
 
-    /// Whether the entry's consumer gave it back.
+    /// Whether the entry's consumer has returned it (XNACK).
     pub fn is_returned(&self) -> bool {
         self.consumer.is_empty() && self.delivered_ms == 0
     }
 
-    /// The state after another delivery.
+    /// The state of the pending entry after it is delivered again.
     pub fn redelivered(&self, consumer: &Name, delivered_ms: u64) -> PendingEntry {
         let count = self.count.saturating_add(1).min(PendingEntry::COUNT_MAX);
         PendingEntry { consumer: consumer.clone(), delivered_ms, count }
@@ -193,16 +197,18 @@ impl PendingEntry {
         body
     }
 
-    /// The consumer that a body names; `None` if it gave the entry back, or if the bytes are no
-    /// pending entry.
+    /// Reads the consumer from the body of a pending part. Returns `None` if the entry was
+    /// returned, or if the bytes are malformed.
     pub fn consumer_in(body: &[u8]) -> Option<&[u8]> {
         let mut reader = Reader::new(body);
         let (consumer, delivered_ms) = (reader.bytes().ok()?, reader.varint().ok()?);
         (!consumer.is_empty() || delivered_ms != 0).then_some(consumer)
     }
 
+    /// Decodes the body of a pending part.
+    ///
     /// # Errors
-    /// The bytes are no pending entry.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<PendingEntry, Malformed> {
         let mut reader = Reader::new(body);
         let consumer = Name::from_slice(reader.bytes()?);
@@ -210,15 +216,15 @@ impl PendingEntry {
     }
 }
 
-/// How long, and how many, idempotency tokens are kept for each producer (XCFGSET), and what became
-/// of them.
+/// How many idempotency tokens are kept for each producer and for how long (XCFGSET), with
+/// statistics on their use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TokenSettings {
     pub duration_s: u64,
     pub max: u64,
-    /// Number of entries that were added with a token.
+    /// The number of entries that were added with a token.
     pub added: u64,
-    /// Number of entries that were not added because their token was known.
+    /// The number of entries that were not added because their token was known.
     pub duplicates: u64,
 }
 
@@ -237,8 +243,10 @@ impl TokenSettings {
         body
     }
 
+    /// Decodes the body of the settings part.
+    ///
     /// # Errors
-    /// The bytes are no settings.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<TokenSettings, Malformed> {
         let mut reader = Reader::new(body);
         let (duration_s, max) = (reader.varint()?, reader.varint()?);

@@ -1,8 +1,8 @@
-//! The ledgers of a stream, from which the number of all entries that were ever added is known.
+//! Ledgers: the counts from which a stream knows how many entries were ever added.
 //!
 //! A node without peers counts the entries that it deletes. In a cluster two nodes may delete the
-//! same entry, so there each replica counts the entries that it adds. A stream can have entries of
-//! both kinds: those of counting replicas, and the others.
+//! same entry, so there each replica counts the entries that it adds: it is a *counting replica*. A
+//! stream can have entries of both kinds of writers.
 
 use super::bodies::{put_id, read_id};
 use super::{EntryId, PartKind, Stream, StreamPart};
@@ -10,40 +10,44 @@ use crate::ReplicaMap;
 use headcount_base::Replica;
 use headcount_base::codec::{Malformed, Reader, put_varint};
 
-/// What is left of deleted entries.
+/// What a stream remembers of its deleted entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     /// The highest id that any entry has had.
     pub last: EntryId,
     /// The highest id that XDEL has deleted.
     pub max_deleted: EntryId,
-    /// Number of entries that were deleted. It wraps around, because XSETID can lower the total.
+    /// The number of entries that were deleted. It wraps around, because XSETID can lower the
+    /// total.
     pub deleted: u64,
 }
 
-/// The contents of a node's part. Earlier releases know only the ledger, which comes first.
+/// The contents of one node's ledger part. Earlier releases read only `ledger`, which is encoded
+/// first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeLedger {
     /// What the node has deleted, in all of its epochs.
     pub ledger: Ledger,
-    /// How many of these entries a counting replica had added.
+    /// The number of deleted entries that a counting replica had added.
     pub deleted_counted: u64,
-    /// Number of entries that the replica which wrote the part has added; 0 if it does not count.
+    /// The number of entries that the writer of the part has added, or 0 if it is not a counting
+    /// replica.
     pub added: u64,
-    /// Number of all entries that were ever added, as far as the replica knew after its last one.
+    /// The number of entries that were ever added by any replica, as the writer knew it after its
+    /// last addition.
     pub total: u64,
-    /// Whether the node has seen that nodes had added entries concurrently, or has deleted some
-    /// while it lacked earlier ones.
+    /// Whether the node has seen concurrent additions, or has deleted entries while it lacked
+    /// earlier ones.
     pub is_concurrent: bool,
 }
 
-/// What the ledgers of all nodes say together.
+/// The join of the ledgers of all nodes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ledgers {
-    /// Its number of deleted entries leaves out those of counting replicas.
+    /// The joined ledger. Its number of deleted entries leaves out those of counting replicas.
     joined: Ledger,
     added: ReplicaMap<u64>,
-    /// The highest of the totals.
+    /// The highest [`NodeLedger::total`] of any counting replica.
     total: u64,
     is_concurrent: bool,
 }
@@ -53,15 +57,18 @@ impl Ledger {
         NodeLedger { ledger: *self, ..NodeLedger::default() }.to_body()
     }
 
+    /// Decodes the [`Ledger`] with which the body of a ledger part begins.
+    ///
     /// # Errors
-    /// The bytes are no ledger.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<Ledger, Malformed> {
         NodeLedger::of_body(body).map(|of_node| of_node.ledger)
     }
 }
 
 impl NodeLedger {
-    /// What a replica finds in the part of its node, to continue with.
+    /// The ledger with which the replica `me` continues: the latest one in its node's part, with
+    /// the replica's own count of additions.
     pub fn continued_by(part: &StreamPart, me: Replica) -> NodeLedger {
         let latest = NodeLedger::of_body(part.body()).unwrap_or_default();
         if part.tag().replica == me {
@@ -84,8 +91,10 @@ impl NodeLedger {
         body
     }
 
+    /// Decodes the body of a ledger part.
+    ///
     /// # Errors
-    /// The bytes are no ledger.
+    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<NodeLedger, Malformed> {
         let mut reader = Reader::new(body);
         let (last, max_deleted) = (read_id(&mut reader)?, read_id(&mut reader)?);
@@ -105,7 +114,7 @@ impl NodeLedger {
     }
 }
 
-/// Most ledgers are not longer.
+/// The initial capacity for the body of a ledger, which is enough for most.
 const BODY_BYTES: usize = 48;
 
 impl Ledgers {
@@ -141,7 +150,7 @@ impl Stream {
         })
     }
 
-    /// What all nodes have deleted. Each entry counts once.
+    /// The ledger of the whole stream. An entry that several nodes have deleted counts once.
     pub fn ledger(&self) -> Ledger {
         let Ledgers { joined, added, .. } = self.ledgers();
         let deleted =
@@ -154,12 +163,12 @@ impl Stream {
         self.series().top().unwrap_or_default().max(self.ledgers().joined.last)
     }
 
-    /// Number of entries that were ever added.
+    /// The number of entries that were ever added.
     pub fn added(&self) -> u64 {
         self.ledger().deleted.wrapping_add(self.length() as u64)
     }
 
-    /// Number of the entries in the stream that a replica has added.
+    /// The number of live entries that `writer` has added.
     pub fn length_of(&self, writer: Replica) -> u64 {
         self.index().writers().get(writer).map_or(0, |added| added.live)
     }

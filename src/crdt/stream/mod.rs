@@ -1,11 +1,10 @@
-//! Streams: logs of entries, with the groups of consumers that read them.
+//! Streams: logs of entries, with the consumer groups that read them.
 //!
-//! A stream is a [`Collection`] of named parts ([`PartName`]), each of which is a register: the
-//! later write of a part wins. So everything merges as in a set. An entry that one node adds and
-//! another one has not seen survives a deletion there, and what two nodes write about one part is
-//! decided by the order of their tags. A group has a part of its own for each node that delivers
-//! entries of it. Therefore nodes that are cut off from each other do not overwrite what the other
-//! side has delivered.
+//! A stream is a [`Collection`] of named *parts* ([`PartName`]), each of which is a
+//! last-writer-wins register. So parts merge like the members of a set: an entry survives a
+//! deletion that has not observed it, and of two writes to one part the later tag wins. A consumer
+//! group has a separate part for each node that delivers its entries, so partitioned nodes do not
+//! overwrite each other's progress.
 //!
 //! | part | one for | contents |
 //! |---|---|---|
@@ -50,5 +49,5 @@ pub use headcount_base::EntryId;
 
 use super::Collection;
 
-/// A stream.
+/// A stream: its entries and consumer groups, as a collection of parts.
 pub type Stream = Collection<StreamPart>;

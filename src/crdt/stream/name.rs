@@ -4,7 +4,8 @@ use super::EntryId;
 use headcount_base::Name;
 use headcount_base::codec::{Reader, put_bytes};
 
-/// What a part is. The numbers are the first bytes of the parts' names, which files and peers hold.
+/// The kind of a stream's part. The numbers are the first bytes of the parts' names in files and in
+/// the peer protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum PartKind {
@@ -18,10 +19,10 @@ pub enum PartKind {
     Token = 8,
 }
 
-/// Most names are not longer.
+/// The initial capacity for the name of a part, which is enough for most.
 const NAME_BYTES: usize = 64;
 
-/// The name of a part.
+/// The decoded name of a stream's part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartName<'n> {
     Entry(EntryId),
@@ -48,7 +49,7 @@ impl<'n> PartName<'n> {
         }
     }
 
-    /// The name as the collection holds it.
+    /// Encodes the name as that of a member of the collection.
     pub fn to_name(&self) -> Name {
         let mut name = Vec::with_capacity(NAME_BYTES);
         name.push(self.kind() as u8);
@@ -77,7 +78,7 @@ impl<'n> PartName<'n> {
         Name::from_slice(&name)
     }
 
-    /// Reads a name. Returns `None` if this release does not know the kind.
+    /// Decodes the name of a member. Returns `None` if this release does not know its kind.
     pub fn of(name: &'n [u8]) -> Option<PartName<'n>> {
         let (kind, rest) = name.split_first()?;
         let mut reader = Reader::new(rest);
@@ -99,7 +100,8 @@ impl<'n> PartName<'n> {
         })
     }
 
-    /// What the names of all parts of a kind begin with, or of those that belong to one group.
+    /// The common prefix of the names of all parts of a kind, or of those that belong to one
+    /// consumer group.
     pub fn prefix(kind: PartKind, group: Option<&[u8]>) -> Vec<u8> {
         let mut prefix = vec![kind as u8];
         group.into_iter().for_each(|group| put_bytes(&mut prefix, group));

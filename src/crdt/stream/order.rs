@@ -1,5 +1,5 @@
-//! The index of a stream: what is known of the writers of its entries and of the order in which
-//! these have arrived, and its other parts in the order of their names.
+//! The index of a stream: the writers and the order of arrival of its entries, and its other parts
+//! by name.
 
 use super::arrivals::Arrivals;
 use super::ledger::Ledgers;
@@ -11,26 +11,26 @@ use crate::{Index, ReplicaMap};
 use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
 
-/// The entries that one replica has added.
+/// A summary of the entries that one replica has added.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct WriterEntries {
-    /// The highest id of any of them.
+    /// The highest id that the replica has added.
     pub top: EntryId,
-    /// Number of those that are in the stream.
+    /// The number of its entries that are still in the stream.
     pub live: u64,
-    /// The highest id of those that were deleted here.
+    /// The highest id of its entries that were deleted on this node.
     deleted: EntryId,
 }
 
-/// A merge that is under way.
+/// The state of a merge that is in progress.
 #[derive(Clone, Debug)]
 struct OpenMerge {
-    /// The highest id that the stream had before.
+    /// The highest id that the stream had before the merge.
     top: EntryId,
-    /// The new entries with lower ids.
+    /// The merged entries with ids up to `top`.
     late: Vec<(Replica, EntryId)>,
-    /// The entry that was removed last, which the merge adds again if it only changes it, and what
-    /// [`WriterEntries::deleted`] was before.
+    /// The entry that was removed last, and [`WriterEntries::deleted`] before that. A merge removes
+    /// an entry and adds it again to change it, which must not count as a deletion.
     removed: Option<(EntryId, EntryId)>,
 }
 
@@ -38,13 +38,13 @@ struct OpenMerge {
 #[derive(Clone, Debug, Default)]
 pub struct StreamOrder {
     names: RankTree<Name>,
-    /// Whether there has been a group. Nearly all commands on groups need the index.
+    /// Whether the stream has had a consumer group. Nearly all commands on groups need the index.
     has_groups: bool,
     pending: PendingIndex,
     tokens: TokenIndex,
-    /// See [`StreamOrder::read_by_all`].
+    /// The cache of [`StreamOrder::read_by_all`].
     read_by_all: OnceLock<ReadByAll>,
-    /// See [`StreamOrder::ledgers`].
+    /// The cache of [`StreamOrder::ledgers`].
     ledgers: OnceLock<Ledgers>,
     writers: ReplicaMap<WriterEntries>,
     arrivals: Arrivals,
@@ -70,22 +70,21 @@ impl StreamOrder {
         &self.pending
     }
 
-    /// The idempotency tokens.
     pub fn tokens(&self) -> &TokenIndex {
         &self.tokens
     }
 
-    /// What every group has read. `read` computes it once after each change.
+    /// The entries that every consumer group has read. `read` computes the result once after each
+    /// change.
     pub(super) fn read_by_all(&self, read: impl FnOnce() -> ReadByAll) -> &ReadByAll {
         self.read_by_all.get_or_init(read)
     }
 
-    /// What the ledgers of all nodes say. `read` computes it once after each change.
+    /// The join of the ledgers of all nodes. `read` computes it once after each change.
     pub(super) fn ledgers(&self, read: impl FnOnce() -> Ledgers) -> &Ledgers {
         self.ledgers.get_or_init(read)
     }
 
-    /// The writers of entries.
     pub(super) fn writers(&self) -> &ReplicaMap<WriterEntries> {
         &self.writers
     }
@@ -104,7 +103,8 @@ impl StreamOrder {
         !self.arrivals.is_empty()
     }
 
-    /// The id of the entry that arrived last, or the highest one that was ever there.
+    /// The id of the entry that arrived last. `highest` is the highest id that the stream has ever
+    /// had.
     pub(super) fn last_arrival(&self, highest: EntryId) -> EntryId {
         self.arrivals.last(highest)
     }
@@ -115,7 +115,7 @@ impl StreamOrder {
         self.merge = Some(OpenMerge { top, late: Vec::new(), removed: None });
     }
 
-    /// Notes which entries the merge has brought late.
+    /// Ends a merge, and records which of its entries have arrived late.
     pub(super) fn end_merge(&mut self, entries: &StreamEntries) {
         if let Some(OpenMerge { top, late, .. }) = self.merge.take()
             && (!late.is_empty() || self.has_late())
@@ -140,9 +140,11 @@ impl StreamOrder {
             Some(OpenMerge { removed: Some((same, deleted)), .. }) if *same == id => {
                 added.deleted = *deleted;
             }
-            // The highest id can be known before its entry arrives.
+            // The id may equal `top`, because a ledger can announce the highest id before its entry
+            // arrives.
             Some(merge) if id <= merge.top => merge.late.push((writer, id)),
-            // XSETID has lowered the ids, so the notes no longer say where new entries belong.
+            // XSETID has lowered the last id, so the recorded order of arrival no longer fits new
+            // entries.
             None if id < self.arrivals.top() && id == added.top => self.forget_arrival_order(),
             _ => {}
         }

@@ -8,13 +8,13 @@ use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// The contents of a part. The latest write wins.
+/// The value of a stream's part: a multi-value register of which the latest write is visible.
 ///
 /// The last write of each replica is kept, because a removal covers only the writes that it has
-/// seen. The latest of the others wins then.
+/// observed. The latest of the remaining writes is visible then.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamPart {
-    /// From the latest on.
+    /// The last write of each replica, latest first.
     writes: SmallVec<[PartWrite; 1]>,
 }
 
@@ -29,7 +29,7 @@ impl StreamPart {
         StreamPart { writes: SmallVec::from_buf([PartWrite { tag, body }]) }
     }
 
-    /// The write that the contents come from.
+    /// The tag of the visible write.
     pub fn tag(&self) -> Tag {
         self.writes.first().map_or(Tag::NEVER, |latest| latest.tag)
     }
@@ -38,7 +38,7 @@ impl StreamPart {
         self.writes.first().map_or(&[], |latest| &latest.body)
     }
 
-    /// The last write of each replica with its contents, from the latest on.
+    /// The last write of each replica with its contents, latest first.
     pub(super) fn writes(&self) -> impl Iterator<Item = (Tag, &[u8])> {
         self.writes.iter().map(|written| (written.tag, &*written.body))
     }
@@ -50,7 +50,8 @@ impl StreamPart {
 
     pub fn write(&mut self, write: &Write, body: &[u8]) {
         if write.tombstones == Tombstones::Drop {
-            // Without history, every removal covers all writes.
+            // Without peers and a log no write is concurrent, so earlier writes can never become
+            // visible again.
             self.writes.clear();
         }
         // One command may write a part several times, all with one tag.
@@ -72,7 +73,7 @@ impl StreamPart {
     }
 }
 
-/// Kinds in packed collections.
+/// The kinds of packed parts: without a tag of their own, and with one.
 const WITH_LATEST_TAG: u8 = 0;
 const WITH_TAG: u8 = 1;
 
@@ -80,8 +81,8 @@ impl Value for StreamPart {
     const LOGS_REMOVALS: bool = true;
     const IS_QUEUE: bool = true;
 
-    /// Most commands look at the ends of a stream and at its ledger, which are found faster in the
-    /// full form. That takes little more memory for so many entries.
+    /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
+    /// From this size on, that form takes little more memory.
     const PACKED_MAX: usize = 32;
 
     type Index = StreamOrder;
@@ -96,7 +97,7 @@ impl Value for StreamPart {
         index.end_merge(entries);
     }
 
-    /// Entries, their deliveries and tokens come and go. The other parts stay.
+    /// All parts are long-lived and may be renewed, except entries, pending entries and tokens.
     fn is_renewable(name: &[u8]) -> bool {
         let passing = [PartKind::Entry, PartKind::Pending, PartKind::Token];
         !passing.iter().any(|kind| name.first() == Some(&(*kind as u8)))

@@ -1,26 +1,28 @@
-//! The pending entries of all groups by consumer, by age and by id.
+//! Indexes of the pending entries of all consumer groups: by consumer, by age and by id.
 
 use super::{EntryId, PartKind, PartName, PendingEntry, StreamPart};
 use headcount_base::{Name, Stamp};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::OnceLock;
 
-/// A pending entry: its group, when it was delivered, when it was given back instead, and its id.
+/// The key of the index by age: the consumer group, the time of delivery, the stamp of XNACK if the
+/// entry was returned, and its id.
 pub type Age = (Name, u64, Stamp, EntryId);
 
-/// A pending entry: its id and its group.
+/// The key of the index by id: the id of a pending entry and its consumer group.
 pub type Reference = (EntryId, Name);
 
-/// Ids are added in rising order, which leaves the nodes of a tree half full.
+/// The estimated memory of one id in a B-tree. Ids are added in rising order, which leaves the
+/// tree's nodes half full.
 const ID_BYTES: usize = 2 * size_of::<EntryId>();
 
-/// Few streams need the orders by age and by id. So the first call that asks for one computes it,
-/// and later changes keep it up to date.
+/// The indexes of a stream's pending entries. Few streams need those by age and by id, so each is
+/// built on first use and kept up to date from then on.
 #[derive(Clone, Debug, Default)]
 pub struct PendingIndex {
     /// The entries that each consumer has to acknowledge, by the name of the consumer's part.
     by_consumer: BTreeMap<Name, BTreeSet<EntryId>>,
-    /// Number of all ids in `by_consumer`.
+    /// The number of all ids in `by_consumer`.
     ids: usize,
     ages: OnceLock<BTreeSet<Age>>,
     references: OnceLock<BTreeSet<Reference>>,
@@ -74,12 +76,12 @@ impl PendingIndex {
         })
     }
 
-    /// All pending entries by age. The first call has `read` compute them.
+    /// All pending entries by age. The first call builds the index with `read`.
     pub fn ages(&self, read: impl FnOnce() -> BTreeSet<Age>) -> &BTreeSet<Age> {
         self.ages.get_or_init(read)
     }
 
-    /// All pending entries by id. The first call has `read` compute them.
+    /// All pending entries by id. The first call builds the index with `read`.
     pub fn references(&self, read: impl FnOnce() -> BTreeSet<Reference>) -> &BTreeSet<Reference> {
         self.references.get_or_init(read)
     }
@@ -92,7 +94,7 @@ impl PendingIndex {
     }
 }
 
-/// The name of the part of the consumer that has to acknowledge a pending entry.
+/// The name of the consumer part to which a pending entry is assigned.
 fn consumer_of(group: &[u8], part: &StreamPart) -> Option<Name> {
     let consumer = PendingEntry::consumer_in(part.body())?;
     Some(PartName::Consumer { group, consumer }.to_name())

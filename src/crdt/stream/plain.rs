@@ -1,13 +1,13 @@
-//! The plain form of a stream: what a single server has of it, without the contributions of each
-//! node. It consists of the same parts, but there is one ledger, and no progress beside the groups.
+//! The plain form of a stream: the state that a single Redis server would have. It consists of the
+//! same parts, but has only one ledger and no progress parts of nodes.
 
 use super::{Delivered, EntryId, GroupProgress, PartKind, PartName, Stream};
 
-/// A part: its name, its contents and its deadline.
+/// A part of a plain stream: its name, its contents and its deadline.
 pub type PlainPart = (Vec<u8>, Vec<u8>, Option<u64>);
 
 impl Stream {
-    /// The plain form, in the order of the names.
+    /// The parts of the plain form, ordered by name.
     pub fn plain_parts(&self) -> Vec<PlainPart> {
         let ledger = PartName::Ledger { node: 0 };
         let is_kept = |name: &&[u8]| name.first() != Some(&(PartKind::Ledger as u8));
@@ -28,7 +28,7 @@ impl Stream {
         parts
     }
 
-    /// What a part contains in the plain form; `None` if that has no such part.
+    /// The contents of a part in the plain form, or `None` if that form has no such part.
     pub fn plain_part(&self, name: PartName<'_>) -> Option<Vec<u8>> {
         match name {
             PartName::Ledger { node: 0 } => Some(self.ledger().to_body()),
@@ -36,8 +36,9 @@ impl Stream {
             PartName::Group { group } => {
                 let group = self.group(group)?;
                 let (last, read) = (group.progress.delivered.last(), group.entries_read());
-                // An entry that arrived late may have a lower id than those that were delivered. It
-                // must not be missed, so that some may be delivered again.
+                // An undelivered entry that arrived late may have a lower id than delivered ones.
+                // The group is set back before it, because delivering entries twice is better than
+                // missing one.
                 let next =
                     group.undelivered().next().map(|entry| entry.id()).filter(|id| *id < last);
                 let floor = next.and_then(EntryId::previous);
@@ -50,7 +51,7 @@ impl Stream {
 }
 
 impl GroupProgress {
-    /// The progress of a group that continues behind an entry.
+    /// The progress of a consumer group that continues after the entry `last`.
     pub fn after(last: EntryId, read: Option<u64>) -> GroupProgress {
         let delivered = Delivered { floor: last, ..Delivered::default() };
         GroupProgress { delivered, read, ..GroupProgress::default() }

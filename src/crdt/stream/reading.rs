@@ -1,4 +1,4 @@
-//! Reading streams and their groups.
+//! Reading streams and their consumer groups.
 
 use super::entries::EntryRange;
 use super::pending_index::age_of;
@@ -12,8 +12,8 @@ use headcount_base::{Name, Replica, Stamp, Tag};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// Number of GC epochs, of about a second each, for which entries wait for missed ones. These may
-/// be lost with their writer.
+/// The number of GC epochs, of about a second each, for which entries wait at a causal gap. The
+/// wait is limited because the missing entries may be lost with their writer.
 const GAP_EPOCHS: u32 = 60;
 
 impl Stream {
@@ -27,7 +27,7 @@ impl Stream {
         names.filter_map(|name| Some((PartName::of(name)?, self.get(name)?)))
     }
 
-    /// Number of entries.
+    /// The number of entries.
     pub fn length(&self) -> usize {
         self.series().len()
     }
@@ -54,7 +54,7 @@ impl Stream {
         self.index().after(seen, self.series())
     }
 
-    /// The position of a client that has seen every entry that is there.
+    /// The id from which a client continues that has read every entry so far.
     pub fn last_arrival(&self) -> EntryId {
         self.index().last_arrival(self.last_id())
     }
@@ -81,7 +81,6 @@ impl Stream {
         })
     }
 
-    /// Number of groups.
     pub fn group_count(&self) -> usize {
         self.index().with_prefix(&[PartKind::Group as u8]).len()
     }
@@ -90,7 +89,7 @@ impl Stream {
         self.contains(&PartName::Group { group: name }.to_name())
     }
 
-    /// When a consumer was last active; `None` if there is no such consumer.
+    /// The last activity of a consumer, or `None` if there is no such consumer.
     pub fn consumer(&self, group: &[u8], consumer: &[u8]) -> Option<ConsumerActivity> {
         ConsumerActivity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body())
             .ok()
@@ -104,8 +103,8 @@ impl Stream {
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<ConsumerGroup<'s>> {
         let mut progress =
             GroupProgress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
-        // Each node writes all that it knows to be delivered. So unless nodes have delivered
-        // concurrently, one part has it all.
+        // Each node writes everything that it knows to be delivered. So one part includes all
+        // others, unless nodes have delivered concurrently.
         let mut has_all = true;
         for (_, part) in self.parts(&PartName::prefix(PartKind::Progress, Some(name))) {
             let Ok(of_node) = GroupProgress::of_body(part.body()) else { continue };
@@ -114,7 +113,7 @@ impl Stream {
                 let includes = of_node.delivered.includes(&progress.delivered);
                 has_all = has_all && is_included || includes;
                 progress.delivered.merge(&of_node.delivered);
-                // The count of the part that is further on holds, even if it is unknown there.
+                // The part that has read further provides the count, even if its count is unknown.
                 progress.read = match (is_included, includes) {
                     (true, false) => progress.read,
                     (false, true) => of_node.read,
@@ -133,8 +132,8 @@ impl Stream {
         deleted != EntryId::MIN && first.is_some_and(|first| first <= deleted) && id <= deleted
     }
 
-    /// Estimates how many entries there ever were up to `id`; `None` if deletions have made that
-    /// uncertain. The rules are those of Redis.
+    /// Estimates how many entries were ever added up to `id`, by the rules of Redis. Returns `None`
+    /// if deletions have made that uncertain.
     pub fn added_upto(&self, id: EntryId) -> Option<u64> {
         let (length, ledger) = (self.length() as u64, self.ledger());
         let added = ledger.deleted.wrapping_add(length);
@@ -158,7 +157,7 @@ impl Stream {
     }
 }
 
-/// A group of consumers.
+/// A consumer group of a stream, with the merged progress of all nodes.
 pub struct ConsumerGroup<'s> {
     stream: &'s Stream,
     pub name: &'s [u8],
@@ -174,7 +173,8 @@ impl<'s> ConsumerGroup<'s> {
         self.late().chain(after_last)
     }
 
-    /// The undelivered entries before the last one that was delivered, in the order of their ids.
+    /// The undelivered entries with lower ids than the last delivered one, in the order of their
+    /// ids.
     fn late(&self) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let (stream, delivered) = (self.stream, &self.progress.delivered);
         let writers = stream.index().writers().iter().filter(|(_, added)| added.live > 0);
@@ -189,8 +189,9 @@ impl<'s> ConsumerGroup<'s> {
         })
     }
 
-    /// The undelivered entries that consumers may get in the GC epoch `now`. An entry waits for
-    /// earlier ones of its writer that this node has missed, because the group would skip them.
+    /// The undelivered entries that consumers may receive in the GC epoch `now`. An entry after a
+    /// causal gap is held back, because the group would otherwise skip the missing entries of its
+    /// writer.
     pub fn deliverable(&self, now: GcEpoch) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let since = GcEpoch(now.0.saturating_sub(GAP_EPOCHS));
         let gaps: Vec<Tag> = self.stream.gaps_since(since).collect();
@@ -200,8 +201,8 @@ impl<'s> ConsumerGroup<'s> {
         })
     }
 
-    /// Number of entries that follow the last one that was delivered; `None` if deletions have made
-    /// that uncertain.
+    /// The number of entries that follow the last one that was delivered; `None` if deletions have
+    /// made that uncertain.
     pub fn lag(&self) -> Option<u64> {
         if self.progress.is_concurrent {
             return Some(self.count_undelivered());
@@ -220,7 +221,7 @@ impl<'s> ConsumerGroup<'s> {
         read.map(|read| added.wrapping_sub(read))
     }
 
-    /// Number of entries that the group has read or skipped; `None` if deletions have made that
+    /// The number of entries that the group has read or skipped; `None` if deletions have made that
     /// uncertain.
     pub fn entries_read(&self) -> Option<u64> {
         match self.progress.is_concurrent {
@@ -234,11 +235,12 @@ impl<'s> ConsumerGroup<'s> {
         (self.late().count() + self.stream.series().count_after(last)) as u64
     }
 
-    /// Notes that this node delivers entries, in the order of their ids.
+    /// Records that this node delivers entries, in the order of their ids.
     pub fn deliver(&mut self, entries: impl Iterator<Item = (EntryId, Replica)>) {
         let (first, mut last) = (self.stream.ids().next(), self.progress.delivered.last());
         let mut is_whole = !self.stream.has_gap_after(last);
-        // Other nodes may have no gap, so they learn from the progress that its count is not exact.
+        // Other nodes may not have the causal gap, so the progress has to tell them that its count
+        // is not exact.
         self.progress.is_concurrent |= self.stream.has_gaps();
         for (id, writer) in entries {
             if id > last {
@@ -266,8 +268,8 @@ impl<'s> ConsumerGroup<'s> {
         })
     }
 
-    /// The entries that wait for acknowledgement, by age: first those that were given back, in that
-    /// order, and then those that were delivered longest ago.
+    /// The pending entries by age: first the returned ones, in the order of XNACK, and then the
+    /// others by the time of their delivery.
     pub fn pending_by_age(&self) -> impl Iterator<Item = (EntryId, PendingEntry)> {
         let ages = self.stream.index().pending().ages(|| {
             let age = |(name, part)| match name {
@@ -282,7 +284,7 @@ impl<'s> ConsumerGroup<'s> {
         of_group.filter_map(|(.., id)| Some((*id, self.pending_entry(*id)?)))
     }
 
-    /// Number of entries that wait for acknowledgement.
+    /// The number of entries that wait for acknowledgement.
     pub fn pending_count(&self) -> usize {
         self.pending_names(EntryId::MIN..=EntryId::MAX).len()
     }
@@ -303,7 +305,7 @@ impl<'s> ConsumerGroup<'s> {
         ids.into_iter().flatten().filter_map(|id| Some((*id, self.pending_entry(*id)?)))
     }
 
-    /// Number of entries that a consumer has to acknowledge.
+    /// The number of entries that a consumer has to acknowledge.
     pub fn pending_count_of(&self, consumer: &[u8]) -> usize {
         self.stream.index().pending().of_consumer(self.name, consumer).map_or(0, BTreeSet::len)
     }
@@ -316,13 +318,12 @@ impl<'s> ConsumerGroup<'s> {
         )
     }
 
-    /// Who has an entry that waits for acknowledgement.
+    /// The state of a pending entry, or `None` if the entry is not pending in this group.
     pub fn pending_entry(&self, id: EntryId) -> Option<PendingEntry> {
         let name = PartName::Pending { group: self.name, id }.to_name();
         PendingEntry::of_body(self.stream.get(&name)?.body()).ok()
     }
 
-    /// Number of consumers.
     pub fn consumer_count(&self) -> usize {
         self.consumer_names().len()
     }

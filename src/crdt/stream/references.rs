@@ -1,10 +1,10 @@
-//! Which entries the groups of a stream still need.
+//! Finds out which entries the consumer groups of a stream still need.
 
 use super::{Delivered, EntryId, PartKind, PartName, Stream};
 use crate::ReplicaMap;
 use headcount_base::Name;
 
-/// What every group has read.
+/// The entries that every consumer group has read.
 #[derive(Clone, Debug)]
 pub(super) struct ReadByAll {
     delivered: Delivered,
@@ -19,7 +19,7 @@ impl ReadByAll {
         ReadByAll { delivered, last: EntryId::MAX }
     }
 
-    /// What a further group has read, too.
+    /// Intersects the entries with those that another group has read.
     fn and(self, group: &Delivered) -> ReadByAll {
         let floor = self.delivered.floor.min(group.floor);
         let mut delivered = Delivered { floor, writers: ReplicaMap::default() };
@@ -38,13 +38,13 @@ impl Stream {
         })
     }
 
-    /// The id after which no entry has been read by all groups.
+    /// The highest id that all consumer groups have reached.
     pub fn last_read_by_all(&self) -> EntryId {
         self.read_by_all().last
     }
 
-    /// Whether a group has not read or not acknowledged an entry. As in Redis, that does not depend
-    /// on whether the entry exists.
+    /// Whether some consumer group has not read or not acknowledged an entry. As in Redis, that
+    /// does not depend on whether the entry exists.
     pub fn is_needed(&self, id: EntryId) -> bool {
         let ReadByAll { delivered, last } = self.read_by_all();
         let upto = self.series().find(id).map_or(*last, |it| delivered.upto(it.tag().replica));
@@ -61,7 +61,7 @@ impl Stream {
             self.index().with_prefix(&[PartKind::Pending as u8]).filter_map(reference).collect()
         });
         let of_id = references.range((id, Name::default())..).take_while(move |it| it.0 == id);
-        // A delivery outlasts its group if another node has destroyed the group meanwhile.
+        // A pending entry outlives its group if another node has destroyed the group concurrently.
         of_id.map(|(_, group)| group).filter(|group| self.has_group(group))
     }
 }

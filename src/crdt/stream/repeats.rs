@@ -20,7 +20,7 @@ impl Stream {
         repeated.iter().map(remove).filter(|was_there| *was_there).count() > 0
     }
 
-    /// The entries of a token that were added again before the token had expired.
+    /// The earlier entries of a token that was used again before it had expired.
     fn repeated_under(&self, token: &[u8]) -> Vec<EntryId> {
         let Some(part) = self.get(token).filter(|part| !part.has_one_writer()) else {
             return Vec::new();

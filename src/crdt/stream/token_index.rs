@@ -4,14 +4,14 @@ use super::EntryId;
 use crate::rank_tree::RankTree;
 use headcount_base::Name;
 
-/// A token: its producer, the id of its entry, and its text.
+/// The key of the token index: the producer, the id of the token's entry, and the token.
 type IndexedToken = (Name, EntryId, Name);
 
 /// The tokens of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct TokenIndex {
     tokens: RankTree<IndexedToken>,
-    /// Number of producers that have tokens.
+    /// The number of producers that have tokens.
     producers: usize,
 }
 
@@ -38,12 +38,12 @@ impl TokenIndex {
         self.tokens.range(first..end).map(|(.., token)| token)
     }
 
-    /// Number of producers that have tokens.
+    /// The number of producers that have tokens.
     pub fn producer_count(&self) -> usize {
         self.producers
     }
 
-    /// Number of the tokens of all producers.
+    /// The number of the tokens of all producers.
     pub fn token_count(&self) -> usize {
         self.tokens.len()
     }

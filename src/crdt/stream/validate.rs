@@ -1,5 +1,5 @@
-//! Checks the parts of a stream that a client has sent. Decoding takes their names and contents as
-//! mere bytes.
+//! Validates the parts of a stream that a client has sent. Decoding alone treats their names and
+//! contents as opaque bytes.
 
 use super::{
     ConsumerActivity, EntryId, GroupProgress, NodeLedger, PartKind, PartName, PendingEntry, Stream,
@@ -25,7 +25,8 @@ impl Stream {
     }
 }
 
-/// Checks the name and the contents of a part. Kinds of parts that a later release may add pass.
+/// Checks the name and the contents of a part. Unknown kinds of parts pass, because a later release
+/// may add them.
 ///
 /// # Errors
 /// The part is damaged.

@@ -23,7 +23,7 @@ pub enum Compression {
     Lz4,
 }
 
-/// An encoded block. Any thread can seal and open blocks, while one thread reads or writes the
+/// An encoded block. Any thread can encode and open blocks, while one thread reads or writes the
 /// file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {

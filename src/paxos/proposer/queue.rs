@@ -162,7 +162,7 @@ impl KeyQueue {
     }
 
     /// Ends the operations whose deadline has passed. Returns true if that ended the read in
-    /// progress, so that operations behind it can proceed.
+    /// progress, so that later operations can proceed.
     pub(super) fn expire(&mut self, elapsed_ms: u64, shared: &mut SharedState) -> bool {
         let mut is_live = |pending: &PendingOperation| {
             let is_live = elapsed_ms < pending.deadline_ms;

@@ -43,7 +43,7 @@ const HOPS_MAX: u64 = 2;
 /// Interval between ticks while an operation is unfinished.
 const TICK_MS: u64 = 5;
 
-/// An operation, with the batch and the index there to which its outcome belongs.
+/// An operation, with the position in a batch to which its outcome belongs.
 type BatchedRequest = (BatchPosition, Name, Request);
 
 /// This node's identity, as it appears in its [`Hello`](super::envelope::Hello).

@@ -23,7 +23,7 @@ struct Peer {
     /// Whether the peer has adopted a configuration. Until then, messages of its engine are
     /// ignored.
     has_configuration: bool,
-    /// `start` of the peer's process.
+    /// The boot id of the peer's process.
     start: u64,
     heard_ms: u64,
 }
@@ -47,7 +47,7 @@ impl Peers {
         before.is_some_and(|before| before.start != hello.start)
     }
 
-    /// Forgets a peer that has other rules or belongs to another cluster.
+    /// Removes a peer that has other rules or belongs to another cluster.
     pub(super) fn remove(&mut self, peer: PeerId) {
         self.0.remove(&peer);
     }

@@ -52,7 +52,7 @@ impl RequestBatches {
         self.operations
     }
 
-    /// Adds a batch and returns its operations with their places.
+    /// Adds a batch and returns its operations with their positions.
     pub(super) fn begin(
         &mut self,
         submitter: Submitter,

@@ -1,6 +1,5 @@
-//! Merging bits and HyperLogLog registers that are *plain* on one node (without timestamps) and
-//! still *fresh* on another. See "Bits and registers that lose their timestamps" in
-//! docs/design/replication.md.
+//! Merging bits and HyperLogLog registers that are *stable* on one node (without timestamps) and
+//! still *unstable* on another. See rule R6 in docs/design/replication.md.
 
 use crate::laws::cluster::START_MS;
 use headcount_base::{Replica, Stamp, Tag};
@@ -26,13 +25,13 @@ fn merged(keys: &[&Key]) -> Key {
     merged
 }
 
-/// Makes all cells plain and drops all tombstones, as when all members have confirmed them.
+/// Makes all overlay cells stable and drops all tombstones, as when all nodes have confirmed them.
 fn collect_all(key: &mut Key) {
     key.collect(NOW_MS, GcEpoch(0), true, &[]);
     assert!(!key.has_member_tombstones());
 }
 
-/// A DEL also removes the plain bits that its node had. Bits that this node had not seen stay.
+/// A DEL also removes the stable bits that its node had. Bits that this node had not seen stay.
 #[test]
 fn a_deletion_removes_plain_bits() {
     let mut a = Key::default();
@@ -77,7 +76,7 @@ fn a_deletion_of_stable_cells_removes_them_where_they_are_unstable() {
 }
 
 /// A repeated DEL, from a node that has not collected the tombstone yet, must not remove a cell
-/// that became plain after it, even if another node's clock gave that cell an earlier stamp.
+/// that became stable after it, even if another node's clock gave that cell an earlier stamp.
 #[test]
 fn a_repeated_deletion_removes_no_later_cell() {
     let mut a = Key::default();
@@ -94,9 +93,9 @@ fn a_repeated_deletion_removes_no_later_cell() {
     assert_eq!(a.fingerprint(b"k", NOW_MS), before);
 }
 
-/// After a gap in the writer's stream a node has a later cell without an earlier one. Its DEL
-/// therefore leaves the earlier cell on other nodes. The next DEL by a node that has seen this cell
-/// removes it everywhere.
+/// After a causal gap, a node has a writer's later cell without an earlier one. Its DEL therefore
+/// leaves the earlier cell on other nodes. The next DEL by a node that has seen this cell removes
+/// it everywhere.
 #[test]
 fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     let writer = Replica { node: 2, epoch: 1 };
@@ -126,7 +125,7 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     );
     assert_eq!(string(&merged(&[&c])), left, "a new member gets the cell");
 
-    // Tombstones are collected both after the remaining cell became plain and before it did.
+    // Tombstones are collected both after the remaining cell became stable and before it did.
     let mut late = Key::default();
     late.merge(&fresh, Tombstones::Keep(GcEpoch(1)));
     for mut left in [c, late] {
@@ -195,7 +194,7 @@ fn bits_overlay_counts_and_hide_registers() {
     assert_eq!(string(&merged(&[&bits, &registers])), hll);
 }
 
-/// Registers are merged into a HyperLogLog that was SET, and are hidden by any other text.
+/// Registers are merged into a HyperLogLog that was SET, and are hidden by any other string.
 #[test]
 fn registers_are_visible_only_over_a_hyperloglog() {
     let (mut set, mut registers) = (Key::default(), Key::default());

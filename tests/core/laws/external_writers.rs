@@ -1,4 +1,4 @@
-//! Writes of guests, which `crdt/key/external.rs` explains, among those of the nodes.
+//! Changes by external writers (`crdt/key/external.rs`), mixed with those of the nodes.
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
@@ -6,7 +6,7 @@ use headcount_crdt::{
 };
 use proptest::prelude::*;
 
-/// The node id of the guest, which is the same on all nodes.
+/// The node id of the external writer, which is the same on all nodes.
 const EXTERNAL: u32 = 9;
 
 #[derive(Clone, Debug)]

@@ -78,7 +78,7 @@ laws! {
     keys_obey_the_laws: Key;
 }
 
-/// A slot that belongs to the first node's first epoch. It is absent until something is counted.
+/// A counter cell of the first node's first epoch. It is absent until the first increment.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Owned<T>(Option<T>);
 

@@ -22,7 +22,7 @@ impl Subject for Limit {
     type World = ();
 
     fn ops() -> BoxedStrategy<LimitOp> {
-        // Ends often coincide.
+        // Expiry times often coincide.
         let ms = || (1u64..5).prop_map(|tens| tens * 50);
         prop_oneof![
             6 => (1u64..9, ms()).prop_map(|(amount, ms)| LimitOp::Take(amount, ms)),

@@ -1,4 +1,4 @@
-//! Compares lists with a vector of texts on each node, and with the sets of pushed and removed
+//! Compares lists with a vector of strings on each node, and with the sets of pushed and removed
 //! elements.
 
 use crate::laws::cluster::{Cluster, START_MS, Step, Subject, schedules};
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::BTreeSet;
 
-/// A list, and what its node has learnt of. All elements have different texts.
+/// A list, and the events that its node has received. All elements have different values.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Listed {
     list: List,
@@ -48,7 +48,7 @@ impl Listed {
         self.removed.insert(element);
     }
 
-    /// Applies the operation to a vector of texts and to the list.
+    /// Applies the operation to a vector of strings and to the list.
     fn apply_both(&mut self, row: &mut Vec<String>, op: &ListOp, write: &Write, world: &mut u32) {
         let mut writer = ListWriter::new(*write);
         let mut element = || {
@@ -165,7 +165,7 @@ pub fn pop_from(key: &mut Key, end: End, write: &Write) {
     assert_eq!(list_of(key, write.now_ms).len(), list.len() - 1);
 }
 
-/// Returns the texts that are in both, in the order of the first.
+/// Returns the elements that are in both, in the order of the first.
 fn common(first: &[String], second: &[String]) -> Vec<String> {
     first.iter().filter(|element| second.contains(element)).cloned().collect()
 }

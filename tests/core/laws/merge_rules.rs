@@ -214,7 +214,7 @@ proptest! {
     }
 }
 
-/// One command may forget what was counted in a member and write the member at once. A peer that
+/// One command may reset the increments of a member and write the member at once. A peer that
 /// requests tombstones must get both, because the sender may die before it sends the rest.
 #[test]
 fn the_reset_of_a_member_is_sent_with_the_write_that_replaced_it() {

@@ -29,9 +29,9 @@ pub struct Event {
 #[derive(Clone, Debug, PartialEq)]
 pub enum What {
     Add(i128),
-    /// SET: writes a base and forgets everything that was seen.
+    /// SET: writes a base and resets everything that was seen.
     Base(String),
-    /// Writes a base without forgetting anything: `INCRBY k 0` on a missing key.
+    /// Writes a base without resetting anything: `INCRBY k 0` on a missing key.
     Zero,
     Insert(u8, Option<u64>),
     /// SEXPIRE: gives a member another deadline, but does not add it.
@@ -311,7 +311,7 @@ impl History {
         (!self.is_reset(seen, id)).then_some((event.tag, string))
     }
 
-    /// Returns the increments in an incarnation that are not forgotten.
+    /// Returns the increments in an incarnation that are not reset.
     fn counted(&self, seen: &Seen, incarnation: Tag) -> Vec<i128> {
         let counted = |(id, event): (usize, &Event)| match event.what {
             What::Add(by) if by != 0 && event.incarnations.contains(&incarnation) => {

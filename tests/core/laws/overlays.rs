@@ -32,7 +32,7 @@ struct Event {
 #[derive(Default)]
 struct History(Vec<Event>);
 
-/// What users see: the text at the bottom, and the cells over it.
+/// What users see: the base, and the overlay cells over it.
 #[derive(Debug, Default, PartialEq)]
 struct View {
     base: Option<u8>,
@@ -49,7 +49,7 @@ impl History {
         seen.iter().any(resets)
     }
 
-    /// Returns the latest event that `is_it` accepts, unless it is forgotten.
+    /// Returns the latest event that `is_it` accepts, unless it is reset.
     fn last(&self, seen: &BTreeSet<usize>, is_it: impl Fn(&Op) -> bool) -> Option<&Event> {
         let all = seen.iter().filter(|id| is_it(&self.0[**id].op));
         let last = all.max_by_key(|id| self.0[**id].tag)?;
@@ -109,7 +109,8 @@ impl View {
     }
 }
 
-/// A closed GC epoch, and how much of each stream other nodes must have before it can be collected.
+/// A closed GC epoch, and how many batches of each node the others must have before it can be
+/// collected.
 struct Closed {
     gc_epoch: u32,
     held: [usize; NODES],
@@ -120,13 +121,12 @@ struct Node {
     key: Key,
     clock: Clock,
     seen: BTreeSet<usize>,
-    /// The batches of this node. Each has the encoded delta, how much of each stream the node had
-    /// when it sent the batch, and the node's own events.
+    /// The batches of this node. Each has the encoded delta, the node's version vector when it sent
+    /// the batch, and the node's own events.
     stream: Vec<(Vec<u8>, [usize; NODES], BTreeSet<usize>)>,
-    /// How many batches of each stream have arrived.
+    /// How many batches of each node have arrived.
     got: [usize; NODES],
-    /// How many batches of each stream every other node is known to have, by the headers of its
-    /// batches.
+    /// The version vector that every other node is known to have, by the headers of its batches.
     confirmed: [[usize; NODES]; NODES],
     gc_epoch: u32,
     closed: Vec<Closed>,
@@ -247,7 +247,7 @@ impl World {
         // Draining first puts everything that this GC epoch deleted into a batch.
         self.drain(node);
         // A pulled state may include writes that its sender has yet to drain, so the next batch of
-        // each stream is needed as well.
+        // each node is needed as well.
         let about = self.nodes.each_ref().map(|of| of.stream.len() + 1);
         let at = &mut self.nodes[node];
         let own = at.stream.len();

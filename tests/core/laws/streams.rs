@@ -43,7 +43,7 @@ struct Living {
 
 fn living(key: &Key, now_ms: u64) -> Vec<Living> {
     let mut key = settled(key, now_ms);
-    // Collecting merges a base and the cells over it into one text.
+    // Collecting flattens a base and the overlay cells over it into one string.
     let apart = |incarnation: &Incarnation| {
         let counter = incarnation.counter();
         let cells = [counter.bits().map(Overlay::digest), counter.registers().map(Overlay::digest)];
@@ -451,7 +451,7 @@ fn members_do_not_keep_the_dead_words_of_every_epoch() {
     assert_eq!(living(&key, START_MS + 30), living(&never_removed, START_MS + 30));
 }
 
-/// When a deletion forgets one of two concurrent deadlines, the other one applies, and the member
+/// When a deletion removes one of two concurrent deadlines, the other one applies, and the member
 /// may be visible again.
 #[test]
 fn an_expired_member_comes_back_when_its_deadline_is_removed() {

@@ -1,4 +1,4 @@
-//! A removed node brings back what the members have not received, and nothing that they have
+//! A removed node brings back what the cluster has not received, and nothing that the cluster has
 //! deleted.
 
 use crate::laws::cluster::{START_MS, Subject};
@@ -21,7 +21,7 @@ const OTHER: Replica = Replica { node: 2, epoch: 1 };
 enum Step {
     OnLost(KeyOp),
     OnOther(KeyOp),
-    /// The forgotten node merges the other's state.
+    /// The removed node merges the other's state.
     Hear,
     Wait(u64),
 }
@@ -71,7 +71,7 @@ impl Pair {
     }
 }
 
-/// Describes what a user sees: text, deadline, members with their deadlines, scores, fields.
+/// Describes what a user sees: string, deadline, members with their deadlines, scores, fields.
 fn view(key: &Key, now_ms: u64) -> String {
     let mut key = key.clone();
     key.purge_expired(now_ms, Tombstones::KEEP);
@@ -201,9 +201,9 @@ fn a_deleted_counter_comes_back_with_the_undelivered_counts() {
         [number(-43), number(-43)]
     );
     assert_eq!(string(Some(&had), &Key::default(), &key), number(-48));
-    // Without a baseline, nobody can tell which counts of the slot were deleted.
+    // Without a baseline, nobody can tell which increments of the counter cell were deleted.
     assert_eq!(string(None, &Key::default(), &key), None);
-    // Everything in a slot that was opened since is undelivered.
+    // Everything in a counter cell that was opened since is undelivered.
     key.delete(&write(12, LOST));
     key.add(&write(13, LOST), 256);
     assert_eq!(
@@ -227,8 +227,8 @@ fn removals_come_back_as_well() {
     assert_eq!(other.sets(now_ms).map(|set| set.len()).sum::<usize>(), 2);
 }
 
-/// If another node still counts on a member, a deletion is recorded as the forgotten part of its
-/// counts. This part comes back as well.
+/// If another node still increments a member, a deletion is recorded as the reset part of its
+/// counter cell. This part comes back as well.
 #[test]
 fn a_partial_reset_comes_back() {
     let counts =
@@ -280,7 +280,7 @@ fn a_cell_that_was_replaced_does_not_come_back() {
     assert_eq!(undelivered(&lost, None, since, &other), Key::default());
 }
 
-/// The members remove an expired member a moment after its deadline. A node that rejoins within
+/// The other nodes remove an expired member a moment after its deadline. A node that rejoins within
 /// that moment must bring the same deadline as one that rejoins after it.
 #[test]
 fn a_set_whose_members_have_expired_counts_as_missing() {

@@ -143,7 +143,7 @@ fn what_no_replica_can_say_is_refused() {
         // A second flag byte that is empty, or that has the bit of an unknown type.
         (&[128, 0], "an unknown kind of incarnation"),
         (&[128, 128], "a data type of a later release"),
-        // Hashes are forgotten field by field, so they have no stamp for a deletion.
+        // Hashes are reset field by field, so they have no reset vector.
         (&[128, 1, 2], "an unknown kind of collection"),
         (&[128, 1, 0, 1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 64, 0], "a field with bits"),
         (&[8, 128], "an unknown kind of counter"),
@@ -156,7 +156,7 @@ fn what_no_replica_can_say_is_refused() {
         // A second incarnation that is not later than the first.
         (&[32, 0], "incarnations out of order"),
         (&[32 + 8, 0, 8, 0], "incarnations out of order"),
-        // A slot that forgets more than it has counted.
+        // A counter cell in which more is reset than was counted.
         (&[8, 16, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 5, 6], "a sum out of range"),
         // Members: more of them than there are bytes, a tombstone with a deadline, and a member
         // without a name.

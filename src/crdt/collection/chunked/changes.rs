@@ -1,4 +1,4 @@
-//! Changes of a long sequence, and the deltas that report them.
+//! Writes to a chunked sequence, and its deltas.
 
 use super::super::tracking::{DeltaTracking, DotRange};
 use super::super::wire::{CollectionHead, encode_member};
@@ -10,8 +10,8 @@ use headcount_base::{Name, Replica, Stamp};
 use std::ops::Range;
 
 impl<V: Value> Chunked<V> {
-    /// Inserts a member before that at `index`. `bytes` is its value, packed as kind 0. Returns
-    /// false if it is too long.
+    /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
+    /// member is too long.
     pub fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
         if self.is_empty() {
             self.created = self.created.max(write.stamp());
@@ -33,14 +33,14 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// As [`Chunked::remove_at`], on a node whose log records such removals.
+    /// Removes the member at an index without a tombstone, and returns what the log has to record.
     pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
         let Some(position) = self.position(index) else { return MemberRemoval::Absent };
         self.take(position);
         if self.removals == REWRITTEN {
             return MemberRemoval::Done;
         }
-        // As in a packed collection, it is shorter then to log the whole collection again.
+        // After so many removals, the whole collection takes less room in the log than they do.
         if self.removals >= self.len / 2 {
             self.mark_rewritten();
             return MemberRemoval::Restated;
@@ -58,8 +58,8 @@ impl<V: Value> Chunked<V> {
         is_in
     }
 
-    /// Removes most members at once: all that are not at these indexes. The log has to record the
-    /// removal of the key, whose whole state follows.
+    /// Removes all members outside of `indexes`. The log has to record the removal of the key,
+    /// followed by its whole state.
     pub fn keep(&mut self, indexes: Range<usize>) {
         while self.len > indexes.end {
             self.drop_chunk_or(self.len - 1, self.len - indexes.end);
@@ -73,7 +73,8 @@ impl<V: Value> Chunked<V> {
         self.mark_rewritten();
     }
 
-    /// Removes the member at an end, and all others in its chunk if `most` allows that.
+    /// Removes the member at `index`, which is at an end of the sequence. Removes its whole chunk
+    /// if that has no more than `most` members.
     fn drop_chunk_or(&mut self, index: usize, most: usize) {
         let Some(position) = self.position(index) else { return };
         let run = &mut self.runs[position.run];
@@ -97,8 +98,9 @@ impl<V: Value> Chunked<V> {
         self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
     }
 
-    /// As [`Collection::merge`], for a state that only adds members. Returns `None` if it may do
-    /// more than that. What was merged until then does not matter to another merge.
+    /// Merges a state that only adds members, and returns false after a causal gap. Returns `None`
+    /// if the state may do more than add. The caller then uses [`Collection::merge`], for which it
+    /// does not matter that some members were merged already.
     pub fn merge_additions(
         &mut self,
         theirs: &Collection<V>,
@@ -124,7 +126,7 @@ impl<V: Value> Chunked<V> {
         Some(mine.merge_context(theirs))
     }
 
-    /// Starts to track what the log needs, unless tombstones are dropped.
+    /// Starts to track changes for the log, unless tombstones are dropped.
     fn track(&mut self, tombstones: Tombstones) {
         if tombstones != Tombstones::Drop && self.tracking.is_none() {
             self.tracking = Some(Box::default());
@@ -135,7 +137,8 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// As [`Collection::begin_dot_range`].
+    /// Starts the dot ranges of `me` before its first change, as [`Collection::begin_dot_range`]
+    /// does.
     fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
             let latest = self.latest_of(me);
@@ -143,8 +146,8 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// The latest stamp that `me` has written. Begins with the newest members, so that most others
-    /// can be skipped.
+    /// The latest stamp that `me` has written. The search begins with the newest chunks, so that it
+    /// can skip most others.
     fn latest_of(&self, me: Replica) -> Stamp {
         let mut latest = Stamp::NEVER;
         for run in self.runs.iter().max_by_key(|run| run.latest).into_iter().chain(&self.runs) {
@@ -158,7 +161,7 @@ impl<V: Value> Chunked<V> {
         latest
     }
 
-    /// As [`Collection::take_delta`].
+    /// Takes the changes since the last delta, as [`Collection::take_delta`] does.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         if !self.begin_delta(me) {
@@ -178,7 +181,7 @@ impl<V: Value> Chunked<V> {
         part
     }
 
-    /// As [`Members::begin_delta`](crate::Members::begin_delta).
+    /// Prepares [`Chunked::encode_delta`]. Returns false if changes are not tracked.
     pub fn begin_delta(&mut self, me: Replica) -> bool {
         self.begin_dot_range(me);
         self.tracking.is_some()
@@ -207,7 +210,7 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
+    /// Whether the next delta would be empty.
     pub fn reports_nothing(&self) -> bool {
         let is_restated = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
         !is_restated && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)

@@ -1,4 +1,4 @@
-//! What a long sequence has in common with all other collections.
+//! The implementation of [`Members`] for chunked sequences.
 
 use super::super::tracking::digest_of;
 use super::super::{Collection, Value};
@@ -68,7 +68,7 @@ impl<V: Value> Members for Chunked<V> {
         latest.chain(seen.map(|(_, seen)| *seen)).chain([self.created]).max().unwrap_or_default()
     }
 
-    /// The length of the chunks is estimated from the first ones.
+    /// Estimates the size of all chunks from a sample of the first ones.
     fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let chunks: usize = self.runs.iter().map(|run| run.chunks.len()).sum();

@@ -1,10 +1,9 @@
-//! Long sequences in chunks, each of which is a small [`Packed`] one.
+//! Long sequences, split into chunks that are each a small [`Packed`] collection.
 //!
-//! Chunks stand in runs, so that a change or a search passes over few of them: a run has up to
-//! [`RUN_CHUNKS`], and a million members take about a hundred runs. Indexes are searched from the
-//! nearer end.
+//! Chunks are grouped into runs of up to [`RUN_CHUNKS`], so that a write or a search visits few of
+//! them: a million members take about a hundred runs. A search by index starts at the nearer end.
 //!
-//! There is no room for tombstones. So only nodes without peers hold lists in this way.
+//! This form cannot hold tombstones, so only nodes without peers use it.
 
 mod changes;
 mod members;
@@ -20,11 +19,12 @@ use std::cmp::Ordering;
 use std::collections::VecDeque;
 
 const RUN_CHUNKS: usize = 128;
-/// A chunk gets no more members than this, and none beyond this length unless it is the first.
+/// The maximum number of members in a chunk. Only a chunk with a single member exceeds
+/// `CHUNK_BYTES`.
 const CHUNK_MEMBERS: usize = 64;
 const CHUNK_BYTES: usize = 2 << 10;
 
-/// A long sequence that has become short is packed again at this length.
+/// A chunked sequence that has shrunk to this length becomes a single block again.
 const PACKED_AGAIN: usize = Packed::<()>::MAX_LEN / 4;
 
 const REWRITTEN: usize = usize::MAX;
@@ -36,17 +36,17 @@ pub struct Chunked<V> {
     len: usize,
     runs: VecDeque<ChunkRun<V>>,
     /// `None` if neither peers nor a log receive changes. The names of changed members are not
-    /// noted: their stamps tell which they are.
+    /// recorded, because their stamps identify them.
     tracking: Option<Box<DeltaTracking>>,
-    /// Number of members that were removed since the last delta, each of which the log records.
-    /// [`REWRITTEN`] if it has recorded the removal of the whole key instead.
+    /// The number of members that were removed since the last delta, each of which the log records.
+    /// It is [`REWRITTEN`] if the log has recorded the removal of the whole key instead.
     removals: usize,
 }
 
 #[derive(Clone, Debug)]
 struct ChunkRun<V> {
     len: usize,
-    /// No member has a later stamp.
+    /// An upper bound of the stamps in the run.
     latest: Stamp,
     chunks: VecDeque<SequenceChunk<V>>,
 }
@@ -57,7 +57,7 @@ struct SequenceChunk<V> {
     members: Packed<V>,
 }
 
-/// The place of a member, or between two members.
+/// The position of a member in a chunked sequence, or of the gap between two members.
 #[derive(Clone, Copy, Debug)]
 struct ChunkedPosition {
     run: usize,
@@ -70,8 +70,8 @@ impl<V: Value> Chunked<V> {
         Chunked { created, len: 0, runs: VecDeque::new(), tracking, removals: 0 }
     }
 
-    /// Returns `None` if the collection has tombstones, or anything else for which there is no
-    /// room.
+    /// Converts a collection into chunks. Returns `None` if it has tombstones, unsent changes or
+    /// anything else that chunks cannot hold.
     pub fn of(full: &Collection<V>) -> Option<Chunked<V>> {
         let has_changes = full.tracking.as_ref().is_some_and(|known| !known.has_no_changes());
         if full.has_tombstones() || has_changes {
@@ -87,7 +87,8 @@ impl<V: Value> Chunked<V> {
         Some(all)
     }
 
-    /// Returns `None` if a member was written by several replicas.
+    /// Converts a packed collection into chunks. Returns `None` if several replicas have written
+    /// one member.
     pub fn of_packed(packed: &Packed<V>) -> Option<Chunked<V>> {
         let mut all = Chunked::new(packed.created(), packed.tracking());
         for (name, member) in packed.members() {
@@ -97,7 +98,8 @@ impl<V: Value> Chunked<V> {
         Some(all)
     }
 
-    /// The same sequence in one block, once it is so short that it will stay there for a while.
+    /// Converts the sequence into a single block. Returns `None` unless it is so short that it will
+    /// not outgrow the block soon.
     pub fn to_packed(&self) -> Option<Packed<V>> {
         let is_short = self.len <= PACKED_AGAIN && {
             let blocks = self.runs.iter().flat_map(|run| &run.chunks);
@@ -117,7 +119,7 @@ impl<V: Value> Chunked<V> {
         Some(packed)
     }
 
-    /// The same sequence in its full form.
+    /// Converts the sequence into its full form.
     pub fn to_collection(&self) -> Collection<V> {
         let mut full = Collection { created: self.created, ..Collection::default() };
         full.tracking.clone_from(&self.tracking);
@@ -150,7 +152,7 @@ impl<V: Value> Chunked<V> {
         self.runs[position.run].chunks[position.chunk].members.value_at(position.at)
     }
 
-    /// The place of the member at an index.
+    /// The position of the member at an index.
     fn position(&self, index: usize) -> Option<ChunkedPosition> {
         let (run, index) = find(&self.runs, index, self.len, |run| run.len)?;
         let (chunks, len) = (&self.runs[run].chunks, self.runs[run].len);
@@ -158,7 +160,7 @@ impl<V: Value> Chunked<V> {
         Some(ChunkedPosition { run, chunk, at })
     }
 
-    /// The place behind the last member.
+    /// The position after the last member.
     fn end(&self) -> ChunkedPosition {
         let run = self.runs.len().saturating_sub(1);
         let chunks = self.runs.back().map(|run| &run.chunks);
@@ -167,7 +169,7 @@ impl<V: Value> Chunked<V> {
         ChunkedPosition { run, chunk, at }
     }
 
-    /// The place of a name, and whether there is such a member.
+    /// The position at which a name is or belongs, and whether the sequence has that member.
     fn position_of(&self, name: &[u8]) -> (ChunkedPosition, bool) {
         let end = self.end();
         let last = self.len.checked_sub(1).and_then(|last| self.name_at(last));
@@ -206,7 +208,7 @@ impl<V: Value> Chunked<V> {
             })
         };
         if has_room(&position) {
-            // As usual.
+            // The member fits into the chunk at its position.
         } else if let Some(before) = self.before(position).filter(has_room) {
             position = before;
         } else {
@@ -225,7 +227,7 @@ impl<V: Value> Chunked<V> {
         true
     }
 
-    /// The place behind the last member of the chunk before, for a place at the start of a chunk.
+    /// If `position` is at the start of a chunk, returns the end of the previous chunk.
     fn before(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
         let ChunkedPosition { run, chunk, at: 0 } = position else { return None };
         let (run, chunk) = match chunk.checked_sub(1) {
@@ -235,7 +237,8 @@ impl<V: Value> Chunked<V> {
         Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].members.len() })
     }
 
-    /// Adds an empty chunk at a place, where one chunk becomes two if need be. Returns its place.
+    /// Inserts an empty chunk at `position`, splitting the chunk there if necessary. Returns the
+    /// position of the new chunk.
     fn add_chunk(&mut self, position: ChunkedPosition, created: Stamp) -> ChunkedPosition {
         let ChunkedPosition { mut run, mut chunk, at } = position;
         if let Some(parted) = self.runs.get_mut(run)
@@ -271,7 +274,7 @@ impl<V: Value> Chunked<V> {
         left.len -= right.len;
         let run = run + usize::from(chunk > 0);
         match (chunk, right.len) {
-            // All chunks are behind the new one.
+            // All chunks of the run come after the new one.
             (0, _) => self.runs.insert(run + 1, right),
             (_, 0) => self.runs.insert(run, right),
             _ => {
@@ -282,7 +285,7 @@ impl<V: Value> Chunked<V> {
         (run, 0)
     }
 
-    /// Removes the member at a place.
+    /// Removes the member at a position.
     fn take(&mut self, position: ChunkedPosition) {
         let run = &mut self.runs[position.run];
         run.chunks[position.chunk].members.remove_at(position.at);
@@ -312,8 +315,8 @@ impl<V: Value> ChunkRun<V> {
     }
 }
 
-/// Finds the part with the member at an index, and the index of the member within it. `len` is the
-/// number of members in all parts. Begins at the nearer end.
+/// Returns which of `parts` has the member at `index`, and the member's index within that part.
+/// `len` is the number of members in all parts. The search starts at the nearer end.
 fn find<T>(
     parts: &VecDeque<T>,
     index: usize,

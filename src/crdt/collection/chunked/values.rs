@@ -5,7 +5,7 @@ use super::Chunked;
 use std::ops::Range;
 use std::vec;
 
-/// Iterator over packed values, from either end. It looks up each chunk once.
+/// An iterator over packed values, from either end. It looks up each chunk once.
 pub struct ChunkedValues<'l, V> {
     all: &'l Chunked<V>,
     left: Range<usize>,
@@ -15,7 +15,7 @@ pub struct ChunkedValues<'l, V> {
 }
 
 impl<V: Value> Chunked<V> {
-    /// The packed values at these indexes, as far as they exist.
+    /// The packed values at these indexes. Indexes past the end are ignored.
     pub fn values(&self, indexes: Range<usize>) -> ChunkedValues<'_, V> {
         let left = indexes.start.min(self.len)..indexes.end.min(self.len);
         ChunkedValues {
@@ -26,7 +26,7 @@ impl<V: Value> Chunked<V> {
         }
     }
 
-    /// The values in the chunk that has the one at `index`, and how many precede that.
+    /// The values of the chunk that contains `index`, and the offset of that index in the chunk.
     fn around(&self, index: usize) -> Option<(impl Iterator<Item = &[u8]>, usize)> {
         let position = self.position(index)?;
         let values = self.chunk(position)?.members.values();

@@ -1,15 +1,15 @@
-//! The stamps and replicas of a packed collection, at the start of its block.
+//! The header of a packed collection, which holds its stamps and replicas.
 //!
 //! | bytes | contents |
 //! |---|---|
-//! | 1 | number of replicas, and the index of the one whose changes go to this node's stream |
+//! | 1 | number of replicas, and the index of the one whose changes go to this node's batch log |
 //! | 1 | length of the other stamps: 0 if no changes have to be reported, else 1, 4, 6 or 8 |
 //! | 8 | stamp at which the key became a collection of this type |
 //! | 0–8 | stamp up to which the changes of that replica were drained |
 //! | 2–10 each | the replicas: a [`ReplicaIndex`], and the stamp up to which all dots are known |
 //!
-//! The short stamps count from the first one, so a collection that one write has created and a
-//! drain has reported needs a byte for each. They grow when a later stamp does not fit.
+//! The short stamps are offsets from the creation stamp, so each takes one byte in a collection
+//! that was written once. They are widened when a later stamp does not fit.
 
 use super::super::Value;
 use super::record::PackedHeader;
@@ -18,21 +18,23 @@ use headcount_base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
 use smallvec::SmallVec;
 use std::marker::PhantomData;
 
-/// The index of a replica has three bits.
+/// A packed collection has room for this many replicas, because a record has three bits for their
+/// index.
 const REPLICAS_MAX: usize = 8;
 
 const REPLICAS: usize = FLAGS + 1;
 const STAMP_BYTES: usize = REPLICAS + 1;
 const CREATED: usize = STAMP_BYTES + 1;
-/// Where the stamps begin whose length varies.
+/// The offset of the first stamp of variable length.
 const STAMPS: usize = CREATED + 8;
 
-/// The number of replicas takes the low bits of its byte, the index of one of them the high ones.
+/// One byte holds the number of replicas in its low bits, and the index of the local replica in its
+/// high bits.
 const COUNT_MASK: u8 = 0xF;
 const BY_SHIFT: u32 = 4;
 const NO_REPLICA: u8 = 0xF;
 
-/// Stamps of this length do not count from that of the collection.
+/// Stamps of this length are absolute, not offsets from the creation stamp.
 const ABSOLUTE: usize = 8;
 
 impl<V: Value> Packed<V> {
@@ -45,7 +47,7 @@ impl<V: Value> Packed<V> {
         Packed { block, values: PhantomData }
     }
 
-    /// Stamp at which the key became a collection of this type.
+    /// The stamp at which the key became a collection of this type.
     pub fn created(&self) -> Stamp {
         let bytes = self.block.get(CREATED..).and_then(|bytes| bytes.first_chunk());
         Stamp(bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes)))
@@ -56,19 +58,19 @@ impl<V: Value> Packed<V> {
         self.stamp_bytes() > 0
     }
 
-    /// The replica whose changes go to this node's stream, and the stamp up to which they were
-    /// drained.
+    /// The local replica, whose changes go to this node's batch log, and the stamp up to which they
+    /// were drained.
     pub(super) fn drained(&self) -> Tag {
         let by = self.replicas().nth(self.drained_by());
         by.map_or(Tag::default(), |(by, _)| Tag::new(self.stamp_at(STAMPS), by))
     }
 
-    /// The index of that replica.
+    /// The index of the replica that [`Packed::drained`] returns.
     pub(super) fn drained_by(&self) -> usize {
         usize::from(self.byte_at(REPLICAS) >> BY_SHIFT)
     }
 
-    /// Notes up to which stamp the changes of a replica were drained. The collection must be
+    /// Records up to which stamp the changes of a replica were drained. The collection must be
     /// tracked.
     pub(super) fn put_drained(&mut self, by: usize, upto: Stamp) {
         self.block[REPLICAS] = self.byte_at(REPLICAS) & COUNT_MASK | (by as u8) << BY_SHIFT;
@@ -92,13 +94,13 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// Notes up to which stamp all dots of a replica are known. The collection must be tracked.
+    /// Records up to which stamp all dots of a replica are known. The collection must be tracked.
     pub(super) fn put_seen(&mut self, index: usize, seen: Stamp) {
         self.put_stamp(|packed| packed.replica_at(index) + 2, seen);
     }
 
-    /// Index of a replica in the table, to which a new replica is added. Returns `None` if the
-    /// table is full.
+    /// Returns the index of a replica in the header, and adds the replica if it is new. Returns
+    /// `None` if the header is full.
     pub(super) fn index_of(&mut self, replica: Replica) -> Option<usize> {
         let known = self.known_index_of(replica);
         if known.is_some() {
@@ -120,12 +122,12 @@ impl<V: Value> Packed<V> {
         self.replicas().position(|(known, _)| known == replica)
     }
 
-    /// Whether the replica is in the table, or can be added.
+    /// Whether the header has the replica or has room for it.
     pub(in super::super) fn has_room_for(&self, replica: Replica) -> bool {
         self.replica_count() < REPLICAS_MAX || self.known_index_of(replica).is_some()
     }
 
-    /// A bit for the index of each replica as which `me` has written.
+    /// A mask with a bit for the index of each replica as which `me` has written.
     pub(super) fn indexes_of(&self, me: Replica) -> u8 {
         let written = self.replicas().map(|(replica, _)| me.has_written_as(replica));
         written.enumerate().fold(0, |bits, (index, is_own)| bits | u8::from(is_own) << index)
@@ -137,7 +139,7 @@ impl<V: Value> Packed<V> {
         PackedHeader { base: self.created(), replicas }
     }
 
-    /// Offset of the first record in the block.
+    /// The offset of the first record in the block.
     pub(super) fn records_at(&self) -> usize {
         self.replica_at(self.replica_count())
     }
@@ -150,7 +152,7 @@ impl<V: Value> Packed<V> {
         self.byte_at(STAMP_BYTES).into()
     }
 
-    /// Offset of a replica in the block.
+    /// The offset in the block of the replica with this index.
     fn replica_at(&self, index: usize) -> usize {
         let stamp_bytes = self.stamp_bytes();
         STAMPS + stamp_bytes + index * (2 + stamp_bytes)
@@ -167,7 +169,8 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// Writes a stamp to the offset that `at` returns, after making room if it is too long.
+    /// Writes a stamp at the offset that `at` returns. All stamps are widened first if this one
+    /// does not fit.
     fn put_stamp(&mut self, at: impl Fn(&Packed<V>) -> usize, stamp: Stamp) {
         let created = self.created();
         let later = match stamp {

@@ -1,9 +1,9 @@
 //! Fast paths for frequent writes, which change a record without unpacking the member.
 //!
-//! They apply to new members, and to those of which only this replica's latest write is known. For
-//! all others, and for an empty collection, they return `None` and change nothing. The caller then
-//! uses [`Packed::change`], which has the same result. Sequences have their own
-//! ([`super::sequence`]).
+//! They apply to new members, and to members whose only dot is this replica's. For other members
+//! and for an empty collection, they return `None` and change nothing. The caller then uses
+//! [`Packed::change`], which has the same result. [`super::sequence`] has the fast paths of
+//! sequences.
 
 use super::super::{MemberDeadline, Value};
 use super::record::{self, SimpleHead};
@@ -12,12 +12,12 @@ use crate::Write;
 use headcount_base::Replica;
 use std::ops::Range;
 
-/// Maximum length of what precedes the value in a record, without the name.
+/// The maximum length of a record without its name and its value.
 const HEAD_BYTES: usize = 33;
 
 impl<V: Value> Packed<V> {
-    /// Replaces the value of a member by bytes that are packed as kind 0, and adds the member if it
-    /// does not exist. Returns whether it is new.
+    /// Adds a member or overwrites its value with `bytes`, which are packed as kind 0. Returns
+    /// whether the member is new, or `None` if the fast path does not apply.
     pub fn put(
         &mut self,
         write: &Write,
@@ -47,8 +47,8 @@ impl<V: Value> Packed<V> {
         Some(known.is_none())
     }
 
-    /// Changes a member whose next delta needs no baseline. `edit` gets the index of this node's
-    /// replica and the packed value, and appends the bytes of the new value.
+    /// Changes a member in place, unless the next delta needs its baseline. `edit` receives the
+    /// index of this node's replica and the packed value, and appends the new value.
     pub fn edit<R>(
         &mut self,
         write: &Write,
@@ -70,8 +70,8 @@ impl<V: Value> Packed<V> {
         Some(result)
     }
 
-    /// Index of the replica, unless the first write to the collection or the first delta of the
-    /// replica has yet to begin.
+    /// The index of the writing replica. Returns `None` if the collection is empty or the replica's
+    /// dot range has not been started, which only [`Packed::change`] does.
     fn writer(&self, replica: Replica) -> Option<u8> {
         if self.is_empty() {
             return None;

@@ -1,8 +1,8 @@
 //! Small collections in one block of memory.
 //!
-//! Most sets and hashes have a handful of members, for which a table, an order and the bookkeeping
-//! of changes would take ten times the memory of the members themselves. A [`Packed`] collection
-//! has no tombstones; everything else that a [`Collection`] holds can be computed from its block:
+//! Most sets and hashes have a handful of members. A table, an index and the tracking of changes
+//! would take ten times the memory of these members. A [`Packed`] collection has no tombstones, and
+//! everything else that a [`Collection`] holds can be computed from its block:
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -34,23 +34,25 @@ use record::{PackedRecord, PackedRecords};
 use std::hint::black_box;
 use std::marker::PhantomData;
 
-/// Beyond this number of members, a search takes longer than in a table.
+/// The maximum number of members. Beyond it, a linear search is slower than a hash table.
 pub(super) const MEMBERS_MAX: usize = 128;
-/// Length up to which a sequence is one block. Each change moves what is behind it.
+/// The maximum length of a sequence in one block. It is limited because each change moves all later
+/// records.
 pub(super) const BLOCK_BYTES_MAX: usize = 8 << 10;
-/// Estimated average length of a record.
+/// The estimated average length of a record.
 const RECORD_BYTES: usize = 24;
 const MEMBERS: usize = 0;
 const FLAGS: usize = 1;
 
-/// Some member may have a deadline.
+/// The flag that says that some member may have a deadline.
 const DEADLINES: u8 = 2;
-/// A member was removed without a tombstone, so the next delta is the whole collection.
+/// The flag that says that the next delta is the whole collection, as after a removal without a
+/// tombstone.
 const REWRITTEN: u8 = 4;
-/// Only a log takes the deltas, and it needs no baselines.
+/// The flag that says that deltas go only to a log, which needs no baselines.
 const LOGGED: u8 = 8;
-/// Number of members that were removed without tombstones since the last delta, each of which the
-/// log records. If there are more, the collection is [`REWRITTEN`].
+/// The bits that count the members removed without tombstones since the last delta, each of which
+/// the log records. When the count overflows, the collection is marked [`REWRITTEN`].
 const REMOVALS: u8 = 0xF0;
 const ONE_REMOVAL: u8 = 0x10;
 
@@ -69,11 +71,10 @@ impl<V> Default for Packed<V> {
 }
 
 impl<V: Value> Packed<V> {
-    /// Maximum number of members.
     pub const MAX_LEN: usize = MEMBERS_MAX;
 
-    /// Packs a collection. Returns `None` if it is too large, has tombstones, or has changes that
-    /// its replication stream has not taken yet.
+    /// Packs a collection. Returns `None` if it is too large, has tombstones, or has unsent
+    /// changes.
     pub fn of(full: &Collection<V>) -> Option<Packed<V>> {
         let is_small = (1..=V::PACKED_MAX).contains(&full.len());
         if !is_small || full.has_tombstones() || full.index.is_kept() {
@@ -81,7 +82,8 @@ impl<V: Value> Packed<V> {
         }
         let mut packed = Packed::new(full.created, full.tracking.is_some());
         if let Some(tracking) = &full.tracking {
-            // Consumer groups wait for the gaps in a stream, which a packed form does not record.
+            // Consumer groups wait at the causal gaps of a stream, which the packed form cannot
+            // record.
             if !tracking.gaps.is_empty() || !tracking.has_no_changes() {
                 return None;
             }
@@ -111,7 +113,7 @@ impl<V: Value> Packed<V> {
         Some(packed)
     }
 
-    /// The same collection in its full form.
+    /// Converts the collection into its full form.
     pub fn to_collection(&self) -> Collection<V> {
         let mut full = Collection { created: self.created(), ..Collection::default() };
         full.tracking = self.tracking();
@@ -131,7 +133,8 @@ impl<V: Value> Packed<V> {
         full
     }
 
-    /// What peers and the log know, without the names of changed members.
+    /// The causal context and the drained stamp as a [`DeltaTracking`], without the names of
+    /// changed members.
     pub(super) fn tracking(&self) -> Option<Box<DeltaTracking>> {
         let mut tracking = self.is_tracked().then(Box::<DeltaTracking>::default)?;
         for (replica, seen) in self.replicas() {
@@ -144,7 +147,8 @@ impl<V: Value> Packed<V> {
         Some(tracking)
     }
 
-    /// Takes over what [`Packed::tracking`] returns. Returns `None` if there are too many replicas.
+    /// Stores the state that [`Packed::tracking`] returns. Returns `None` if it has too many
+    /// replicas.
     pub(super) fn set_tracking(&mut self, tracking: &DeltaTracking) -> Option<()> {
         for (replica, seen) in tracking.seen.iter() {
             let index = self.index_of(replica)?;
@@ -161,7 +165,7 @@ impl<V: Value> Packed<V> {
         Some(())
     }
 
-    /// Number of live members, expired ones included.
+    /// The number of live members, expired ones included.
     pub fn len(&self) -> usize {
         self.byte_at(MEMBERS).into()
     }
@@ -174,7 +178,7 @@ impl<V: Value> Packed<V> {
         self.find(name).is_some()
     }
 
-    /// As [`Collection::has_added`].
+    /// Whether the member has a live dot of the replica `by`.
     pub fn has_added(&self, name: &[u8], by: Replica) -> bool {
         let Some(index) = self.known_index_of(by) else { return false };
         let is_by = |record: PackedRecord<'_>| {
@@ -212,7 +216,7 @@ impl<V: Value> Packed<V> {
         Some(self.deadline_of(self.find(name)?))
     }
 
-    /// When the first member expires.
+    /// The earliest expiry time of any member.
     pub fn next_due_ms(&self) -> Option<u64> {
         if self.byte_at(FLAGS) & DEADLINES == 0 {
             return None;
@@ -226,7 +230,7 @@ impl<V: Value> Packed<V> {
         deadlines.any(|at_ms| at_ms.is_none_or(|at_ms| at_ms > now_ms))
     }
 
-    /// The sum of the digests of all members; 0 where tombstones are dropped.
+    /// The sum of the digests of all members. It is 0 on a node that drops tombstones.
     pub fn digest(&self) -> u64 {
         if !self.is_tracked() {
             return 0;
@@ -244,8 +248,8 @@ impl<V: Value> Packed<V> {
         members.chain(seen).chain([self.created()]).max().unwrap_or_default()
     }
 
-    /// The baselines: for each member that this node has counted on since the last delta, its
-    /// contribution before that.
+    /// The baselines: for each member that this node has incremented since the last delta, its
+    /// contribution before these increments.
     pub fn baselines(&self) -> impl Iterator<Item = (&[u8], LocalContribution)> {
         let (header, me) = (self.header(), self.drained().replica);
         self.records()
@@ -256,7 +260,7 @@ impl<V: Value> Packed<V> {
         self.block.len()
     }
 
-    /// Reads both ends of the block, so that they are in the cache.
+    /// Prefetches the block into the CPU cache by reading both of its ends.
     pub fn load(&self) {
         black_box((self.block.first().copied(), self.block.last().copied()));
     }
@@ -292,7 +296,7 @@ impl<V: Value> Packed<V> {
         self.block.get(at).copied().unwrap_or_default()
     }
 
-    /// Changes the length of the block. `edit` should reserve exactly what it adds.
+    /// Runs an `edit` that changes the length of the block. It should reserve exactly what it adds.
     fn edit_block(&mut self, edit: impl FnOnce(&mut Vec<u8>)) {
         let mut block = std::mem::take(&mut self.block).into_box().into_vec();
         edit(&mut block);

@@ -1,4 +1,4 @@
-//! One member of a packed collection.
+//! The record format of one member in a packed collection.
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -10,12 +10,12 @@
 //! | | further dots in the same way |
 //! | | the value ([`super::value`]) |
 //!
-//! Zeros at the end of a record without a value are left out, so a member of a set may be a mere
+//! Trailing zeros of a record without a value are left out, so a member of a set may be just its
 //! name.
 //!
-//! If this node counted on the value after it had taken the last delta, the record also has the
-//! value as it was then, the baseline: the value is preceded by its length, and followed by the
-//! kind and the bytes of the baseline.
+//! If this node has incremented the value since the last delta, the record also holds the earlier
+//! value, the baseline. The value is then preceded by its length, and followed by the kind and the
+//! bytes of the baseline.
 
 use super::super::Value;
 use super::super::dots::{Dot, DotState, Dots};
@@ -29,31 +29,32 @@ use smallvec::SmallVec;
 const REPLICA_MASK: u8 = 0b111;
 const HAS_DEADLINE: u8 = 1 << 3;
 const HAS_MORE_DOTS: u8 = 1 << 4;
-/// Only in the first dot: the record has a baseline.
+/// The flag in the first dot that says that the record has a baseline.
 const HAS_BASELINE: u8 = 1 << 5;
-/// Only in the first dot: the kind of the value, in the two highest bits.
+/// The two highest bits of the first dot hold the kind of the value.
 const KIND_SHIFT: u32 = 6;
 
-/// The first byte of a record whose length takes four more ([`Value::PACKS_LONG_MEMBERS`]).
+/// The first byte of a long record, whose length follows in four bytes
+/// ([`Value::PACKS_LONG_MEMBERS`]).
 const LONG: u8 = u8::MAX;
-/// Maximum length of a long record.
+/// The maximum length of a long record.
 const LONG_MAX: usize = 15 << 20;
 
 /// The parts of the collection's header that its records refer to.
 #[derive(Clone, Debug, Default)]
 pub struct PackedHeader {
-    /// Stamp of the collection.
+    /// The stamp to which the stamps in the records are relative.
     pub base: Stamp,
     pub replicas: SmallVec<[Replica; 2]>,
 }
 
-/// The bytes of one member, after the length with which they begin.
+/// The bytes of one member, without their length prefix.
 #[derive(Clone, Copy)]
 pub(super) struct PackedRecord<'a>(&'a [u8]);
 
-/// What precedes the value in a record with a single dot and without a baseline.
+/// The dot and the kind of the value in a record with a single dot and no baseline.
 pub(super) struct SimpleHead {
-    /// Index of the replica that wrote the member.
+    /// The index of the replica that wrote the member.
     pub by: u8,
     pub stamp: Stamp,
     pub deadline_ms: Option<u64>,
@@ -74,7 +75,7 @@ impl<'a> PackedRecord<'a> {
         rest.get(..usize::from(*len)).unwrap_or_default()
     }
 
-    /// The name as other collections have it.
+    /// The member's name, with the parts restored that [`Value::pack_name`] has left out.
     pub fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
         V::unpack_name(self.name(), || self.latest(header))
     }
@@ -93,7 +94,7 @@ impl<'a> PackedRecord<'a> {
         }
     }
 
-    /// Length of the record in its block.
+    /// The length of the record in its block.
     pub fn len(&self) -> usize {
         length_bytes(self.0.len()) + self.0.len()
     }
@@ -114,8 +115,8 @@ impl<'a> PackedRecord<'a> {
         }
     }
 
-    /// What follows the name, if the record has a single dot and no baseline. `base` is the stamp
-    /// of the collection.
+    /// Decodes the dot and the value, if the record has a single dot and no baseline. `base` is the
+    /// stamp of the collection.
     pub fn simple(&self, base: Stamp) -> Option<(SimpleHead, PackedValue<'a>)> {
         let mut reader = self.after_name();
         let head = reader.byte().unwrap_or_default();
@@ -129,8 +130,8 @@ impl<'a> PackedRecord<'a> {
         Some((SimpleHead { by, stamp, deadline_ms, kind }, value))
     }
 
-    /// Whether a replica has written the member after `since`. Each bit of `replicas` stands for
-    /// the replica with that index.
+    /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
+    /// bit for each index.
     pub fn is_written_after(&self, since: Stamp, replicas: u8, base: Stamp) -> bool {
         let mut reader = self.after_name();
         loop {
@@ -146,7 +147,7 @@ impl<'a> PackedRecord<'a> {
         }
     }
 
-    /// When the member expires.
+    /// The member's expiry time, if it has one.
     pub fn deadline_ms<V: Value>(&self, header: &PackedHeader) -> Option<u64> {
         Member::new(self.parts(header).dots, V::default()).deadline_ms()
     }
@@ -157,13 +158,14 @@ impl<'a> PackedRecord<'a> {
         Member::new(dots, V::unpack(&Unpacker { value, latest, header }))
     }
 
-    /// The baseline, if the record has one.
+    /// The value before this node's unsent increments, if the record stores that baseline.
     pub fn baseline<V: Value>(&self, header: &PackedHeader) -> Option<V> {
         let value = self.parts(header).baseline?;
         Some(V::unpack(&Unpacker { value, latest: Tag::default(), header }))
     }
 
-    /// The baseline that the record needs once this node has counted on the value again.
+    /// The baseline to store when this node increments the value: the existing one, or else the
+    /// current value.
     pub fn next_baseline(&self, header: &PackedHeader) -> PackedValue<'a> {
         let parts = self.parts(header);
         parts.baseline.unwrap_or(parts.value)
@@ -202,7 +204,8 @@ impl PackedHeader {
         self.replicas.get(usize::from(index)).copied().unwrap_or_default()
     }
 
-    /// The index of a replica, which is added if it has none. `None` if there are too many.
+    /// Returns the index of a replica, and adds the replica if it is new. Returns `None` if there
+    /// are too many.
     pub fn index_for(&mut self, replica: Replica) -> Option<u8> {
         if self.replicas.first() == Some(&replica) {
             return Some(0);
@@ -273,9 +276,9 @@ impl<'a> Iterator for PackedRecords<'a> {
 
 impl ExactSizeIterator for PackedRecords<'_> {}
 
-/// Appends the record of a member with a single dot and without a baseline. The name is as
-/// [`Value::pack_name`] writes it, and `value` appends the bytes of the value. Returns `None` if
-/// `value` does, or if the record is too long; the bytes appended so far are then useless.
+/// Appends the record of a member with a single dot and no baseline. `name` is already packed by
+/// [`Value::pack_name`], and `value` appends the value. Returns `None` if `value` does or if the
+/// record is too long. The caller must then discard the appended bytes.
 pub(super) fn append_simple<V: Value, R>(
     out: &mut Vec<u8>,
     name: &[u8],
@@ -295,9 +298,8 @@ pub(super) fn append_simple<V: Value, R>(
     Some(result)
 }
 
-/// Appends the record of a member. Returns `None` if it cannot be packed, because it is too long,
-/// has a dead dot, or has a value without a packed form; the bytes appended so far are then
-/// useless.
+/// Appends the record of a member. Returns `None` if the member is too long, has a dead dot, or has
+/// a value without a packed form. The caller must then discard the appended bytes.
 pub(super) fn append<V: Value>(
     out: &mut Vec<u8>,
     name: &[u8],
@@ -326,7 +328,7 @@ pub(super) fn append<V: Value>(
     let kind = member.value.pack(&mut Packer { out, latest, header })?;
     out[first] |= kind << KIND_SHIFT;
     if let Some(PackedValue { kind, bytes }) = baseline {
-        // One byte of a varint.
+        // The length has to fit into the one byte of a varint that was reserved for it.
         out[value - 1] = u8::try_from(out.len() - value).ok().filter(|len| *len < 0x80)?;
         out[first] |= HAS_BASELINE;
         out.push(kind);
@@ -338,7 +340,8 @@ pub(super) fn append<V: Value>(
 /// Writes the length of the record that begins at `begin`, or returns `None` if it is too long.
 fn finish<V: Value>(out: &mut Vec<u8>, begin: usize) -> Option<()> {
     let name = begin + 2 + usize::from(out[begin + 1]);
-    // The first replica wrote a member without a value, together with the collection.
+    // Two zeros mean that the first replica wrote a member without a value when it created the
+    // collection. Readers assume that if the bytes are missing.
     if out[name..] == [0, 0] {
         out.truncate(name);
     }
@@ -352,13 +355,13 @@ fn finish<V: Value>(out: &mut Vec<u8>, begin: usize) -> Option<()> {
     Some(())
 }
 
-/// Number of bytes that the length of a record takes.
+/// The number of bytes that the length of a record takes.
 fn length_bytes(len: usize) -> usize {
     if len < usize::from(LONG) { 1 } else { 5 }
 }
 
-/// Writes 0 for the base itself; else the milliseconds since the base, of either sign, and the
-/// count of the stamp.
+/// Writes a stamp relative to `base`: 0 if they are equal, and otherwise the signed difference in
+/// milliseconds and the stamp's logical count.
 pub(super) fn put_stamp(out: &mut Vec<u8>, stamp: Stamp, base: Stamp) {
     if stamp == base {
         return out.push(0);

@@ -1,4 +1,4 @@
-//! Packed sequences, whose members are found by their indexes.
+//! Packed sequences, whose members are addressed by index.
 
 use super::super::member::Member;
 use super::super::{MemberRemoval, Value};
@@ -16,7 +16,7 @@ impl<V: Value> Packed<V> {
         Some(Name::from_slice(&record.full_name::<V>(&self.header())))
     }
 
-    /// The names of all members, as other collections have them.
+    /// The full names of all members.
     pub(in super::super) fn names(&self) -> impl Iterator<Item = Name> {
         let header = self.header();
         self.records().map(move |record| Name::from_slice(&record.full_name::<V>(&header)))
@@ -27,8 +27,8 @@ impl<V: Value> Packed<V> {
         self.records().nth(index).map(|record| record.value().bytes)
     }
 
-    /// Inserts a member before that at `index`. `bytes` is its value, packed as kind 0. Returns
-    /// false if the member cannot be packed, or if the collection is too long.
+    /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
+    /// member cannot be packed, or if the collection is too long.
     pub fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
         let is_small = self.block.len() + bytes.len() < BLOCK_BYTES_MAX;
         if !self.takes(write) || !is_small {
@@ -83,15 +83,14 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// As [`Packed::remove_at`], on a node whose log records such removals.
+    /// Removes the member at an index without a tombstone, and returns what the log has to record.
     pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
         let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
         self.remove_record(span);
         self.note_removal()
     }
 
-    /// Moves the members from `index` on to another block, without what peers or the log know of
-    /// them.
+    /// Moves the members from `index` on into a new block, which starts with a copy of the header.
     pub(in super::super) fn split_off(&mut self, index: usize) -> Packed<V> {
         let Some(span) = self.span_of(index) else { return Packed::default() };
         let mut right = self.block[..self.records_at()].to_vec();
@@ -112,7 +111,8 @@ impl<V: Value> Packed<V> {
         latest.max().unwrap_or_default()
     }
 
-    /// The members that the replica of `drained` has written after that stamp, or all.
+    /// The members that the replica of `drained` has written after its stamp, or all members if
+    /// `is_all`.
     pub(in super::super) fn written_after(
         &self,
         drained: Tag,
@@ -127,7 +127,7 @@ impl<V: Value> Packed<V> {
         })
     }
 
-    /// The place of a record in the block.
+    /// The byte range of the record at `index` in the block.
     fn span_of(&self, index: usize) -> Option<Range<usize>> {
         let mut records = self.records();
         let before: usize = records.by_ref().take(index).map(|record| record.len()).sum();

@@ -8,7 +8,7 @@ use headcount_base::{Stamp, Tag};
 /// The bytes of a value, and the kind that says how to read them.
 #[derive(Clone, Copy, Debug)]
 pub struct PackedValue<'a> {
-    /// At most 3. Each type of value has kinds of its own.
+    /// The encoding of the bytes, from 0 to 3. Each type of value defines its own kinds.
     pub kind: u8,
     pub bytes: &'a [u8],
 }
@@ -27,7 +27,7 @@ pub struct Unpacker<'p> {
     pub(super) header: &'p PackedHeader,
 }
 
-/// The bytes of a value that is packed as kind 0 and names no replica.
+/// Packs a value that refers to no replica. Returns `None` unless its kind is 0.
 pub fn plain_bytes<V: Value>(value: &V) -> Option<Vec<u8>> {
     let (mut out, header) = (Vec::new(), PackedHeader::default());
     let kind = value.pack(&mut Packer::new(&mut out, Tag::default(), &header))?;
@@ -117,12 +117,12 @@ impl<'p> Unpacker<'p> {
 }
 
 impl<'a> PackedValue<'a> {
-    /// Whether replicas have counted in the value. The kinds 0 and 1 are those of written values.
+    /// Whether the value has increments. The kinds 0 and 1 are values that were only written.
     pub fn is_counted(&self) -> bool {
         self.kind > 1
     }
 
-    /// The rest of the value behind a tag.
+    /// A reader of the bytes that follow the tag with which the value begins.
     pub fn after_tag(&self) -> Reader<'a> {
         let mut reader = Reader::new(self.bytes);
         PackedValue::skip_tag(&mut reader);

@@ -1,4 +1,4 @@
-//! Changes of a packed collection in place, and the deltas that report them.
+//! In-place writes to a packed collection, and its deltas.
 
 use super::super::dots::{Dot, DotState};
 use super::super::member::Member;
@@ -17,17 +17,18 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 impl<V: Value> Packed<V> {
-    /// Whether to try this write in place. [`Packed::change`] may still find that the member cannot
-    /// be packed.
+    /// Whether the write can be tried in place. [`Packed::change`] may still find that the member
+    /// cannot be packed.
     pub fn takes(&self, write: &Write) -> bool {
         let tracks = write.tombstones != Tombstones::Drop;
         self.block.is_empty() || self.is_tracked() == tracks && self.len() < V::PACKED_MAX
     }
 
-    /// Like [`Collection::change`], for a write that [`Packed::takes`] has accepted.
+    /// Adds a member or changes its value, for a write that [`Packed::takes`] has accepted. Returns
+    /// true if the member is new.
     ///
     /// # Errors
-    /// Returns the changed value if the member cannot be packed. The members are then as before.
+    /// Returns the changed value if the member cannot be packed. The members are then unchanged.
     pub fn change(
         &mut self,
         write: &Write,
@@ -42,7 +43,7 @@ impl<V: Value> Packed<V> {
         let me = self.begin_dot_range(write.replica());
         let writer = deadline.writer::<V>(write);
         if writer != write.replica() {
-            // Without an index, the member cannot be packed.
+            // If the header has no room for the replica, packing the member fails below.
             let _ = self.index_of(writer);
         }
         let (header, drained) = (self.header(), self.drained());
@@ -75,7 +76,7 @@ impl<V: Value> Packed<V> {
         Ok(present.is_none())
     }
 
-    /// Notes a write of the replica with the index `me`.
+    /// Records a write of the replica with the index `me`.
     pub(super) fn note_written(&mut self, me: usize, stamp: Stamp, has_deadline: bool) {
         if has_deadline {
             self.block[FLAGS] |= DEADLINES;
@@ -85,7 +86,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// Whether the next delta needs the baselines of members that this node counts on.
+    /// Whether the next delta needs the baselines of the members that this node increments.
     pub(super) fn needs_baselines(&self) -> bool {
         self.is_tracked() && self.byte_at(FLAGS) & LOGGED == 0
     }
@@ -112,7 +113,7 @@ impl<V: Value> Packed<V> {
             let Some((begin, record)) = rest.find(|(_, record)| is_past(record)) else { break };
             let span = begin..begin + record.len();
             self.remove_record(span);
-            // Another member may have taken the place.
+            // The removal has moved the last member to this offset, so the search continues here.
             (at, expired) = (begin, expired + 1);
         }
         expired
@@ -145,7 +146,7 @@ impl<V: Value> Packed<V> {
         self.note_removal()
     }
 
-    /// Decides how the log learns that a member was removed.
+    /// Counts a removal without a tombstone, and returns what the log has to record.
     pub(super) fn note_removal(&mut self) -> MemberRemoval {
         if self.is_restated() {
             return MemberRemoval::Done;
@@ -161,8 +162,8 @@ impl<V: Value> Packed<V> {
         MemberRemoval::Restated
     }
 
-    /// As [`Collection::take_delta`]: the delta for the replication stream of `me`. Returns `None`
-    /// if there is no room to note that it was taken.
+    /// Takes the delta for the batch log of `me`, as [`Collection::take_delta`] does. Returns
+    /// `None` if the header has no room for that replica.
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Option<Collection<V>> {
         if !self.is_tracked() {
@@ -209,8 +210,8 @@ impl<V: Value> Packed<V> {
         self.block.get_mut(FLAGS).into_iter().for_each(|flags| *flags |= REWRITTEN);
     }
 
-    /// Encodes what [`Packed::take_delta`] would return, without building it.
-    /// [`Packed::finish_delta`] has to follow.
+    /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
+    /// call [`Packed::finish_delta`] afterwards.
     pub fn encode_delta(&self, out: &mut Encoder) {
         let header = self.header();
         if self.is_restated() {
@@ -231,7 +232,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// Notes that all changes so far are in a delta.
+    /// Marks all changes so far as sent.
     pub fn finish_delta(&mut self) {
         let upto = self.dot_range().upto;
         self.put_drained(self.drained_by(), upto);
@@ -241,7 +242,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// As [`Members::reports_nothing`](crate::Members::reports_nothing).
+    /// Whether the next delta would be empty.
     pub fn reports_nothing(&self) -> bool {
         let dot_range = self.dot_range();
         self.is_tracked() && !self.is_restated() && dot_range.since == dot_range.upto
@@ -251,7 +252,7 @@ impl<V: Value> Packed<V> {
     fn dot_range(&self) -> DotRange {
         let drained = self.drained();
         let seen = self.seen(self.drained_by());
-        // `drained` is above `seen` if a crash has taken earlier dots, but not the latest one.
+        // `drained` exceeds `seen` if a crash has lost earlier dots but not the latest one.
         DotRange { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
     }
 
@@ -267,7 +268,7 @@ impl<V: Value> Packed<V> {
         let mut records = Vec::with_capacity(self.block.len() - self.records_at());
         for record in self.records() {
             let member: Member<V> = record.member(&header);
-            // What was packed with a baseline can be packed without one.
+            // Packing cannot fail, because the record only gets shorter without its baseline.
             let _ = record::append(&mut records, record.name(), &member, None, &header);
         }
         let at = self.records_at();
@@ -278,8 +279,8 @@ impl<V: Value> Packed<V> {
         });
     }
 
-    /// Prepares the chain of deltas of `me`, as [`Collection::take_delta`] does, and returns the
-    /// index of that replica. Returns `None` if the table of replicas is full.
+    /// Starts the dot ranges of `me` before its first change, and returns the index of that
+    /// replica. Returns `None` if the header has no room for it.
     pub(super) fn begin_dot_range(&mut self, me: Replica) -> Option<usize> {
         let index = self.index_of(me)?;
         if self.is_tracked() && self.drained_by() != index {
@@ -289,8 +290,8 @@ impl<V: Value> Packed<V> {
         Some(index)
     }
 
-    /// The record of a member, and its place in the block. If there is no such member, returns the
-    /// offset at which to add it.
+    /// The record of a member and its byte range in the block. If the member is absent, returns the
+    /// offset at which it belongs.
     pub(super) fn locate(&self, name: &[u8]) -> Result<(Range<usize>, PackedRecord<'_>), usize> {
         let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
         let mut at = self.records_at();
@@ -309,7 +310,8 @@ impl<V: Value> Packed<V> {
         Err(at)
     }
 
-    /// Writes a record over the one at `span`, or adds it at an offset.
+    /// Overwrites the record in the byte range `Ok(span)`, or inserts a record at the offset
+    /// `Err(at)`.
     pub(super) fn put_record(&mut self, span: Result<Range<usize>, usize>, record: &[u8]) {
         match span {
             Ok(span) if span.len() == record.len() => {

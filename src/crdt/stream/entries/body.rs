@@ -1,19 +1,18 @@
-//! The contents of an entry without the names of its fields.
+//! Splits the body of an entry into field names and values, and joins them again.
 //!
-//! A body consists of texts, each behind its length: the first field, its value, the next field and
-//! so on. Names and values are kept as such texts, so that a body is put together again byte by
-//! byte.
+//! A body is a sequence of length-prefixed strings: the first field, its value, the next field and
+//! so on. Names and values keep their prefixes, so joining them restores the body byte by byte.
 
 use headcount_base::codec::Reader;
 
-/// Splits off a text, together with its length.
+/// Splits off the first string, including its length prefix.
 fn split(strings: &[u8]) -> Option<(&[u8], &[u8])> {
     let mut reader = Reader::new(strings);
     reader.bytes().ok()?;
     strings.split_at_checked(strings.len() - reader.rest().len())
 }
 
-/// The names of the fields of a body; empty if it has no pairs of fields and values.
+/// The field names of a body. The result is empty if the body does not consist of pairs.
 pub fn names(body: &[u8]) -> Vec<u8> {
     let (mut names, mut rest) = (Vec::new(), body);
     while !rest.is_empty() {
@@ -25,7 +24,7 @@ pub fn names(body: &[u8]) -> Vec<u8> {
     names
 }
 
-/// The values of a body with these fields; `None` if it has others.
+/// The values of a body, or `None` if its fields are not exactly `names`.
 pub fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
     let mut values = Vec::with_capacity(body.len().checked_sub(names.len())?);
     let mut rest = body;
@@ -38,7 +37,7 @@ pub fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
     rest.is_empty().then_some(values)
 }
 
-/// The fields and values of a body, in turn.
+/// Iterates over separately stored field names and values, alternating.
 pub fn strings<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + Clone {
     let mut readers = [names, values].map(Reader::new);
     std::iter::from_fn(move || {
@@ -48,7 +47,7 @@ pub fn strings<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'
     })
 }
 
-/// The body with these fields and values.
+/// Builds the body with these fields and values.
 pub fn join(mut names: &[u8], mut values: &[u8]) -> Vec<u8> {
     let mut body = Vec::with_capacity(names.len() + values.len());
     while let (Some((name, next_names)), Some((value, next_values))) = (split(names), split(values))

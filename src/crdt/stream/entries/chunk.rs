@@ -1,31 +1,31 @@
-//! Entries that follow each other, in one piece of memory.
+//! Chunks: consecutive entries of a stream in one allocation.
 
 use super::body;
 use super::record::{EntryAnchor, EntryContents, EntryRecord, EntryRecords};
 use crate::EntryId;
 use headcount_base::{Replica, Stamp};
 
-/// A chunk gets no more entries than this, and none beyond this length unless it is the first. More
+/// The number of entries at which a chunk is full; `BYTES_MAX` is the same for its length. More
 /// entries would save little memory, but a search reads half a chunk.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 4 << 10;
 
-/// Up to [`ENTRIES_MAX`] entries.
+/// A run of consecutive entries of a stream, usually no more than [`ENTRIES_MAX`].
 #[derive(Clone, Debug, Default)]
 pub struct EntryChunk {
-    /// The names of the first entry's fields, then the records. Between them may be a gap that
-    /// removed entries have left.
+    /// The field names of the first entry, then the records. Removed entries may have left unused
+    /// bytes between the two.
     bytes: Vec<u8>,
     names: usize,
-    /// Where the first record begins.
+    /// The offset of the first record.
     start: usize,
     len: usize,
-    /// The entry to which the first record refers.
+    /// The id and stamp to which the first record is relative.
     before: EntryAnchor,
     last: EntryAnchor,
 }
 
-/// How much a chunk holds.
+/// The number and size of the entries in a chunk.
 #[derive(Clone, Copy, Debug)]
 pub struct ChunkSize {
     pub entries: usize,
@@ -36,7 +36,7 @@ pub struct ChunkSize {
 }
 
 impl EntryChunk {
-    /// An empty chunk for entries with the fields of this body.
+    /// Creates an empty chunk for entries with the fields of this body.
     pub fn for_fields_of(body: &[u8]) -> EntryChunk {
         let bytes = body::names(body);
         EntryChunk { names: bytes.len(), start: bytes.len(), bytes, ..EntryChunk::default() }
@@ -46,7 +46,8 @@ impl EntryChunk {
         self.len
     }
 
-    /// `out_of_line_bytes` is the size of the entries that the stream holds elsewhere.
+    /// The size of the chunk. `out_of_line_bytes` is the size of its entries that are stored out of
+    /// line.
     pub fn size(&self, out_of_line_bytes: usize) -> ChunkSize {
         let entry_bytes = (self.bytes.len() - self.start + out_of_line_bytes) / self.len.max(1);
         ChunkSize { entries: self.len, entry_bytes, name_bytes: self.names }
@@ -56,12 +57,11 @@ impl EntryChunk {
         self.len >= ENTRIES_MAX || self.len > 0 && self.bytes.len() >= BYTES_MAX
     }
 
-    /// Whether entries between others have made the chunk so long that it should be split.
+    /// Whether insertions in the middle have made the chunk so long that it should be split.
     pub fn is_overfull(&self) -> bool {
         self.len > 2 * ENTRIES_MAX || self.len > 1 && self.bytes.len() > 2 * BYTES_MAX
     }
 
-    /// The id of the last entry.
     pub fn last_id(&self) -> EntryId {
         self.last.id
     }
@@ -70,7 +70,7 @@ impl EntryChunk {
         self.bytes.capacity()
     }
 
-    /// Gives back the spare room that a chunk at the end of a stream has.
+    /// Frees the spare capacity, which only the last chunk of a stream needs.
     pub fn shrink(&mut self) {
         self.bytes.shrink_to_fit();
     }
@@ -80,8 +80,8 @@ impl EntryChunk {
         EntryRecords { writers, names, rest, before: self.before }
     }
 
-    /// Adds an entry, or replaces the one with its id. `body` is `None` if the stream holds the
-    /// entry elsewhere.
+    /// Adds an entry, or replaces the one with its id. `body` is `None` if the entry is stored out
+    /// of line.
     pub fn put(
         &mut self,
         id: EntryId,
@@ -109,7 +109,7 @@ impl EntryChunk {
     pub fn remove(&mut self, id: EntryId, writers: &[Replica]) {
         let mut records = self.records(writers);
         match records.next() {
-            // Streams are trimmed at the front, so this takes the same time for all lengths.
+            // Streams are trimmed at the front, so removing the first entry moves no bytes.
             Some(first) if first.id == id => {
                 let (rest, before) = (records.rest.len(), first.mark());
                 (self.start, self.before) = (self.bytes.len() - rest, before);
@@ -137,8 +137,8 @@ impl EntryChunk {
         (first, right)
     }
 
-    /// Puts a record in the place of the one with this id, or removes that one. The record behind
-    /// it refers to another one then, so it is written anew.
+    /// Inserts or replaces the record with this id, or removes it if `new` is `None`. The next
+    /// record is relative to it, and is therefore encoded again.
     fn splice(&mut self, id: EntryId, new: Option<&EntryRecord<'_>>, writers: &[Replica]) {
         let mut records = self.records(writers);
         let offset = |records: &EntryRecords<'_>| self.bytes.len() - records.rest.len();

@@ -1,8 +1,8 @@
 //! The entries of a stream, in the order of their ids.
 //!
-//! Entries are appended, read in their order and removed from the front, and most have the same
-//! fields. So they stand in chunks ([`chunk`]) of up to 64, as the differences from the entry
-//! before them ([`record`]). The form exists only in memory, so it may change.
+//! Entries are appended, read in order and removed from the front, and most have the same fields.
+//! So they are stored in chunks ([`chunk`]) of up to 64, each as the difference from the entry
+//! before it ([`record`]). The form exists only in memory, so it may change.
 
 mod body;
 mod chunk;
@@ -26,15 +26,16 @@ use writers::Writers;
 /// The live entries of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct StreamEntries {
-    /// The chunks, by an id that precedes all their entries or is that of the first one.
+    /// The chunks. The key of each is an id at or before its first entry.
     chunks: BTreeMap<EntryId, EntryChunk>,
     len: usize,
     writers: Writers,
-    /// Entries that several replicas have written, or of which a part is forgotten.
+    /// The entries that no record can hold, because several replicas have written them or they have
+    /// a dead dot.
     out_of_line: BTreeMap<EntryId, Member<StreamPart>>,
 }
 
-/// The id of an entry whose part has this name.
+/// The id in the name of a part, if the part is an entry.
 fn id_of(name: &[u8]) -> Option<EntryId> {
     let is_entry = name.len() == 1 + EntryId::BYTES && name[0] == PartKind::Entry as u8;
     is_entry.then(|| EntryId::of_bytes(&name[1..]))
@@ -94,7 +95,7 @@ impl StreamEntries {
         Some(StreamEntry { entries: self, record })
     }
 
-    /// Number of entries with higher ids than this one. The chunks are counted from the nearer end.
+    /// The number of entries with ids above `id`. The chunks are counted from the nearer end.
     pub fn count_after(&self, id: EntryId) -> usize {
         let Some(from) = id.next() else { return 0 };
         let (mut earlier, mut later) = (self.chunks.range(..from), self.chunks.range(from..));
@@ -118,7 +119,7 @@ impl StreamEntries {
         self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
     }
 
-    /// Puts an entry into its chunk. `body` is `None` if the entry stands apart.
+    /// Puts an entry into its chunk. `body` is `None` if the entry is stored out of line.
     fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
         let writer = self.writers.index_of(tag.replica, self.chunks.keys().copied());
         if self.chunks.first_key_value().is_some_and(|(first, _)| id < *first)
@@ -213,7 +214,7 @@ impl Series<StreamPart> for StreamEntries {
         self.out_of_line.keys().map(|id| PartName::Entry(*id).to_name()).collect()
     }
 
-    /// The length of the chunks is estimated from the first ones.
+    /// Estimates the size of all chunks from a sample of the first ones.
     fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
         let chunks = self.chunks.len();

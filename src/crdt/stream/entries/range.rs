@@ -21,7 +21,7 @@ impl<'s> StreamEntry<'s> {
         self.record.id
     }
 
-    /// The write that the entry comes from.
+    /// The tag of the write that added the entry.
     pub fn tag(&self) -> Tag {
         match self.out_of_line() {
             Some(member) => member.value.tag(),
@@ -40,7 +40,7 @@ impl<'s> StreamEntry<'s> {
         }
     }
 
-    /// The fields and values of the entry, in turn.
+    /// The fields and values of the entry, alternating.
     pub fn strings(&self) -> impl Iterator<Item = &'s [u8]> + Clone + use<'s> {
         match (self.record.contents, self.out_of_line()) {
             (EntryContents::Values { names, values }, _) => Left(body::strings(names, values)),
@@ -65,7 +65,7 @@ impl<'s> StreamEntry<'s> {
     }
 }
 
-/// Entries within a range of ids, from either end.
+/// A double-ended iterator over the entries within a range of ids.
 #[derive(Clone, Debug)]
 pub struct EntryRange<'s> {
     entries: &'s StreamEntries,
@@ -73,7 +73,8 @@ pub struct EntryRange<'s> {
     /// The chunks that neither end has reached yet.
     chunks: btree_map::Range<'s, EntryId, EntryChunk>,
     front: EntryRecords<'s>,
-    /// The rest of the chunk that the back has reached. Records can only be read forwards.
+    /// The remaining records of the chunk at the back. They are buffered because records can only
+    /// be decoded forwards.
     back: VecDeque<EntryRecord<'s>>,
 }
 

@@ -1,4 +1,4 @@
-//! An entry as bytes, relative to the one before it.
+//! The record format of a stream entry, which is relative to the entry before it.
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -6,10 +6,10 @@
 //! | 0–10 | the index, if it is too large for the byte before |
 //! | 0–10 | [`TIME`]: by how much the time in the id exceeds that of the entry before |
 //! | 0–10 | [`NUMBER`]: the number in the id |
-//! | 0–10 | [`STAMP`]: the stamp, relative to the one that a node would expect |
+//! | 0–10 | [`STAMP`]: the stamp, relative to the one that the id's time predicts |
 //! | 1–10, then the contents | their length; the values, with [`FIELDS`] also the names |
 //!
-//! Most entries were written at the time that is in their ids, with the next number, and have the
+//! Most entries were written at the time in their ids, have the next sequence number, and have the
 //! same fields as the first entry of their chunk. Such an entry takes three bytes besides its
 //! values.
 
@@ -22,14 +22,14 @@ const WRITER_MASK: u8 = 0b11;
 const FAR_WRITER: u8 = WRITER_MASK;
 const TIME: u8 = 1 << 2;
 const NUMBER: u8 = 1 << 3;
-/// The number in the id is the next one that ends with the writer's node.
+/// The sequence number of the id is the next one that ends in the writer's node id.
 const NODE_NUMBER: u8 = 1 << 4;
 const STAMP: u8 = 1 << 5;
 const FIELDS: u8 = 1 << 6;
-/// The record only marks the place of an entry that stands apart.
+/// The record is only a placeholder for an entry that is stored out of line.
 const OUT_OF_LINE: u8 = 1 << 7;
 
-/// What the record of an entry refers to: the entry before it.
+/// The id and stamp of an entry, to which the record of the next entry is relative.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EntryAnchor {
     pub id: EntryId,
@@ -41,7 +41,7 @@ pub struct EntryAnchor {
 pub struct EntryRecord<'c> {
     pub id: EntryId,
     pub stamp: Stamp,
-    /// Index of the writer in the stream's list.
+    /// The index of the writer in the stream's list.
     pub writer: usize,
     pub contents: EntryContents<'c>,
 }
@@ -49,16 +49,16 @@ pub struct EntryRecord<'c> {
 /// The fields and values of an entry.
 #[derive(Clone, Copy, Debug)]
 pub enum EntryContents<'c> {
-    /// The values of these fields.
+    /// The entry has the shared field names of its chunk, so only its values are stored.
     Values { names: &'c [u8], values: &'c [u8] },
-    /// Fields and values.
+    /// The entry is stored with its own field names.
     Whole(&'c [u8]),
-    /// The stream holds the entry elsewhere.
+    /// The entry is stored outside its chunk.
     OutOfLine,
 }
 
 impl EntryAnchor {
-    /// The lowest number that the next id can have at a time.
+    /// The lowest sequence number that the next id can have if its time is `ms`.
     fn next_number(self, ms: u64) -> u64 {
         if ms == self.id.ms { self.id.seq.wrapping_add(1) } else { 0 }
     }
@@ -73,7 +73,7 @@ impl EntryRecord<'_> {
         Tag::new(self.stamp, writer(writers, self.writer))
     }
 
-    /// Appends the record of an entry that follows the one of `before`.
+    /// Appends the record, relative to the previous entry `before`.
     pub fn put(&self, out: &mut Vec<u8>, before: EntryAnchor, writers: &[Replica]) {
         let head = out.len();
         out.push(self.writer.min(FAR_WRITER.into()) as u8);

@@ -1,4 +1,4 @@
-//! The writers of a stream's entries, and the chunks in which each has some.
+//! The writers of a stream's entries, and the chunks that contain entries of each.
 
 use crate::EntryId;
 use headcount_base::Replica;
@@ -37,21 +37,21 @@ impl Writers {
         self.chunks.get(self.all.iter().position(|known| *known == writer)?)
     }
 
-    /// Notes that the writer with this index has an entry in the chunk whose key `chunk` returns.
+    /// Records that the writer with this index has an entry in the chunk whose key `chunk` returns.
     pub fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
         if let Some(chunks) = self.chunks.get_mut(writer) {
             chunks.insert(chunk());
         }
     }
 
-    /// Notes that entries of the chunk with the key `from` have moved to that with the key `to`.
+    /// Records that entries of the chunk with the key `from` have moved to that with the key `to`.
     pub fn note_move(&mut self, from: EntryId, to: EntryId) {
         for chunks in self.chunks.iter_mut().filter(|chunks| chunks.contains(&from)) {
             chunks.insert(to);
         }
     }
 
-    /// Notes that no chunk has this key any more.
+    /// Records that no chunk has this key any more.
     pub fn note_removal(&mut self, chunk: EntryId) {
         self.chunks.iter_mut().for_each(|chunks| _ = chunks.remove(&chunk));
     }

@@ -1,4 +1,5 @@
-//! The members of a table that share some bits of their hashes.
+//! The blocks of a member table. A block is a hash bucket: its members share the low bits of their
+//! hashes.
 
 use super::super::super::Value;
 use super::super::super::member::Member;
@@ -12,11 +13,11 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::slice;
 
-/// A few members. Nearly all are records in one piece of memory.
+/// One bucket of a member table. Nearly all of its members are records in one allocation.
 #[derive(Clone, Debug)]
 pub(super) struct MemberBlock<V> {
     records: SlimBytes,
-    /// Members that are very long, or partly forgotten.
+    /// The members that have no record, because they are very long or partly reset.
     others: Option<SlimBox<Vec<Unpacked<V>>>>,
     len: u32,
 }
@@ -27,7 +28,7 @@ pub struct Unpacked<V> {
     member: Member<V>,
 }
 
-/// Where a block has a member.
+/// The position of a member in a block.
 #[derive(Clone, Debug)]
 pub(super) enum BlockPosition {
     Record(Range<usize>),
@@ -35,7 +36,7 @@ pub(super) enum BlockPosition {
     Absent,
 }
 
-/// A member in a table.
+/// A reference to a member in a table.
 #[derive(Debug)]
 pub enum MemberRef<'a, V> {
     Packed(TableRecord<'a>, &'a PackedHeader),
@@ -65,7 +66,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
         }
     }
 
-    /// The value in the form in which it is held.
+    /// The value, packed or not, as it is stored.
     pub fn value(self) -> Either<PackedValue<'a>, &'a V> {
         match self {
             MemberRef::Packed(record, _) => Left(record.value()),
@@ -73,7 +74,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
         }
     }
 
-    /// As [`MemberRef::value`], with what is needed to unpack the value.
+    /// The value: an [`Unpacker`] if it is packed, and otherwise the value itself.
     pub fn unpacker(self) -> Either<Unpacker<'a>, &'a V> {
         match self {
             MemberRef::Packed(record, header) => Left(record.parts(header).1),
@@ -81,7 +82,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
         }
     }
 
-    /// Heap bytes of the name and the value, unless they are part of the block.
+    /// The heap bytes of the name and the value, unless they are stored in the block.
     pub fn spilled_bytes(self) -> usize {
         match self {
             MemberRef::Packed(..) => 0,
@@ -89,7 +90,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
         }
     }
 
-    /// The value in its own type.
+    /// The decoded value.
     pub fn unpacked(self) -> Cow<'a, V> {
         match self {
             MemberRef::Packed(record, header) => Cow::Owned(record.member::<V>(header).value),
@@ -114,7 +115,7 @@ impl<V> Default for MemberBlock<V> {
 }
 
 impl<V: Value> MemberBlock<V> {
-    /// Finds the member whose name `is_it` accepts and has this hash.
+    /// Finds the member whose name has this hash and satisfies `is_it`.
     #[inline]
     pub fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
         if let Some(span) = TableRecord::find(&self.records, mark_of(hash), &is_it) {
@@ -142,7 +143,8 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    /// As [`MemberBlock::get`], but the member may be left without its contents.
+    /// Returns the member at a position for a change. An unpacked member is moved out, so the
+    /// caller has to put it back or remove it.
     pub fn open(&mut self, position: &BlockPosition, header: &PackedHeader) -> Option<Member<V>> {
         match position {
             BlockPosition::Other(at) => {
@@ -193,7 +195,7 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    /// Moves the members out of the block for whose hashes `is_out` holds.
+    /// Moves the members whose hashes satisfy `is_out` into a new block.
     pub fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> MemberBlock<V> {
         let (mut kept, mut out) = (Vec::new(), MemberBlock::default());
         let (mut out_records, mut at) = (Vec::new(), 0);
@@ -232,14 +234,14 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    /// Takes out the members that are no records.
+    /// Removes and returns the members that are not stored as records.
     pub fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let others = self.others.take().map(|others| *others.into_box()).unwrap_or_default();
         self.len -= others.len() as u32;
         others.into_iter().map(|other| (other.name, other.member))
     }
 
-    /// Heap bytes of the block, without what the names and values hold that are no records.
+    /// The heap bytes of the block, without those of unpacked names and values.
     pub fn heap_bytes(&self) -> usize {
         let others = self.others.as_ref().map_or(0, |others| {
             size_of::<Vec<Unpacked<V>>>() + others.capacity() * size_of::<Unpacked<V>>()
@@ -255,7 +257,7 @@ impl<V: Value> MemberBlock<V> {
         self.others.as_mut().map_or(&mut [], |others| others)
     }
 
-    /// Replaces a part of the records.
+    /// Replaces a byte range of the records.
     fn splice(&mut self, span: Range<usize>, by: &[u8]) {
         if span.len() == by.len() {
             return self.records[span].copy_from_slice(by);
@@ -278,11 +280,11 @@ impl<V: Value> MemberBlock<V> {
     }
 }
 
-/// The members of a block.
+/// An iterator over the members of a block.
 #[derive(Debug)]
 pub struct BlockIter<'a, V> {
     records: &'a [u8],
-    /// Where the next record begins.
+    /// The offset of the next record.
     next: usize,
     others: slice::Iter<'a, Unpacked<V>>,
     header: &'a PackedHeader,
@@ -312,7 +314,7 @@ impl<'a, V> Iterator for BlockIter<'a, V> {
 mod tests {
     use super::*;
 
-    /// A large set has such a block for each few members.
+    /// A large set has one block for every few members, so the size of the struct matters.
     #[test]
     fn a_block_takes_little_besides_its_members() {
         assert_eq!(size_of::<MemberBlock<()>>(), 24);

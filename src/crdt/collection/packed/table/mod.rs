@@ -1,10 +1,10 @@
-//! The live members of a collection.
+//! The hash table of a collection's live members.
 //!
-//! Up to [`IN_ORDER_MAX`] members are in one block, in the order in which they were added. More are
-//! in blocks of about [`MEMBERS_OF_BLOCK`], which the low bits of their hashes select. The table
-//! grows by linear hashing (Litwin, "Linear hashing: a new tool for file and table addressing",
-//! 1980): one block at a time is split in two, so no insertion takes long, and all blocks stay
-//! about equally full. There is no index besides: a member takes little more than its bytes.
+//! Up to [`IN_ORDER_MAX`] members are kept in one block, in insertion order. More are spread over
+//! blocks of about [`MEMBERS_OF_BLOCK`], which the low bits of their hashes select. The table grows
+//! by linear hashing (Litwin, "Linear hashing: a new tool for file and table addressing", 1980): it
+//! splits one block at a time, so no insertion takes long and all blocks stay about equally full.
+//! There is no separate index, so a member takes little more than its bytes.
 
 mod block;
 mod record;
@@ -19,23 +19,25 @@ use headcount_base::Name;
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
 
-/// Average number of members in a block. More would save memory, but a search reads half a block.
+/// The average number of members in a block. More would save memory, but a search reads half a
+/// block.
 const MEMBERS_OF_BLOCK: usize = 16;
 
-/// Redis, too, returns the fields of a small hash in their order, and clients like to show it.
+/// Up to this many members keep their insertion order. Redis does the same for the fields of a
+/// small hash, and clients like to display that order.
 const IN_ORDER_MAX: usize = 128;
 
-/// Members by name.
+/// A hash table of members by name.
 #[derive(Clone, Debug)]
 pub struct MemberTable<V> {
     blocks: Chunks<MemberBlock<V>>,
     len: usize,
-    /// No block has ever had more members.
+    /// An upper bound of the number of members in any block.
     longest: usize,
     header: PackedHeader,
 }
 
-/// Where a member is, or would be. Every change of the table ends its use.
+/// The location at which a member is or would be stored. Any change of the table invalidates it.
 #[derive(Clone, Debug)]
 pub struct TableLocation {
     hash: u64,
@@ -55,13 +57,13 @@ impl<V> Default for MemberTable<V> {
 }
 
 impl TableLocation {
-    /// Whether there is a member at the place.
+    /// Whether a member is stored at the location.
     pub fn is_taken(&self) -> bool {
         !matches!(self.position, BlockPosition::Absent)
     }
 }
 
-/// The bit of the hashes by which the next block is split off if there are this many.
+/// The hash bit that decides the next split in a table with this many blocks.
 fn next_bit(blocks: usize) -> usize {
     1 << blocks.ilog2()
 }
@@ -87,12 +89,12 @@ impl<V: Value> MemberTable<V> {
         self.search(hash_name(name), |known| known == name)
     }
 
-    /// The place of the member whose name has this hash.
+    /// The location of the member whose name has this hash.
     pub fn locate_hash(&self, hash: u64) -> TableLocation {
         self.search(hash, |known| hash_name(known) == hash)
     }
 
-    /// The place of a member that is not in the table yet, which spares the search.
+    /// The location for a member that is known to be absent, without a search.
     pub fn location_for(&self, name: &[u8]) -> TableLocation {
         TableLocation { hash: hash_name(name), block: 0, position: BlockPosition::Absent }
     }
@@ -104,13 +106,13 @@ impl<V: Value> MemberTable<V> {
         TableLocation { hash, block, position }
     }
 
-    /// The member at a place; `None` if it is absent.
+    /// The member at a location, if there is one.
     pub fn at(&self, location: &TableLocation) -> Option<MemberRef<'_, V>> {
         self.blocks.get(location.block)?.get(&location.position, &self.header)
     }
 
-    /// Hands the member at a place out for a change. [`MemberTable::put`] or
-    /// [`MemberTable::remove`] has to follow.
+    /// Returns the member at a location for a change. The caller has to call [`MemberTable::put`]
+    /// or [`MemberTable::remove`] afterwards.
     pub fn open(&mut self, location: &TableLocation) -> Option<Member<V>> {
         self.blocks.get_mut(location.block)?.open(&location.position, &self.header)
     }
@@ -120,7 +122,7 @@ impl<V: Value> MemberTable<V> {
         Iter { table: self, next: 0, members: None, left: self.len }
     }
 
-    /// Adds a member at the place where [`MemberTable::locate`] did not find it, or replaces it.
+    /// Adds or replaces a member at the location that [`MemberTable::locate`] has returned.
     pub fn put(&mut self, location: TableLocation, name: &[u8], member: Member<V>) {
         let TableLocation { hash, mut block, position } = location;
         if self.is_empty() {
@@ -144,7 +146,7 @@ impl<V: Value> MemberTable<V> {
         }
     }
 
-    /// Takes all members out.
+    /// Removes and returns all members.
     pub fn drain(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let MemberTable { blocks, header, .. } = std::mem::take(self);
         blocks.into_iter().flat_map(move |block| {
@@ -176,7 +178,7 @@ impl<V: Value> MemberTable<V> {
         self.join_sparse();
     }
 
-    /// Changes all members of which anything may be forgotten.
+    /// Applies `edit` to every member that may be partly reset.
     pub fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
         for block in self.blocks.iter_mut() {
             for (name, mut member) in block.take_others() {
@@ -192,7 +194,7 @@ impl<V: Value> MemberTable<V> {
         }
     }
 
-    /// Heap bytes of the table, without what long names and values hold. Estimated from the first
+    /// The heap bytes of the table without those of long names and values, estimated from the first
     /// blocks.
     pub fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
@@ -229,7 +231,7 @@ impl<V: Value> MemberTable<V> {
             self.blocks.push(new);
         }
         if before == 1 {
-            // The only block was much longer than those into which it was split.
+            // The single block was much longer than the blocks that have replaced it.
             self.longest = self.blocks.iter().map(MemberBlock::len).max().unwrap_or_default();
         }
     }
@@ -251,11 +253,11 @@ impl<V: Value> MemberTable<V> {
 #[cfg(test)]
 mod tests;
 
-/// The members of a table.
+/// An iterator over the members of a table.
 #[derive(Debug)]
 pub struct Iter<'a, V> {
     table: &'a MemberTable<V>,
-    /// The next block.
+    /// The index of the next block.
     next: usize,
     members: Option<BlockIter<'a, V>>,
     left: usize,

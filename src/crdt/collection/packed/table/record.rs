@@ -1,4 +1,4 @@
-//! A member as bytes.
+//! The record format of one member in a table.
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -21,29 +21,31 @@ use headcount_base::Tag;
 use headcount_base::codec::{Reader, put_signed};
 use std::ops::Range;
 
-/// Longer records are not worth moving whenever another member of their block changes.
+/// The maximum length of a record. Longer members are stored unpacked, so that they are not moved
+/// whenever their block changes.
 const MAX_LEN: usize = 1 << 10;
-/// Estimated length of a record without its name.
+/// The estimated length of a record without its name.
 const REST_BYTES: usize = 32;
 
 const REPLICA_MASK: u8 = 0b1111;
-/// The index of the replica is in the next byte.
+/// The value of the replica bits that says that the index is in the next byte.
 const FAR_REPLICA: u8 = REPLICA_MASK;
 const HAS_DEADLINE: u8 = 1 << 4;
 const HAS_MORE_DOTS: u8 = 1 << 5;
-/// Only in the first dot: the kind of the value, in the two highest bits.
+/// The two highest bits of the first dot hold the kind of the value.
 const KIND_SHIFT: u32 = 6;
 
 /// The bytes of a member after its mark and its length.
 #[derive(Clone, Copy, Debug)]
 pub struct TableRecord<'a>(&'a [u8]);
 
-/// Eight bits of a name's hash. The number of a block has others.
+/// Eight bits of a name's hash that do not select its block. A search compares them before the
+/// name.
 pub(super) fn mark_of(hash: u64) -> u8 {
     (hash >> 56) as u8
 }
 
-/// The place of a part of at most [`MAX_LEN`] bytes, whose length stands at `at`.
+/// The byte range of a part of at most [`MAX_LEN`] bytes, whose length prefix is at `at`.
 #[inline]
 fn part_at(bytes: &[u8], at: usize) -> Range<usize> {
     let len = bytes[at] as usize;
@@ -71,7 +73,7 @@ impl<'a> TableRecord<'a> {
         (TableRecord(&block[span.start..span.end]), span.end)
     }
 
-    /// Finds a record by its mark and its name.
+    /// Finds a record by its name. The mark ([`mark_of`]) spares most comparisons of names.
     #[inline]
     pub(super) fn find(
         block: &[u8],
@@ -101,7 +103,7 @@ impl<'a> TableRecord<'a> {
         let (mut at, mut head) = (first, self.0[first]);
         loop {
             at += if head & REPLICA_MASK == FAR_REPLICA { 2 } else { 1 };
-            // The stamp of the table itself takes one number, others two.
+            // A stamp that equals the table's base is one varint, and any other stamp is two.
             let stamp_numbers = if self.0[at] == 0 { 1 } else { 2 };
             for _ in 0..stamp_numbers + (head & HAS_DEADLINE) / HAS_DEADLINE {
                 while self.0[at] >= 0x80 {
@@ -116,7 +118,7 @@ impl<'a> TableRecord<'a> {
         }
     }
 
-    /// The dots, and the value with what is needed to unpack it.
+    /// Decodes the dots, and returns them with an [`Unpacker`] for the value.
     pub fn parts(self, header: &'a PackedHeader) -> (Dots, Unpacker<'a>) {
         let mut reader = self.after_name();
         let first = reader.byte().unwrap_or_default();
@@ -157,8 +159,8 @@ fn read_dot(reader: &mut Reader<'_>, head: u8, header: &PackedHeader) -> Dot {
     Dot::new(header.replica(index), stamp, DotState::Live(deadline))
 }
 
-/// The record of a member, with its mark and its length. `None` if it would be too long, or if
-/// anything of the member is dead or has no packed form.
+/// Encodes the record of a member, including its mark and its length. Returns `None` if the record
+/// would be too long, or if the member has a dead dot or a value without a packed form.
 pub(super) fn encode<V: Value>(
     mark: u8,
     name: &[u8],

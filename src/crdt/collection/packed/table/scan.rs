@@ -1,4 +1,4 @@
-//! Scans of a table, and numbers by which to draw its members at random.
+//! Scans of a member table, and the numbering by which its members are drawn at random.
 
 use super::{MemberBlock, MemberRef, MemberTable};
 use crate::{CURSOR_BITS, Value};
@@ -6,16 +6,15 @@ use headcount_base::hash::hash_name;
 
 const END: u64 = 1 << CURSOR_BITS;
 
-/// Scans go through the members in this order: by the bits of their hashes, the lowest first. So
-/// all members of a block are neighbours, however many blocks there are.
+/// The position of a hash in scan order, which reverses its bits as Redis's SCAN does. So the
+/// members of a block are adjacent, however many blocks there are.
 fn order(hash: u64) -> u64 {
     hash.reverse_bits() >> (u64::BITS - CURSOR_BITS)
 }
 
 impl<V: Value> MemberTable<V> {
-    /// Returns about `count` members from the cursor on, and the next cursor, which is 0 at the
-    /// end. A member that is there from the first call to the last is returned, whatever happens to
-    /// the others.
+    /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
+    /// As with SCAN, a member that exists during the whole scan is always returned.
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         let (mut from, mut found) = (cursor, Vec::new());
         while from < END && found.len() < count {
@@ -27,7 +26,8 @@ impl<V: Value> MemberTable<V> {
             found[sorted_to..].sort_unstable();
             from = end;
         }
-        // The next call begins with the first member of which the place in the order is another.
+        // A cursor cannot separate members with the same position in scan order, so they are
+        // returned together.
         let last = count.checked_sub(1).and_then(|last| found.get(last)).map(|(order, _)| *order);
         let returned =
             last.map_or(found.len(), |last| found.partition_point(|(at, _)| *at <= last));
@@ -38,17 +38,18 @@ impl<V: Value> MemberTable<V> {
         (if from < END { from } else { 0 }, names)
     }
 
-    /// The block with the members at a place in the order, and the end of its part of the order.
+    /// The block that covers a position in scan order, and the position at which the next block
+    /// begins.
     fn block_at(&self, order: u64) -> (Option<&MemberBlock<V>>, u64) {
         let at = self.block_of(order.reverse_bits() >> (u64::BITS - CURSOR_BITS));
         let (blocks, all) = (self.blocks.len(), self.blocks.len().next_power_of_two());
-        // A block that was not split yet has the members of two.
+        // A block that has not been split in this round covers twice the range of the others.
         let is_split = at + all / 2 < blocks || at >= all / 2;
         let part = END / if is_split { all } else { all / 2 } as u64;
         (self.blocks.get(at), (order / part + 1) * part)
     }
 
-    /// The members have numbers below this. Not all numbers have a member.
+    /// An exclusive upper bound of the members' numbers. Some numbers have no member.
     pub fn numbers(&self) -> usize {
         self.blocks.len() * self.longest
     }

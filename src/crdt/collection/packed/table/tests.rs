@@ -21,7 +21,7 @@ fn member(stamp: u64, kind: u8) -> Member<Field> {
         0 => vec![dot(1, DotState::Live(None))],
         1 => vec![dot(1, DotState::Live(Some(1_800_000_000_000 - stamp)))],
         2 => vec![dot(1, DotState::Dead), dot(2, DotState::Live(None))],
-        // So many replicas that their indexes take a byte of their own.
+        // With so many replicas, some indexes take a byte of their own.
         _ => (1..40).map(|node| dot(node, DotState::Live(Some(stamp)))).collect(),
     };
     let mut value = Field::default();
@@ -148,7 +148,7 @@ fn a_member_takes_little_more_than_its_bytes() {
         let dots = member(number, 0).dots().iter().copied().collect();
         table.put(table.locate(&name), &name, Member::new(dots, ()));
     }
-    // The size is that of a sample, so it is not exact.
+    // The size is estimated from a sample, so it is not exact.
     let bytes = table.heap_bytes() / table.len();
     assert!((18..=27).contains(&bytes), "{bytes} bytes for a name of 19");
     assert!(table.longest < 80, "{} members in one block", table.longest);
