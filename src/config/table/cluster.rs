@@ -57,7 +57,7 @@ cluster-announce-tls-port, unless that is set.",
             AtStart,
             yes_no!(cluster_member.redirects),
             "Whether this node sends clients to the group that has their keys, as a node of Redis Cluster does (MOVED).
-Only cluster clients understand that. With `no`, the node passes their commands on. It needs a
+Only cluster clients understand that. With `no`, the node forwards their commands. It needs a
 cluster-port.",
         ),
         Directive::new(
