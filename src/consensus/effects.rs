@@ -6,7 +6,7 @@ use super::store::VoterLog;
 use headcount_log::Storage;
 use headcount_paxos::Outcome;
 use headcount_paxos::envelope::Envelope;
-use headcount_paxos::message::Record;
+use headcount_paxos::message::VoterRecord;
 use headcount_paxos::router::{BatchId, Effect, PeerId, Router};
 use headcount_paxos::settings::Now;
 
@@ -52,7 +52,7 @@ pub fn run_effects<S: Storage + Clone>(
         }
         runtime.flush();
         let (Some((position, _)), Some(log)) = (written.last(), &mut store) else { continue };
-        let records = written.iter().flat_map(|(_, records): &(_, Vec<Record>)| records);
+        let records = written.iter().flat_map(|(_, records): &(_, Vec<VoterRecord>)| records);
         match log.write(records) {
             Ok(()) => router.persisted(*position, runtime.now()),
             #[cfg(debug_assertions)]

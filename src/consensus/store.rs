@@ -15,7 +15,7 @@ use headcount_log::{
     SnapshotWriter, Storage, WriteFault, ZeroFilled, find, remove_covered, remove_unfinished,
     replay,
 };
-use headcount_paxos::message::Record;
+use headcount_paxos::message::VoterRecord;
 use headcount_paxos::wire::{decode_record, encode_record};
 use headcount_paxos::{Engine, Range};
 use std::path::Path;
@@ -53,7 +53,7 @@ pub struct VoterIdentity {
 #[derive(Default)]
 struct LogContents {
     voter: Option<VoterIdentity>,
-    records: Vec<Record>,
+    records: Vec<VoterRecord>,
 }
 
 impl LogContents {
@@ -119,7 +119,10 @@ impl VoterLog {
     ///
     /// # Errors
     /// The log cannot be read or created. The message names the file and position.
-    pub fn open(folder: &Path, bootstrap_hash: u64) -> Result<(VoterLog, Vec<Record>), String> {
+    pub fn open(
+        folder: &Path,
+        bootstrap_hash: u64,
+    ) -> Result<(VoterLog, Vec<VoterRecord>), String> {
         let directory = Directory::create(folder).map_err(text);
         directory
             .and_then(|directory| {
@@ -140,7 +143,7 @@ impl<S: Storage + Clone> VoterLog<S> {
         limits: VoterLogLimits,
         bootstrap_hash: u64,
         mut random: impl FnMut() -> u64,
-    ) -> Result<(VoterLog<S>, Vec<Record>), String> {
+    ) -> Result<(VoterLog<S>, Vec<VoterRecord>), String> {
         remove_unfinished(&directory).map_err(text)?;
         let found = find(&directory).map_err(text)?;
         let mut stored = LogContents::default();
@@ -181,7 +184,10 @@ impl<S: Storage + Clone> VoterLog<S> {
     ///
     /// # Errors
     /// It is uncertain which records are durable, so the voter must stop voting.
-    pub fn write<'r>(&mut self, records: impl Iterator<Item = &'r Record>) -> Result<(), String> {
+    pub fn write<'r>(
+        &mut self,
+        records: impl Iterator<Item = &'r VoterRecord>,
+    ) -> Result<(), String> {
         let kind = RecordKind::new(RECORDS).ok_or("no kind of records")?;
         for record in records {
             let bytes = encode_record(record);
@@ -257,7 +263,7 @@ impl<S: Storage + Clone> VoterLog<S> {
 /// Adds records to a snapshot in blocks. Each record is preceded by its length.
 fn add_all<S: Storage>(
     writer: &mut SnapshotWriter<S>,
-    records: impl Iterator<Item = Record>,
+    records: impl Iterator<Item = VoterRecord>,
 ) -> Result<(), WriteFault> {
     let (mut bytes, mut count) = (Vec::new(), 0);
     for record in records {

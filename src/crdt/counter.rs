@@ -50,7 +50,7 @@ impl Counter {
     }
 
     /// Creates a counter whose only state is a base that was written with `tag` and then reset.
-    pub(super) fn reset(tag: Tag) -> Counter {
+    pub(super) fn with_reset_base(tag: Tag) -> Counter {
         let base = Register::written(tag, None);
         Counter { created: tag.stamp, base, ..Counter::default() }
     }

@@ -120,7 +120,7 @@ impl Field {
     pub fn to_counter(&self) -> Counter {
         match &self.0 {
             FieldForm::Nothing => Counter::default(),
-            FieldForm::Reset { tag } => Counter::reset(*tag),
+            FieldForm::Reset { tag } => Counter::with_reset_base(*tag),
             FieldForm::Whole(counter) => (**counter).clone(),
             FieldForm::Written { .. } | FieldForm::Count { .. } => {
                 self.plain().map(|plain| plain.to_counter()).unwrap_or_default()

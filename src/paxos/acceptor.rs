@@ -3,9 +3,9 @@
 
 use super::collection::{CollectionStep, is_collectable};
 use super::lease::Granted;
-use super::message::{AcceptEntry, Part, Record, RequestId, StoredState, Verdict};
+use super::message::{AcceptEntry, AcceptVerdict, Part, RequestId, StoredState, VoterRecord};
 use super::outbox::Outbox;
-use super::register::{Change, STAMP_AHEAD_MAX_MS, State};
+use super::register::{STAMP_AHEAD_MAX_MS, State, StateChange};
 use super::settings::TokenLimits;
 use super::{Ballot, NodeId, Range, Version};
 use headcount_base::Name;
@@ -190,7 +190,7 @@ impl Acceptor {
             let (key, seq) = (entry.key.clone(), entry.seq);
             let (verdict, stored) = memory.accept(ballot, entry);
             if let Some(entry) = stored {
-                outbox.record(Record::Accepted { range, ballot, entry });
+                outbox.record(VoterRecord::Accepted { range, ballot, entry });
             }
             verdicts.push((key, seq, verdict));
         }
@@ -224,7 +224,7 @@ impl Acceptor {
         memory.lease = Some(Granted { process: ballot.process, until_ms });
         if term_ms > self.longest_lease_ms {
             self.longest_lease_ms = term_ms;
-            outbox.record(Record::LongestLease { term_ms });
+            outbox.record(VoterRecord::LongestLease { term_ms });
         }
         outbox.send_when_durable(from, Part::Leased { range, ballot, sent_ms });
     }
@@ -261,7 +261,7 @@ impl Acceptor {
             }
             if is_held && step == CollectionStep::Drop {
                 memory.drop_held(key, *version);
-                outbox.record(Record::Dropped { range, key: key.clone(), version: *version });
+                outbox.record(VoterRecord::Dropped { range, key: key.clone(), version: *version });
             }
             is_held || !memory.keys.contains_key(key) && *version <= memory.floor
         });
@@ -306,52 +306,52 @@ impl Acceptor {
 
     /// Replays one record at startup. Records that are older than the restored state change
     /// nothing.
-    pub(super) fn restore(&mut self, record: Record) {
+    pub(super) fn restore(&mut self, record: VoterRecord) {
         match record {
-            Record::Promise { range, ballot } => {
+            VoterRecord::Promise { range, ballot } => {
                 let memory = self.ranges.entry(range).or_default();
                 memory.promise = memory.promise.max(ballot);
             }
-            Record::Accepted { range, ballot, entry } => {
+            VoterRecord::Accepted { range, ballot, entry } => {
                 let memory = self.ranges.entry(range).or_default();
                 memory.promise = memory.promise.max(ballot);
                 memory.accept(ballot, entry);
             }
-            Record::Dropped { range, key, version } => {
+            VoterRecord::Dropped { range, key, version } => {
                 let memory = self.ranges.entry(range).or_default();
                 memory.floor = memory.floor.max(version);
                 if memory.holds_tombstone(&key, version) {
                     memory.drop_held(&key, version);
                 }
             }
-            Record::Floor { range, version } => {
+            VoterRecord::Floor { range, version } => {
                 let memory = self.ranges.entry(range).or_default();
                 memory.floor = memory.floor.max(version);
             }
-            Record::LongestLease { term_ms } => {
+            VoterRecord::LongestLease { term_ms } => {
                 self.longest_lease_ms = self.longest_lease_ms.max(term_ms);
             }
-            Record::Rounds { .. } | Record::Configuration(_) => {}
+            VoterRecord::Rounds { .. } | VoterRecord::Configuration(_) => {}
         }
     }
 
     /// Returns the record that concerns all ranges, for a snapshot.
-    pub(super) fn record(&self) -> Record {
-        Record::LongestLease { term_ms: self.longest_lease_ms }
+    pub(super) fn record(&self) -> VoterRecord {
+        VoterRecord::LongestLease { term_ms: self.longest_lease_ms }
     }
 
     /// Returns the records from which one range can be restored, for a snapshot.
-    pub(super) fn records_of(&self, range: Range) -> impl Iterator<Item = Record> {
+    pub(super) fn records_of(&self, range: Range) -> impl Iterator<Item = VoterRecord> {
         let memory = self.ranges.get(&range);
-        let promise = memory.map(|memory| Record::Promise { range, ballot: memory.promise });
+        let promise = memory.map(|memory| VoterRecord::Promise { range, ballot: memory.promise });
         let keys = memory.into_iter().flat_map(|memory| &memory.keys);
         let accepted = keys.map(move |(key, (version, state))| {
-            let change = Change::Whole(state.clone());
+            let change = StateChange::Whole(state.clone());
             let entry = AcceptEntry { key: key.clone(), seq: version.seq, change };
-            Record::Accepted { range, ballot: version.ballot, entry }
+            VoterRecord::Accepted { range, ballot: version.ballot, entry }
         });
         // The floor gates accepts, and states are restored as accepts, so its record comes last.
-        let floor = memory.map(|memory| Record::Floor { range, version: memory.floor });
+        let floor = memory.map(|memory| VoterRecord::Floor { range, version: memory.floor });
         promise.into_iter().chain(accepted).chain(floor)
     }
 }
@@ -384,7 +384,7 @@ impl RangeMemory {
     fn promise_to(&mut self, range: Range, ballot: Ballot, outbox: &mut Outbox) {
         if self.promise < ballot {
             self.promise = ballot;
-            outbox.record(Record::Promise { range, ballot });
+            outbox.record(VoterRecord::Promise { range, ballot });
         }
     }
 
@@ -422,7 +422,11 @@ impl RangeMemory {
 
     /// Applies one entry of an accept. Returns the entry if it changed the state and must be
     /// recorded.
-    fn accept(&mut self, ballot: Ballot, entry: AcceptEntry) -> (Verdict, Option<AcceptEntry>) {
+    fn accept(
+        &mut self,
+        ballot: Ballot,
+        entry: AcceptEntry,
+    ) -> (AcceptVerdict, Option<AcceptEntry>) {
         let version = Version { ballot, seq: entry.seq };
         let held = self.keys.get_mut(&entry.key);
         let held_version = held.as_ref().map(|(version, _)| *version);
@@ -431,13 +435,13 @@ impl RangeMemory {
         }
         let tokens_before = held.as_ref().map_or(0, |(_, state)| state.tokens.len());
         let (is_tombstone, tokens) = match (&entry.change, held) {
-            (Change::Since { base, delta }, Some((held, state))) if held == base => {
+            (StateChange::Since { base, delta }, Some((held, state))) if held == base => {
                 *held = version;
                 delta.apply(Arc::make_mut(state));
                 (state.value.is_none(), state.tokens.len())
             }
-            (Change::Since { .. }, _) => return (Verdict::NeedFull, None),
-            (Change::Whole(state), _) => {
+            (StateChange::Since { .. }, _) => return (AcceptVerdict::NeedFull, None),
+            (StateChange::Whole(state), _) => {
                 self.keys.insert(entry.key.clone(), (version, state.clone()));
                 (state.value.is_none(), state.tokens.len())
             }
@@ -449,22 +453,22 @@ impl RangeMemory {
         } else {
             self.tombstones.remove(&entry.key);
         }
-        (Verdict::Ack, Some(entry))
+        (AcceptVerdict::Ack, Some(entry))
     }
 }
 
 /// Returns the verdict on a version that must not be stored, or `None` if it may be stored.
-fn objection(version: Version, held: Option<Version>, floor: Version) -> Option<Verdict> {
+fn objection(version: Version, held: Option<Version>, floor: Version) -> Option<AcceptVerdict> {
     #[cfg(debug_assertions)]
     if headcount_base::planted::is(headcount_base::planted::Bug::OlderVersionAccepted) {
         return None;
     }
     match held {
         Some(held) if held.ballot == version.ballot && held.seq >= version.seq => {
-            Some(Verdict::Ack)
+            Some(AcceptVerdict::Ack)
         }
-        Some(held) if version < held => Some(Verdict::Stale),
-        None if version <= floor => Some(Verdict::Stale),
+        Some(held) if version < held => Some(AcceptVerdict::Stale),
+        None if version <= floor => Some(AcceptVerdict::Stale),
         _ => None,
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn register() -> Name {
 
 /// Adds a voter, removes one, or replaces one by another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Change {
+pub struct VoterChange {
     /// The new voter and the address at which it is reached.
     pub add: Option<(NodeId, Name)>,
     pub remove: Option<NodeId>,
@@ -57,7 +57,7 @@ impl Configuration {
     ///
     /// # Errors
     /// The change does not fit these voters, or another change is in progress.
-    pub fn changed(&self, change: &Change) -> Result<Configuration, ChangeError> {
+    pub fn changed(&self, change: &VoterChange) -> Result<Configuration, ChangeError> {
         if !self.is_stable() {
             return Err(ChangeError::InProgress);
         }

@@ -5,12 +5,12 @@
 use super::acceptor::{Acceptor, LeaseRequest, PrepareRequest};
 use super::configuration::Configuration;
 use super::lease::{self, LEASE_MAX_MS};
-use super::message::{Message, Part, Record};
+use super::message::{Message, Part, VoterRecord};
 use super::operation::Request;
 use super::outbox::RecordBatch;
 use super::proposer::{PendingOperation, Promise, Proposer};
 use super::register::State;
-use super::settings::{Now, Settings};
+use super::settings::{Now, PaxosSettings};
 use super::shared::{EngineCounts, OperationId, Outcome, SharedState};
 use super::voters::Voters;
 use super::{Ballot, NodeId, ProcessId, Range, Times, Version};
@@ -39,7 +39,7 @@ impl Engine {
     pub fn new(
         process: ProcessId,
         bootstrap: Configuration,
-        settings: Settings,
+        settings: PaxosSettings,
         seed: u64,
     ) -> Engine {
         let since = bootstrap.members.get(&process.node).map_or(0, |member| member.since);
@@ -57,10 +57,10 @@ impl Engine {
     /// Restores a record that an earlier process of this node made durable. The driver passes all
     /// records in the order in which they were written, before any other call. Repeated records, as
     /// in a snapshot, are harmless.
-    pub fn restore(&mut self, record: Record) {
+    pub fn restore(&mut self, record: VoterRecord) {
         match record {
-            Record::Rounds { up_to } => self.shared.restore_rounds(up_to),
-            Record::Configuration(configuration) => {
+            VoterRecord::Rounds { up_to } => self.shared.restore_rounds(up_to),
+            VoterRecord::Configuration(configuration) => {
                 if configuration.number > self.shared.configuration.number {
                     self.adopt(configuration, 0);
                 }
@@ -77,13 +77,13 @@ impl Engine {
     }
 
     /// Returns the records for a snapshot that do not belong to a range.
-    pub fn records(&self) -> Vec<Record> {
-        let configuration = Record::Configuration(self.shared.configuration.clone());
+    pub fn records(&self) -> Vec<VoterRecord> {
+        let configuration = VoterRecord::Configuration(self.shared.configuration.clone());
         vec![self.shared.rounds_record(), configuration, self.acceptor.record()]
     }
 
     /// Returns the records of one range for a snapshot. Other ranges may change between two calls.
-    pub fn records_of(&self, range: Range) -> impl Iterator<Item = Record> {
+    pub fn records_of(&self, range: Range) -> impl Iterator<Item = VoterRecord> {
         self.acceptor.records_of(range)
     }
 
@@ -201,7 +201,7 @@ impl Engine {
 
     /// Returns the records produced since the last call. The driver writes them in order, makes
     /// them durable, and then calls [`persisted`](Engine::persisted) with their position.
-    pub fn take_records(&mut self) -> Option<(RecordBatch, Vec<Record>)> {
+    pub fn take_records(&mut self) -> Option<(RecordBatch, Vec<VoterRecord>)> {
         self.shared.outbox.take_records()
     }
 

@@ -3,7 +3,7 @@
 //! need no common time.
 
 use super::configuration::Configuration;
-use super::settings::Settings;
+use super::settings::PaxosSettings;
 use super::{NodeId, ProcessId};
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ pub(super) struct Granted {
 }
 
 /// How long a voter keeps a lease of `term_ms`. The drift is added because its clock may run fast.
-pub(super) fn voters_term_ms(term_ms: u64, settings: &Settings) -> u64 {
+pub(super) fn voters_term_ms(term_ms: u64, settings: &PaxosSettings) -> u64 {
     // One millisecond more, because times are rounded down.
     term_ms + term_ms * settings.lease_drift_permille / 1000 + 1
 }
 
 /// How long the holder uses a lease, counted from the moment it sent the request. The drift is
 /// subtracted because its clock may run slow.
-fn holders_term_ms(settings: &Settings) -> u64 {
+fn holders_term_ms(settings: &PaxosSettings) -> u64 {
     settings.lease_ms - settings.lease_ms * settings.lease_drift_permille.min(1000) / 1000
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Lease {
 
 impl Lease {
     /// Adds the grant of a voter for the request sent at `sent_ms`.
-    pub(super) fn granted(&mut self, by: NodeId, sent_ms: u64, settings: &Settings) {
+    pub(super) fn granted(&mut self, by: NodeId, sent_ms: u64, settings: &PaxosSettings) {
         let until_ms = self.until_ms.entry(by).or_default();
         *until_ms = (*until_ms).max(sent_ms + holders_term_ms(settings));
     }
@@ -55,7 +55,7 @@ impl Lease {
 
     /// Whether to request a renewal now, in which case the time is noted. A third of the term must
     /// have passed since the last request.
-    pub(super) fn begin_renewal(&mut self, settings: &Settings, elapsed_ms: u64) -> bool {
+    pub(super) fn begin_renewal(&mut self, settings: &PaxosSettings, elapsed_ms: u64) -> bool {
         let is_due = self
             .requested_ms
             .is_none_or(|requested_ms| requested_ms + settings.lease_ms / 3 <= elapsed_ms);
@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn a_holder_stops_before_voters_do() {
-        let settings = Settings { lease_ms: 700, lease_drift_permille: 10, ..Settings::default() };
+        let settings =
+            PaxosSettings { lease_ms: 700, lease_drift_permille: 10, ..PaxosSettings::default() };
         assert_eq!(holders_term_ms(&settings), 693);
         assert_eq!(voters_term_ms(700, &settings), 708);
     }
@@ -83,7 +84,8 @@ mod tests {
         let voters = (1..=5).map(NodeId).collect();
         let set = VoterSet::new(voters, 2, 4).expect("quorums that meet");
         let configuration = Configuration::first(set);
-        let settings = Settings { lease_ms: 100, lease_drift_permille: 0, ..Settings::default() };
+        let settings =
+            PaxosSettings { lease_ms: 100, lease_drift_permille: 0, ..PaxosSettings::default() };
         let mut lease = Lease::default();
         (1..=3).for_each(|node| lease.granted(NodeId(node), 10, &settings));
         assert!(!lease.is_held(&configuration, 50), "2 of 5 could prepare another ballot");

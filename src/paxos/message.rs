@@ -2,7 +2,7 @@
 
 use super::collection::CollectionStep;
 use super::configuration::Configuration;
-use super::register::{Change, State};
+use super::register::{State, StateChange};
 use super::{Ballot, Range, Version};
 use headcount_base::Name;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub enum Part {
     Accepted {
         range: Range,
         ballot: Ballot,
-        verdicts: Vec<(Name, u64, Verdict)>,
+        verdicts: Vec<(Name, u64, AcceptVerdict)>,
     },
     /// Refuses a `Prepare`, `Accept` or `Lease` of `ballot`. If `promise` is not higher than
     /// `ballot`, the acceptor can agree once `wait_ms` has passed.
@@ -121,12 +121,12 @@ pub enum Part {
 pub struct AcceptEntry {
     pub key: Name,
     pub seq: u64,
-    pub change: Change,
+    pub change: StateChange,
 }
 
 /// An acceptor's reply to one [`AcceptEntry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Verdict {
+pub enum AcceptVerdict {
     /// The acceptor stores this version, or a later one of the same ballot.
     Ack,
     /// The acceptor stores a later version, or may have collected one.
@@ -138,7 +138,7 @@ pub enum Verdict {
 /// Something that must be durable. Records are written in order. To replay a record twice, or an
 /// older one after a newer one, changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Record {
+pub enum VoterRecord {
     /// No earlier ballot of this node has a higher round than `up_to`.
     Rounds {
         up_to: u64,

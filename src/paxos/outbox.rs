@@ -2,7 +2,7 @@
 //! docs/design/paxos.md).
 
 use super::NodeId;
-use super::message::{Part, Record};
+use super::message::{Part, VoterRecord};
 use std::collections::VecDeque;
 
 /// Number of a batch of records that an engine has handed out to be written. When a batch is
@@ -34,7 +34,7 @@ pub(super) struct Outbox {
     /// Parts that wait until their records are durable.
     waiting: VecDeque<WaitingPart>,
     /// Records that have not been handed out yet.
-    records: Vec<Record>,
+    records: Vec<VoterRecord>,
     /// The last batch handed out to be written.
     handed_out: RecordBatch,
     /// The last batch that is known to be durable.
@@ -54,7 +54,7 @@ impl Outbox {
         }
     }
 
-    pub(super) fn record(&mut self, record: Record) {
+    pub(super) fn record(&mut self, record: VoterRecord) {
         self.records.push(record);
     }
 
@@ -105,7 +105,7 @@ impl Outbox {
     }
 
     /// Returns the records added since the last call as one batch.
-    pub(super) fn take_records(&mut self) -> Option<(RecordBatch, Vec<Record>)> {
+    pub(super) fn take_records(&mut self) -> Option<(RecordBatch, Vec<VoterRecord>)> {
         if self.records.is_empty() {
             return None;
         }
@@ -142,8 +142,8 @@ mod tests {
         Part::Read { range: Range(0), request, keys: Vec::new() }
     }
 
-    fn record() -> Record {
-        Record::Promise { range: Range(0), ballot: Ballot::NONE }
+    fn record() -> VoterRecord {
+        VoterRecord::Promise { range: Range(0), ballot: Ballot::NONE }
     }
 
     #[test]

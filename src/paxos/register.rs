@@ -153,7 +153,7 @@ impl StateDelta {
 
 /// A new state, as messages and records contain it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Change {
+pub enum StateChange {
     Whole(Arc<State>),
     /// A delta for voters that store the state of version `base`.
     Since {

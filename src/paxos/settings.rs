@@ -24,7 +24,7 @@ pub struct TokenLimits {
 
 /// Limits and intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Settings {
+pub struct PaxosSettings {
     pub tokens: TokenLimits,
     /// Maximum number of unfinished operations; further ones are refused at once.
     pub operations_max: usize,
@@ -48,9 +48,9 @@ pub struct Settings {
     pub lease_drift_permille: u64,
 }
 
-impl Default for Settings {
-    fn default() -> Settings {
-        Settings {
+impl Default for PaxosSettings {
+    fn default() -> PaxosSettings {
+        PaxosSettings {
             tokens: TokenLimits { max: 1000, age_ms: 10 * 60 * 1000 },
             operations_max: 100_000,
             pipeline_max: 4,

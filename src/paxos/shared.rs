@@ -1,10 +1,10 @@
 //! State that the proposers of all ranges share.
 
 use super::configuration::Configuration;
-use super::message::{Part, Record, RequestId};
+use super::message::{Part, RequestId, VoterRecord};
 use super::operation::{OperationError, Reply};
 use super::outbox::Outbox;
-use super::settings::Settings;
+use super::settings::PaxosSettings;
 use super::times::Times;
 use super::{Ballot, NodeId, ProcessId};
 
@@ -35,7 +35,7 @@ const ROUNDS_RESERVED: u64 = 1024;
 pub(super) struct SharedState {
     pub(super) process: ProcessId,
     pub(super) configuration: Configuration,
-    pub(super) settings: Settings,
+    pub(super) settings: PaxosSettings,
     pub(super) outbox: Outbox,
     pub(super) outcomes: Vec<(OperationId, Outcome)>,
     /// Outcomes of the operations that the engine has submitted itself.
@@ -83,7 +83,7 @@ impl SharedState {
     pub(super) fn new(
         process: ProcessId,
         configuration: Configuration,
-        settings: Settings,
+        settings: PaxosSettings,
         seed: u64,
     ) -> SharedState {
         SharedState {
@@ -114,8 +114,8 @@ impl SharedState {
         self.round = self.round.max(up_to);
     }
 
-    pub(super) fn rounds_record(&self) -> Record {
-        Record::Rounds { up_to: self.rounds_reserved }
+    pub(super) fn rounds_record(&self) -> VoterRecord {
+        VoterRecord::Rounds { up_to: self.rounds_reserved }
     }
 
     /// Takes a ballot higher than any heard of. Its round may have just been reserved, so the first
@@ -174,7 +174,7 @@ impl SharedState {
     /// between half and one and a half times that, so that competing proposers do not collide
     /// again.
     pub(super) fn backoff_ms(&mut self, refusals: u32) -> u64 {
-        let Settings { backoff_min_ms, backoff_max_ms, .. } = self.settings;
+        let PaxosSettings { backoff_min_ms, backoff_max_ms, .. } = self.settings;
         let doubled = backoff_min_ms.saturating_mul(1 << refusals.min(20)).min(backoff_max_ms);
         doubled / 2 + self.random() % (doubled + 1)
     }

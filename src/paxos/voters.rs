@@ -1,10 +1,10 @@
 //! The engine's part in changes of voters (rule 12): it proposes a change, hands over to the new
 //! voters, and adopts the next configuration.
 
-use super::change::{self, Change, ChangeError, ChangeStep, Proposing};
+use super::change::{self, ChangeError, ChangeStep, Proposing, VoterChange};
 use super::configuration::Configuration;
 use super::handover::Handover;
-use super::message::{Part, Record};
+use super::message::{Part, VoterRecord};
 use super::operation::{Operation, Request};
 use super::proposer::PendingOperation;
 use super::settings::Now;
@@ -36,7 +36,7 @@ impl Engine {
     ///
     /// # Errors
     /// The change does not fit the current voters, or another change is in progress.
-    pub fn change(&mut self, change: &Change, deadline_ms: u64) -> Result<(), ChangeError> {
+    pub fn change(&mut self, change: &VoterChange, deadline_ms: u64) -> Result<(), ChangeError> {
         let is_proposing = |(_, it): &(_, Proposing)| it.next.is_some();
         if self.voters.proposing.as_ref().is_some_and(is_proposing) {
             return Err(ChangeError::InProgress);
@@ -57,7 +57,7 @@ impl Engine {
     pub fn learn(&mut self, configuration: Configuration, now: Now) {
         let own = &self.shared.configuration;
         if configuration.cluster == own.cluster && configuration.number > own.number {
-            self.shared.outbox.record(Record::Configuration(configuration.clone()));
+            self.shared.outbox.record(VoterRecord::Configuration(configuration.clone()));
             self.adopt(configuration, now.elapsed_ms);
         }
     }

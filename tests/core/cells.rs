@@ -235,7 +235,7 @@ fn what_a_text_hides_is_not_lost_where_nothing_is_told() {
         seen.collect_all(2_000_000);
         over.set_text(&write(3, 2), b"10", Deadline::Keep);
         seen.merge(&over, Tombstones::Drop);
-        assert_eq!(seen.text(2_000_000), Some(Visible::Integer(15)));
+        assert_eq!(seen.string(2_000_000), Some(Visible::Integer(15)));
     }
 }
 

@@ -99,7 +99,7 @@ impl<L: Held> Lists<L> {
 
     fn remove(&mut self, index: usize) {
         let name = self.list.name_at(index).expect("an element");
-        assert_eq!(Some(&name), self.full.place(index));
+        assert_eq!(Some(&name), self.full.position(index));
         self.full.drop_member(&name);
         match self.list.remove_at_logged(index) {
             MemberRemoval::Absent => panic!("there is an element"),
@@ -137,7 +137,7 @@ impl<L: Held> Lists<L> {
             Op::Replace(at) if len > 0 => {
                 let (at, mut writer) = (at.index(len), ListWriter::new(self.write()));
                 let name = writer.replaced(&self.full, at).expect("an element");
-                let is_behind = self.full.place(at).is_some_and(|old| name > *old);
+                let is_behind = self.full.position(at).is_some_and(|old| name > *old);
                 self.put_as(writer.write(), at + usize::from(is_behind), &name);
             }
             Op::Remove(at, count) if len > 0 => {
@@ -176,7 +176,7 @@ impl<L: Held> Lists<L> {
     /// Compares what the log has with the list, which was just drained.
     fn check_replayed(&self) {
         for replayed in [&self.replayed_in_full, &self.replayed.to_collection()] {
-            assert!(replayed.texts(0..usize::MAX).eq(self.full.texts(0..usize::MAX)));
+            assert!(replayed.elements(0..usize::MAX).eq(self.full.elements(0..usize::MAX)));
             assert_eq!(replayed.digest(), self.full.digest());
         }
     }
@@ -202,19 +202,19 @@ proptest! {
                 let (one, other) = (one.index(lists.full.len() + 1), other.index(lists.full.len() + 1));
                 let kept = one.min(other)..one.max(other);
                 let names: Vec<_> = (0..lists.full.len()).filter(|index| !kept.contains(index))
-                    .filter_map(|index| lists.full.place(index).cloned()).collect();
+                    .filter_map(|index| lists.full.position(index).cloned()).collect();
                 names.iter().for_each(|name| lists.full.drop_member(name));
                 lists.list.keep(kept);
                 lists.forget();
             }
         }
         let (list, full) = (&lists.list, &lists.full);
-        prop_assert!(list.values(0..usize::MAX).eq(full.texts(0..usize::MAX)));
-        prop_assert!(list.values(0..usize::MAX).rev().eq(full.texts(0..usize::MAX).rev()));
+        prop_assert!(list.values(0..usize::MAX).eq(full.elements(0..usize::MAX)));
+        prop_assert!(list.values(0..usize::MAX).rev().eq(full.elements(0..usize::MAX).rev()));
         for index in (0..=full.len()).step_by(97) {
-            prop_assert_eq!(list.value_at(index), full.text(index));
+            prop_assert_eq!(list.value_at(index), full.element(index));
             let few = index..index + 3;
-            prop_assert!(list.values(few.clone()).eq(full.texts(few)));
+            prop_assert!(list.values(few.clone()).eq(full.elements(few)));
         }
         prop_assert!(list.to_collection() == *full);
         let full_is_empty = full.is_empty();
@@ -241,7 +241,7 @@ proptest! {
                 lists.forget();
             }
             let (list, full) = (&lists.list, &lists.full);
-            prop_assert!(list.values().map(|(_, text)| text.bytes).eq(full.texts(0..usize::MAX)));
+            prop_assert!(list.values().map(|(_, text)| text.bytes).eq(full.elements(0..usize::MAX)));
             prop_assert!(list.to_collection() == *full);
             if !list.is_empty() {
                 let long = LongList::of_packed(list).expect("plain elements");
@@ -249,7 +249,7 @@ proptest! {
                 match long.to_packed() {
                     Some(packed) => prop_assert!(packed.to_collection() == *full),
                     None => {
-                        let bytes: usize = full.texts(0..usize::MAX).map(<[u8]>::len).sum();
+                        let bytes: usize = full.elements(0..usize::MAX).map(<[u8]>::len).sum();
                         prop_assert!(full.len() > 32 || bytes > 3000);
                     }
                 }

@@ -193,7 +193,7 @@ fn any_number_of_repeated_counts_takes_one_slot() {
     world.mesh.spread();
     assert_eq!(world.values(), [600; NODES]);
     let state = world.mesh.nodes[2].state(0, key().name).expect("a key");
-    assert_eq!(state.incarnations()[0].counter().slots().len(), 3);
+    assert_eq!(state.incarnations()[0].counter().cells().len(), 3);
 }
 
 /// The records of repeated counts expire, and later ones must not replace their sum.

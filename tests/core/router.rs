@@ -5,7 +5,7 @@ use headcount_base::Name;
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::operation::{Operation, Reply, Request};
 use headcount_paxos::router::{BatchId, BootstrapConfig, Effect, PeerId, Router, RouterIdentity};
-use headcount_paxos::settings::{Now, Settings};
+use headcount_paxos::settings::{Now, PaxosSettings};
 use headcount_paxos::{NodeId, Outcome, ProcessId};
 
 const ASKING: PeerId = PeerId(1);
@@ -24,7 +24,7 @@ fn router(id: PeerId) -> Router {
     let process = ProcessId { node: NodeId(id.0.into()), start: 7 };
     let bootstrap_config = BootstrapConfig { voters: [address(VOTING)].into(), read: 1, write: 1 };
     let identity = RouterIdentity { process, address: address(id), rules: 1 };
-    Router::new(identity, bootstrap_config, Settings::default(), 1)
+    Router::new(identity, bootstrap_config, PaxosSettings::default(), 1)
 }
 
 impl Two {

@@ -136,7 +136,7 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
     collect(&a, first, &of_first, LATER_MS);
     assert_eq!(a.tombstones_waiting(), 2);
     let told = a.state(0, b"k").expect("it is known to be deleted");
-    assert_eq!(told.incarnations()[0].counter().slots().len(), 1, "its slot too");
+    assert_eq!(told.incarnations()[0].counter().cells().len(), 1, "its slot too");
     assert!(a.state(0, b"set").expect("its last member was removed later").has_member_tombstones());
     a.drain_states(LATER_MS, &mut |_| {});
     let (second, of_second) = a.close_gc_epoch(START_MS);
@@ -204,7 +204,7 @@ fn a_busy_key_is_collected_too() {
     collect(&a, gc_epoch, &keys, START_MS);
     let told = a.state(0, b"k").expect("it is counted on");
     assert_eq!(
-        told.incarnations()[0].counter().slots().len(),
+        told.incarnations()[0].counter().cells().len(),
         1,
         "b's slot is forgotten, and gone"
     );
@@ -309,7 +309,7 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     let members = b.open(key(b"members"), Mode::Shared, LATER_MS);
     assert_eq!(members.set(key(b"members")).map(|set| set.map(|set| set.len())), Ok(Some(2)));
     let state = b.state(0, b"k").expect("it was told");
-    let living = state.incarnations()[0].counter().slots().filter(|(_, slot)| !slot.is_forgotten());
+    let living = state.incarnations()[0].counter().cells().filter(|(_, slot)| !slot.is_reset());
     let replicas: Vec<Replica> = living.map(|(replica, _)| replica).collect();
     assert_eq!(replicas, [Replica { epoch: 1, ..renewed }, renewed], "each has a slot");
 }

@@ -75,7 +75,7 @@ impl Model {
         let ends_ms = key.deadline_ms(now_ms);
         match key.kind(now_ms) {
             None => View::Nothing,
-            Some(Kind::String) => View::Text(show(key.text(now_ms)), ends_ms),
+            Some(Kind::String) => View::Text(show(key.string(now_ms)), ends_ms),
             Some(Kind::Set) => {
                 let sets = key.sets(now_ms);
                 let members = sets.flat_map(|set| {
@@ -212,7 +212,7 @@ fn show(text: Option<Visible<'_>>) -> String {
 fn text_of(key: &Key, now_ms: u64) -> Result<Option<String>, AccessError> {
     match key.kind(now_ms) {
         None => Ok(None),
-        Some(Kind::String) => Ok(Some(show(key.text(now_ms)))),
+        Some(Kind::String) => Ok(Some(show(key.string(now_ms)))),
         Some(_) => Err(AccessError::WrongType),
     }
 }

@@ -107,7 +107,7 @@ fn steps_up_and_down_can_be_put_in_an_order() {
     // The state that a peer would be sent has the same sum.
     let state = keyspace.open(key, Mode::Exclusive, START_MS).state(key).expect("it is there");
     let slot =
-        state.incarnations()[0].counter().slots().next().expect("this replica's slot").1.clone();
+        state.incarnations()[0].counter().cells().next().expect("this replica's slot").1.clone();
     assert_eq!(slot.value(), i128::from(last));
     assert_eq!(slot.added() + slot.subtracted(), 20_000 * THREADS as u128);
 }

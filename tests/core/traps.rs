@@ -4,7 +4,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node as Peer, WINDOW_BYTES, dial, run, settings};
-use crate::laws::node::{Node, START_MS, text_at};
+use crate::laws::node::{Node, START_MS, string_at};
 use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{
@@ -41,7 +41,7 @@ fn trap_1_a_slot_is_not_reused_after_data_was_lost() {
     a.replica.epoch = 2;
     incr(&mut a, 10, 7);
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&a.key, 20).as_deref(), Some("107"), "max of 100 and 7 would lose the 7");
+    assert_eq!(string_at(&a.key, 20).as_deref(), Some("107"), "max of 100 and 7 would lose the 7");
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn trap_1_nor_after_a_part_of_it_was_lost() {
     a.replica.epoch = 2;
     incr(&mut a, 10, 3);
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&a.key, 20).as_deref(), Some("113"));
+    assert_eq!(string_at(&a.key, 20).as_deref(), Some("113"));
 }
 
 /// Counts stay in the slot in which they were made, whatever epoch the node uses later.
@@ -71,7 +71,7 @@ fn trap_2_values_never_move_between_epochs() {
     }
     b.merge(&a.key);
     let slot =
-        |key: &Key, replica| key.incarnations()[0].counter().slot(replica).map(|s| s.value());
+        |key: &Key, replica| key.incarnations()[0].counter().cell(replica).map(|s| s.value());
     assert_eq!(slot(&b.key, first), Some(1));
     // C deletes the key, having seen only the first epoch. Afterwards the old log is read once
     // more.
@@ -80,7 +80,11 @@ fn trap_2_values_never_move_between_epochs() {
     del(&mut c, 10);
     converge(&mut [&mut a, &mut b, &mut c]);
     a.merge(&in_an_old_log);
-    assert_eq!(text_at(&a.key, 20).as_deref(), Some("1360"), "16 + 64 + 256 + 1024, without the 1");
+    assert_eq!(
+        string_at(&a.key, 20).as_deref(),
+        Some("1360"),
+        "16 + 64 + 256 + 1024, without the 1"
+    );
 }
 
 /// A node that uses an epoch again continues from what it had counted there.
@@ -97,9 +101,9 @@ fn trap_2_a_resumed_epoch_counts_on() {
     a.replica.epoch = 1;
     incr(&mut a, 3, 16);
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&a.key, 20).as_deref(), Some("21"));
+    assert_eq!(string_at(&a.key, 20).as_deref(), Some("21"));
     assert_eq!(
-        a.key.incarnations()[0].counter().slots().len(),
+        a.key.incarnations()[0].counter().cells().len(),
         2,
         "state does not grow with restarts"
     );
@@ -113,11 +117,11 @@ fn trap_3_what_is_removed_and_added_again_is_not_swallowed() {
     let late = b.key.clone();
     del(&mut a, 2);
     incr(&mut a, 3, 3);
-    assert_eq!(text_at(&a.key, 4).as_deref(), Some("3"));
+    assert_eq!(string_at(&a.key, 4).as_deref(), Some("3"));
     b.merge(&a.key);
-    assert_eq!(text_at(&b.key, 4).as_deref(), Some("3"), "max(100, 3) − 100 would be 0");
+    assert_eq!(string_at(&b.key, 4).as_deref(), Some("3"), "max(100, 3) − 100 would be 0");
     a.merge(&late);
-    assert_eq!(text_at(&a.key, 4).as_deref(), Some("3"), "nor does the old come back");
+    assert_eq!(string_at(&a.key, 4).as_deref(), Some("3"), "nor does the old come back");
 }
 
 #[test]
@@ -313,13 +317,13 @@ fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
     a.key = Key::default();
     a.merge(&b.key);
     a.merge(&again);
-    assert_eq!(text_at(&a.key, 10).as_deref(), Some("21"));
+    assert_eq!(string_at(&a.key, 10).as_deref(), Some("21"));
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&b.key, 10).as_deref(), Some("21"));
+    assert_eq!(string_at(&b.key, 10).as_deref(), Some("21"));
     // Later counts continue from there.
     incr(&mut a, 11, 64);
     b.merge(&a.key);
-    assert_eq!(text_at(&b.key, 12).as_deref(), Some("85"));
+    assert_eq!(string_at(&b.key, 12).as_deref(), Some("85"));
 }
 
 /// The node whose clock is ahead starts a new incarnation, while the other one still counts in the
@@ -332,12 +336,12 @@ fn trap_6_two_clocks_see_a_deadline_pass_at_two_moments() {
     ahead.merge(&a.key);
     incr(&mut ahead, 110, 4);
     incr(&mut a, 90, 16);
-    assert_eq!(text_at(&ahead.key, 110).as_deref(), Some("4"), "what was there has ended");
-    assert_eq!(text_at(&a.key, 95).as_deref(), Some("17"));
+    assert_eq!(string_at(&ahead.key, 110).as_deref(), Some("4"), "what was there has ended");
+    assert_eq!(string_at(&a.key, 95).as_deref(), Some("17"));
     converge(&mut [&mut a, &mut ahead]);
-    assert_eq!(text_at(&a.key, 95).as_deref(), Some("21"), "both lives, until the first ends");
-    assert_eq!(text_at(&a.key, 100).as_deref(), Some("4"), "the 16 fell to the deadline");
-    assert_eq!(text_at(&ahead.key, 120).as_deref(), Some("4"));
+    assert_eq!(string_at(&a.key, 95).as_deref(), Some("21"), "both lives, until the first ends");
+    assert_eq!(string_at(&a.key, 100).as_deref(), Some("4"), "the 16 fell to the deadline");
+    assert_eq!(string_at(&ahead.key, 120).as_deref(), Some("4"));
 }
 
 #[test]
@@ -349,12 +353,12 @@ fn trap_6_two_nodes_that_close_one_deadline_open_one_life() {
     incr(&mut a, 150, 4);
     incr(&mut b, 160, 16);
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&a.key, 170).as_deref(), Some("20"));
+    assert_eq!(string_at(&a.key, 170).as_deref(), Some("20"));
     assert_eq!(a.key.incarnations().len(), 2);
     // A single deadline now ends the incarnation on both nodes.
     b.write(180, |key, write| key.set_deadline(write, Some(START_MS + 200)));
     a.merge(&b.key);
-    assert_eq!(text_at(&a.key, 200), None);
+    assert_eq!(string_at(&a.key, 200), None);
 }
 
 #[test]
@@ -367,7 +371,7 @@ fn trap_6_deleting_what_has_ended_does_not_bring_its_rest_back() {
     del(&mut a, 150);
     incr(&mut a, 160, 16);
     converge(&mut [&mut a, &mut b]);
-    assert_eq!(text_at(&a.key, 170).as_deref(), Some("16"), "the 4 ended at its deadline");
+    assert_eq!(string_at(&a.key, 170).as_deref(), Some("16"), "the 4 ended at its deadline");
 }
 
 /// Members that have expired by the sender's clock are sent all the same, and stay visible until
@@ -407,12 +411,12 @@ fn trap_8_a_clock_that_went_back_gives_no_stamp_twice() {
     let mut a = Node::new(1);
     a.write(5_000, |key, write| key.set_text(write, b"old", Deadline::Clear));
     a.write(0, |key, write| key.set_text(write, b"new", Deadline::Clear));
-    assert_eq!(text_at(&a.key, 0).as_deref(), Some("new"));
+    assert_eq!(string_at(&a.key, 0).as_deref(), Some("new"));
     let mut b = Node::new(2);
     b.merge(&a.key);
     b.write(0, |key, write| key.set_text(write, b"newer", Deadline::Clear));
     a.merge(&b.key);
-    assert_eq!(text_at(&a.key, 0).as_deref(), Some("newer"), "however late b's clock is");
+    assert_eq!(string_at(&a.key, 0).as_deref(), Some("newer"), "however late b's clock is");
     assert!(Stamp::at_ms(0) < a.key.max_stamp());
 }
 

@@ -125,7 +125,7 @@ fn an_exclusive_reader_finds_the_sums_exact() {
                     let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
                     let value = keys.add(key, 0).expect("an integer");
                     let state = keys.state(key).expect("it is there");
-                    let slots = state.incarnations()[0].counter().slots();
+                    let slots = state.incarnations()[0].counter().cells();
                     let slot = slots.map(|(_, slot)| slot.clone()).next().expect("a slot");
                     let (added, subtracted) = (slot.added() as i64, slot.subtracted() as i64);
                     assert_eq!(value, added - subtracted);

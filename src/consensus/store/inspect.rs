@@ -7,9 +7,9 @@
 use super::{LogContents, read_all, text};
 use headcount_log::{Directory, FileContents, check, find, repair};
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::Record;
-use headcount_paxos::register::{Change, State};
-use headcount_paxos::settings::Settings;
+use headcount_paxos::message::VoterRecord;
+use headcount_paxos::register::{State, StateChange};
+use headcount_paxos::settings::PaxosSettings;
 use headcount_paxos::{Engine, NodeId, ProcessId, Range};
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -127,10 +127,10 @@ fn beside(path: &Path, end: &str) -> PathBuf {
 }
 
 /// Restores an engine from records, to read the registers from it.
-fn engine(records: Vec<Record>) -> Result<Engine, String> {
+fn engine(records: Vec<VoterRecord>) -> Result<Engine, String> {
     let nobody = VoterSet::majorities([NodeId(0)].into()).map_err(text)?;
     let configuration = Configuration { number: 0, ..Configuration::first(nobody) };
-    let mut engine = Engine::new(ProcessId::default(), configuration, Settings::default(), 0);
+    let mut engine = Engine::new(ProcessId::default(), configuration, PaxosSettings::default(), 0);
     records.into_iter().for_each(|record| engine.restore(record));
     Ok(engine)
 }
@@ -140,8 +140,8 @@ fn write_values(engine: &Engine, path: &Path) -> io::Result<usize> {
     let mut file = BufWriter::new(File::create_new(path)?);
     let mut count = 0;
     for record in Range::all().flat_map(|range| engine.records_of(range)) {
-        let Record::Accepted { entry, .. } = record else { continue };
-        let Change::Whole(state) = &entry.change else { continue };
+        let VoterRecord::Accepted { entry, .. } = record else { continue };
+        let StateChange::Whole(state) = &entry.change else { continue };
         if let Some(words) = set(&entry.key, state) {
             write!(file, "*{}\r\n", words.len())?;
             for word in words {

@@ -9,7 +9,7 @@
 mod node;
 mod ranks;
 
-use node::{Child, Node, Place};
+use node::{Child, Node, TreeEdges};
 pub use ranks::Ranks;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -95,7 +95,7 @@ impl<K> RankTree<K> {
 impl<K: Ord + Clone> RankTree<K> {
     /// Inserts a key. Returns false if the tree had it already.
     pub fn insert(&mut self, key: K) -> bool {
-        let (is_new, split) = self.root.insert(key, Place::WHOLE);
+        let (is_new, split) = self.root.insert(key, TreeEdges::WHOLE);
         if let Some(right) = split {
             let left = std::mem::replace(&mut self.root, Node::Leaf(Vec::new()));
             let least = right.least.clone();

@@ -32,16 +32,19 @@ pub(super) struct Child<K> {
 /// Whether a node is at the left or the right edge of the tree. Keys that arrive in order are
 /// inserted there, and the nodes that they leave behind are full.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct TreeEdges {
     is_first: bool,
     is_last: bool,
 }
 
-impl Place {
-    pub const WHOLE: Place = Place { is_first: true, is_last: true };
+impl TreeEdges {
+    pub const WHOLE: TreeEdges = TreeEdges { is_first: true, is_last: true };
 
-    fn below(self, at: usize, siblings: usize) -> Place {
-        Place { is_first: self.is_first && at == 0, is_last: self.is_last && at + 1 == siblings }
+    fn below(self, at: usize, siblings: usize) -> TreeEdges {
+        TreeEdges {
+            is_first: self.is_first && at == 0,
+            is_last: self.is_last && at + 1 == siblings,
+        }
     }
 
     /// Where to split a full node that gets another entry at `at`.
@@ -86,7 +89,7 @@ impl<K> Node<K> {
 impl<K: Ord + Clone> Node<K> {
     /// Inserts a key. Returns whether the key is new and, if the node had to be split, the part
     /// that belongs after it.
-    pub fn insert(&mut self, key: K, place: Place) -> (bool, Option<Child<K>>) {
+    pub fn insert(&mut self, key: K, place: TreeEdges) -> (bool, Option<Child<K>>) {
         match self {
             Node::Leaf(keys) => match keys.binary_search(&key) {
                 Ok(_) => (false, None),
@@ -144,7 +147,7 @@ impl<K: Ord + Clone> Node<K> {
 fn insert_below<K: Ord + Clone>(
     children: &mut Vec<Child<K>>,
     key: K,
-    place: Place,
+    place: TreeEdges,
 ) -> (bool, Option<Child<K>>) {
     let at = children.partition_point(|child| child.least <= key).saturating_sub(1);
     let place_below = place.below(at, children.len());
@@ -162,7 +165,7 @@ fn insert_below<K: Ord + Clone>(
 }
 
 /// Inserts an entry at `at`. Returns the right part of the row if it had to be split.
-fn put<T>(row: &mut Vec<T>, at: usize, item: T, place: Place) -> Option<Vec<T>> {
+fn put<T>(row: &mut Vec<T>, at: usize, item: T, place: TreeEdges) -> Option<Vec<T>> {
     if row.len() < MOST {
         insert_tight(row, at, item);
         return None;

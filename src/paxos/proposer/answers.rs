@@ -6,7 +6,7 @@ use super::proposal_chain::ProposalChain;
 use super::queue::{KeyQueue, RegisterKnowledge};
 use super::reading::ReadStep;
 use crate::lease::Lease;
-use crate::message::{Part, RequestId, StoredState, Verdict};
+use crate::message::{AcceptVerdict, Part, RequestId, StoredState};
 use crate::register::State;
 use crate::settings::Now;
 use crate::shared::{Outcome, SharedState};
@@ -64,7 +64,7 @@ impl Proposer {
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        verdicts: Vec<(Name, u64, Verdict)>,
+        verdicts: Vec<(Name, u64, AcceptVerdict)>,
         shared: &mut SharedState,
         now: Now,
     ) {
@@ -83,17 +83,17 @@ impl Proposer {
                 continue;
             }
             match verdict {
-                Verdict::Ack if chain.ack(from, seq, shared, now) => {
+                AcceptVerdict::Ack if chain.ack(from, seq, shared, now) => {
                     self.refusals = 0;
                     self.note_tombstone(&key);
                     self.ready.insert(key);
                 }
-                Verdict::Ack => {}
-                Verdict::Stale => {
+                AcceptVerdict::Ack => {}
+                AcceptVerdict::Stale => {
                     chain.refused(seq);
                     self.ready.insert(key);
                 }
-                Verdict::NeedFull => whole.extend(chain.whole_for(from, &key)),
+                AcceptVerdict::NeedFull => whole.extend(chain.whole_for(from, &key)),
             }
         }
         if !whole.is_empty() {

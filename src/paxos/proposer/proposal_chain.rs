@@ -5,8 +5,8 @@ use super::queue::PendingOperation;
 use crate::configuration::Configuration;
 use crate::message::AcceptEntry;
 use crate::operation::Reply;
-use crate::register::{Change, Fate, Lineage, State, StateDelta};
-use crate::settings::{Now, Settings};
+use crate::register::{Fate, Lineage, State, StateChange, StateDelta};
+use crate::settings::{Now, PaxosSettings};
 use crate::shared::{Outcome, SharedState};
 use crate::{NodeId, Version, times};
 use headcount_base::Name;
@@ -133,7 +133,7 @@ impl ProposalChain {
         shared: &mut SharedState,
         now: Now,
     ) -> AcceptEntry {
-        let Settings { batch_max, tokens, .. } = shared.settings;
+        let PaxosSettings { batch_max, tokens, .. } = shared.settings;
         let mut state = self.basis().clone();
         let mut operations = std::mem::take(&mut self.recovered);
         for mut pending in waiting.drain(..batch_max.min(waiting.len())) {
@@ -149,8 +149,8 @@ impl ProposalChain {
         }
         let change = self.change_to(&mut state, version);
         let state = match &change {
-            Change::Whole(state) => state.clone(),
-            Change::Since { .. } => Arc::new(state),
+            StateChange::Whole(state) => state.clone(),
+            StateChange::Since { .. } => Arc::new(state),
         };
         self.proposals.push_back(Proposal {
             seq: version.seq,
@@ -175,15 +175,15 @@ impl ProposalChain {
 
     /// The first state of a ballot is sent whole, with the version that it builds on in its
     /// lineage. Later ones are sent as deltas.
-    fn change_to(&self, state: &mut State, version: Version) -> Change {
+    fn change_to(&self, state: &mut State, version: Version) -> StateChange {
         if self.version.ballot == version.ballot {
             let delta = Arc::new(StateDelta::between(&self.state, state));
-            return Change::Since { base: self.version, delta };
+            return StateChange::Since { base: self.version, delta };
         }
         if self.version != Version::NONE {
             state.lineage.push(self.version);
         }
-        Change::Whole(Arc::new(state.clone()))
+        StateChange::Whole(Arc::new(state.clone()))
     }
 
     /// Notes that a voter stores the state `seq` or a later one of this ballot, and answers the
@@ -237,7 +237,7 @@ impl ProposalChain {
     }
 
     pub(super) fn whole(&self, key: &Name) -> AcceptEntry {
-        let change = Change::Whole(self.state.clone());
+        let change = StateChange::Whole(self.state.clone());
         AcceptEntry { key: key.clone(), seq: self.version.seq, change }
     }
 

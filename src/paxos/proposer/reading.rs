@@ -2,8 +2,8 @@
 
 use super::queue::PendingOperation;
 use crate::configuration::Configuration;
-use crate::message::{AcceptEntry, RequestId, StoredState, Verdict};
-use crate::register::{Change, State};
+use crate::message::{AcceptEntry, AcceptVerdict, RequestId, StoredState};
+use crate::register::{State, StateChange};
 use crate::{Ballot, NodeId, Version};
 use headcount_base::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,19 +98,19 @@ impl ReadRound {
         &mut self,
         from: NodeId,
         version: Version,
-        verdict: Verdict,
+        verdict: AcceptVerdict,
         configuration: &Configuration,
     ) -> ReadStep {
         let Some(seen) = self.seen.as_mut().filter(|seen| seen.version == version) else {
             return ReadStep::Waiting;
         };
         match verdict {
-            Verdict::Ack => {
+            AcceptVerdict::Ack => {
                 seen.holders.insert(from);
                 self.progress(configuration, ReadStep::Waiting)
             }
-            Verdict::Stale => ReadStep::NeedsBallot,
-            Verdict::NeedFull => ReadStep::Waiting,
+            AcceptVerdict::Stale => ReadStep::NeedsBallot,
+            AcceptVerdict::NeedFull => ReadStep::Waiting,
         }
     }
 
@@ -131,7 +131,7 @@ impl ReadRound {
         configuration: &Configuration,
     ) -> Option<(Ballot, AcceptEntry, Vec<NodeId>)> {
         let seen = self.seen.as_ref()?;
-        let change = Change::Whole(seen.state.clone());
+        let change = StateChange::Whole(seen.state.clone());
         let entry = AcceptEntry { key: key.clone(), seq: seen.version.seq, change };
         let mut missing = configuration.voters();
         missing.retain(|voter| !seen.holders.contains(voter));

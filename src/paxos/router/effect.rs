@@ -2,7 +2,7 @@
 
 use super::{BatchId, PeerId};
 use crate::envelope::Envelope;
-use crate::message::Record;
+use crate::message::VoterRecord;
 use crate::{Outcome, RecordBatch};
 
 /// An instruction to the runtime. The effects of one call may be executed in any order or
@@ -14,7 +14,7 @@ pub enum Effect {
     Send { to: Option<PeerId>, envelope: Envelope },
     /// Write these records, make them durable, then call
     /// [`Router::persisted`](super::Router::persisted).
-    Persist { position: RecordBatch, records: Vec<Record> },
+    Persist { position: RecordBatch, records: Vec<VoterRecord> },
     /// Report the outcomes of a batch, all of whose operations have ended.
     Reply { batch: BatchId, outcomes: Vec<Outcome> },
 }

@@ -3,7 +3,7 @@
 use super::{Effect, PeerId, Router};
 use crate::configuration::Configuration;
 use crate::envelope::{Envelope, Hello};
-use crate::message::Record;
+use crate::message::VoterRecord;
 use crate::settings::Now;
 use crate::{Engine, NodeId, RecordBatch};
 use headcount_base::Name;
@@ -46,7 +46,7 @@ impl Router {
 
     pub(super) fn meet(&mut self, address: &Name, node: NodeId, now: Now) {
         if let Some(promise) = self.bootstrap.meet(address, node) {
-            let records = vec![Record::Configuration(promise)];
+            let records = vec![VoterRecord::Configuration(promise)];
             self.effects.push(Effect::Persist { position: RecordBatch(0), records });
         }
         if let Some(configuration) = self.bootstrap.first_configuration() {

@@ -24,15 +24,15 @@ pub use voters::{MembershipChange, MembershipChangeError, Voter, VoterRole};
 
 use super::configuration::Configuration;
 use super::envelope::Envelope;
-use super::message::Record;
+use super::message::VoterRecord;
 use super::operation::Request;
-use super::settings::{Now, Settings};
+use super::settings::{Now, PaxosSettings};
 use super::{Ballot, Engine, NodeId, OperationId, Outcome, ProcessId, Range, RecordBatch};
 use bootstrap::Bootstrap;
 use forwarding::LocalOperation;
 use forwards::{ForwardedBatch, Forwards};
 use headcount_base::Name;
-use peers::{HELLO_MS, Peers, choose_proposer};
+use peers::{HELLO_MS, KnownPeers, choose_proposer};
 use request_batches::{BatchPosition, RequestBatches, Submitter};
 use std::collections::BTreeMap;
 use voters::PendingChange;
@@ -59,14 +59,14 @@ pub struct RouterIdentity {
 /// Routes the operations of one node.
 pub struct Router {
     me: RouterIdentity,
-    settings: Settings,
+    settings: PaxosSettings,
     seed: u64,
     /// `None` until the first configuration is known.
     engine: Option<Engine>,
     bootstrap: Bootstrap,
     /// See [`Hello::bootstrap_config`](super::envelope::Hello::bootstrap_config).
     bootstrap_config: u64,
-    peers: Peers,
+    peers: KnownPeers,
     request_batches: RequestBatches,
     /// The operations that this node's engine executes.
     local: BTreeMap<OperationId, LocalOperation>,
@@ -100,7 +100,7 @@ impl Router {
     pub fn new(
         me: RouterIdentity,
         bootstrap_config: BootstrapConfig,
-        settings: Settings,
+        settings: PaxosSettings,
         seed: u64,
     ) -> Router {
         let forwards = Forwards::new(me.process.start);
@@ -111,7 +111,7 @@ impl Router {
             engine: None,
             bootstrap_config: bootstrap_config.hash(),
             bootstrap: Bootstrap::new(bootstrap_config),
-            peers: Peers::default(),
+            peers: KnownPeers::default(),
             request_batches: RequestBatches::default(),
             local: BTreeMap::new(),
             forwards,
@@ -128,9 +128,9 @@ impl Router {
     }
 
     /// Restores the records of earlier processes, in the order of writing, before any other call.
-    pub fn restore(&mut self, records: Vec<Record>, now: Now) {
+    pub fn restore(&mut self, records: Vec<VoterRecord>, now: Now) {
         let mut configurations = records.iter().filter_map(|record| match record {
-            Record::Configuration(configuration) => Some(configuration),
+            VoterRecord::Configuration(configuration) => Some(configuration),
             _ => None,
         });
         let Some(latest) = configurations.clone().max_by_key(|it| it.number) else { return };

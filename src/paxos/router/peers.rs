@@ -17,7 +17,7 @@ pub(super) const HELLO_MS: u64 = 150;
 pub(super) const SILENCE_MS: u64 = 750;
 
 #[derive(Clone, Debug)]
-struct Peer {
+struct KnownPeer {
     node: NodeId,
     address: Name,
     /// Whether the peer has adopted a configuration. Until then, messages of its engine are
@@ -30,12 +30,12 @@ struct Peer {
 
 /// The peers that have said hello.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Peers(BTreeMap<PeerId, Peer>);
+pub(super) struct KnownPeers(BTreeMap<PeerId, KnownPeer>);
 
-impl Peers {
+impl KnownPeers {
     /// Handles a hello. Returns true if the peer has restarted since its last one.
     pub(super) fn hello(&mut self, peer: PeerId, hello: &Hello, now_ms: u64) -> bool {
-        let new = Peer {
+        let new = KnownPeer {
             // A node that was wiped returns as another node with the same address.
             node: hello.node,
             address: hello.address.clone(),
@@ -93,8 +93,9 @@ impl Peers {
 
     /// The reachable nodes.
     pub(super) fn alive(&self, now_ms: u64) -> impl Iterator<Item = NodeId> {
-        let is_alive =
-            move |(id, peer): (&PeerId, &Peer)| self.is_alive(*id, now_ms).then_some(peer.node);
+        let is_alive = move |(id, peer): (&PeerId, &KnownPeer)| {
+            self.is_alive(*id, now_ms).then_some(peer.node)
+        };
         self.0.iter().filter_map(is_alive)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{BatchId, Router};
 use crate::NodeId;
-use crate::change::{Change, ChangeError};
+use crate::change::{ChangeError, VoterChange};
 use crate::configuration::{Configuration, MissingQuorum};
 use crate::settings::Now;
 use headcount_base::Name;
@@ -121,7 +121,7 @@ impl Router {
         &self,
         change: &MembershipChange,
         now: Now,
-    ) -> Result<Change, MembershipChangeError> {
+    ) -> Result<VoterChange, MembershipChangeError> {
         let engine = self.engine.as_ref().ok_or(MembershipChangeError::NotBootstrapped)?;
         let voters = self.voters(engine.configuration(), now);
         match change {
@@ -133,7 +133,7 @@ impl Router {
                 };
                 let node = node.ok_or(MembershipChangeError::Unreachable)?;
                 let remove = predecessor(&voters, address, node);
-                Ok(Change { add: Some((node, address.clone())), remove })
+                Ok(VoterChange { add: Some((node, address.clone())), remove })
             }
             MembershipChange::Remove(named) => {
                 let is_named = |it: &&Voter| {
@@ -144,7 +144,7 @@ impl Router {
                 if found.next().is_some() {
                     return Err(MembershipChangeError::Ambiguous);
                 }
-                Ok(Change { add: None, remove: Some(voter.node) })
+                Ok(VoterChange { add: None, remove: Some(voter.node) })
             }
         }
     }

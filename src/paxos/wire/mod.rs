@@ -8,7 +8,7 @@ mod states;
 
 use super::configuration::Configuration;
 use super::envelope::Envelope;
-use super::message::{Message, Record};
+use super::message::{Message, VoterRecord};
 use headcount_base::Name;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub fn decode_envelope(bytes: &[u8]) -> Result<Envelope, Malformed> {
 }
 
 /// Encodes a record. The log stores its length.
-pub fn encode_record(record: &Record) -> Vec<u8> {
+pub fn encode_record(record: &VoterRecord) -> Vec<u8> {
     encode(record)
 }
 
@@ -49,7 +49,7 @@ pub fn encode_record(record: &Record) -> Vec<u8> {
 ///
 /// # Errors
 /// The bytes are not a record of this version.
-pub fn decode_record(bytes: &[u8]) -> Result<Record, Malformed> {
+pub fn decode_record(bytes: &[u8]) -> Result<VoterRecord, Malformed> {
     decode(bytes)
 }
 

@@ -3,7 +3,7 @@
 use super::{Coded, fields, variants};
 use crate::collection::CollectionStep;
 use crate::configuration::{Configuration, VoterInfo, VoterSet};
-use crate::message::{AcceptEntry, Message, Part, Record, RequestId, Verdict};
+use crate::message::{AcceptEntry, AcceptVerdict, Message, Part, RequestId, VoterRecord};
 use crate::{Ballot, NodeId, ProcessId, Range, Version};
 use headcount_base::codec::{Malformed, Reader};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ variants!(Part {
     15 => HandedOver,
 });
 
-variants!(Verdict {
+variants!(AcceptVerdict {
     0 => Ack,
     1 => Stale,
     2 => NeedFull,
@@ -45,7 +45,7 @@ variants!(CollectionStep {
     1 => Drop,
 });
 
-variants!(Record {
+variants!(VoterRecord {
     1 => Rounds { up_to },
     2 => Configuration(configuration),
     3 => Promise { range, ballot },

@@ -2,7 +2,7 @@
 
 use super::{Coded, fields, variants};
 use crate::operation::{OperationError, Reply};
-use crate::register::{Change, LINEAGE_MAX, Lineage, State, StateDelta};
+use crate::register::{LINEAGE_MAX, Lineage, State, StateChange, StateDelta};
 use crate::tokens::{Token, Tokens, UsedToken};
 use headcount_base::codec::{Malformed, Reader};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ fields!(StateDelta { value, deadline_ms, stamp_ms, tokens_gone, tokens_new });
 fields!(UsedToken { token, reply, stamp_ms });
 fields!(Token { name, command_hash });
 
-variants!(Change {
+variants!(StateChange {
     0 => Whole(state),
     1 => Since { base, delta },
 });

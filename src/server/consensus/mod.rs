@@ -11,11 +11,11 @@ use headcount_consensus::{FOLDER, Runtime, VoterLog, run_effects};
 use headcount_node::clock::since_boot;
 use headcount_node::{Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations};
 use headcount_paxos::envelope::Envelope;
-use headcount_paxos::message::Record;
+use headcount_paxos::message::VoterRecord;
 use headcount_paxos::router::{
     BatchId, BootstrapConfig, MembershipChangeError, PeerId, Router, RouterIdentity,
 };
-use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::settings::{Now, PaxosSettings, TokenLimits};
 use headcount_paxos::{NodeId, Outcome, ProcessId, Range};
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -116,10 +116,10 @@ fn bootstrap_hash(rules: u64, bootstrap_config: &BootstrapConfig) -> u64 {
 fn check_bootstrap_hash(
     recorded: u64,
     bootstrap_hash: u64,
-    records: &[Record],
+    records: &[VoterRecord],
 ) -> Result<(), ConsensusError> {
     let has_configuration =
-        |record: &Record| matches!(record, Record::Configuration(it) if it.number > 0);
+        |record: &VoterRecord| matches!(record, VoterRecord::Configuration(it) if it.number > 0);
     if recorded >> 32 != bootstrap_hash >> 32 {
         return Err(ConsensusError::OtherPrefixes);
     }
@@ -185,13 +185,13 @@ impl ConsensusThread {
     }
 }
 
-fn settings(config: &Config) -> Settings {
+fn settings(config: &Config) -> PaxosSettings {
     let linearizable = &config.linearizable;
     let tokens = TokenLimits {
         max: linearizable.tokens_max as usize,
         age_ms: u64::from(linearizable.token_retention_s) * 1000,
     };
-    Settings { tokens, lease_ms: linearizable.lease_ms.into(), ..Settings::default() }
+    PaxosSettings { tokens, lease_ms: linearizable.lease_ms.into(), ..PaxosSettings::default() }
 }
 
 struct Work {

@@ -46,7 +46,7 @@ pub fn ops() -> impl Strategy<Value = (ExternalOp, u64)> {
 /// Merges a change as the replica of `write`.
 pub fn apply(key: &mut Key, op: &ExternalOp, age_ms: u64, write: &Write) {
     let me = write.replica();
-    let write = Write { tag: Tag::new(write.stamp(), me.of_external(EXTERNAL)), ..*write };
+    let write = Write { tag: Tag::new(write.stamp(), me.of_guest(EXTERNAL)), ..*write };
     let as_of = Stamp::at_ms(write.now_ms.saturating_sub(age_ms)).min(write.stamp());
     let (external, write) = (GuestWrite { write, as_of }, &write);
     match op {

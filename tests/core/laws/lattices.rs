@@ -1,7 +1,7 @@
 //! Checks every type against the laws, in states that real operations have reached.
 
 use crate::laws::cluster::{Cluster, START_MS, Subject, schedules};
-use crate::laws::guests::{self, ExternalOp};
+use crate::laws::external_writers::{self, ExternalOp};
 use crate::laws::hashes::{HashOp, apply_to_field};
 use crate::laws::lists;
 use crate::laws::sorted_sets::{SortedOp, apply_to_sorted};

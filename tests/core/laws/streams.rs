@@ -31,7 +31,7 @@ struct Living {
     ends: Option<(Tag, Option<u64>)>,
     created: Option<Stamp>,
     base: Option<(Tag, Vec<u8>)>,
-    cells: Vec<(Replica, CounterCell)>,
+    counter_cells: Vec<(Replica, CounterCell)>,
     floats: Vec<(Replica, FloatSlot)>,
     /// Digests of the bits and registers, with or without timestamps.
     cells: [Option<u64>; 2],
@@ -65,7 +65,11 @@ fn living(key: &Key, now_ms: u64) -> Vec<Living> {
             ends: is_live.then_some((tag, at_ms)),
             created: counter.map(Counter::created),
             base,
-            cells: incarnation.counter().cells().map(|(r, cell)| (r, cell.clone())).collect(),
+            counter_cells: incarnation
+                .counter()
+                .cells()
+                .map(|(r, cell)| (r, cell.clone()))
+                .collect(),
             floats: incarnation.counter().floats().map(|(r, cell)| (r, cell.clone())).collect(),
             cells,
             set: incarnation.set().filter(|set| !set.is_empty()).map(Set::without_context),

@@ -7,9 +7,9 @@ use headcount_base::Name;
 use headcount_consensus::{VoterLog, VoterLogLimits};
 use headcount_log::{FileKind, LogSettings, Storage, parse_name};
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::{AcceptEntry, Record};
+use headcount_paxos::message::{AcceptEntry, VoterRecord};
 use headcount_paxos::operation::Reply;
-use headcount_paxos::register::{Change, State, StateDelta};
+use headcount_paxos::register::{State, StateChange, StateDelta};
 use headcount_paxos::tokens::{Token, UsedToken};
 use headcount_paxos::{Ballot, Engine, NodeId, ProcessId, Range, Version, settings};
 use std::sync::Arc;
@@ -25,11 +25,11 @@ const PLEDGE: u64 = 5;
 fn nobody() -> Engine {
     let voters = VoterSet::majorities([NodeId(1)].into()).expect("one voter");
     let process = ProcessId { node: NodeId(1), start: 1 };
-    Engine::new(process, Configuration::first(voters), settings::Settings::default(), 1)
+    Engine::new(process, Configuration::first(voters), settings::PaxosSettings::default(), 1)
 }
 
 /// Returns all records that the voter must remember.
-fn memory(engine: &Engine) -> Vec<Record> {
+fn memory(engine: &Engine) -> Vec<VoterRecord> {
     let ranges = Range::all().flat_map(|range| engine.records_of(range));
     engine.records().into_iter().chain(ranges).collect()
 }
@@ -55,21 +55,21 @@ impl Writer {
         Writer { random: Random::new(seed, 4), version: Version { ballot, seq: 0 } }
     }
 
-    fn next(&mut self, engine: &Engine) -> Record {
+    fn next(&mut self, engine: &Engine) -> VoterRecord {
         let number = self.random.below(1 << 20);
         let key = Name::from_slice(format!("exact:{}", self.random.below(40)).as_bytes());
         let range = Range::of(&key);
         let held = engine.held(&key);
         match self.random.weighted(&[1, 1, 2, 4, 3, 12]) {
-            0 => Record::LongestLease { term_ms: number },
-            1 => Record::Rounds { up_to: number },
+            0 => VoterRecord::LongestLease { term_ms: number },
+            1 => VoterRecord::Rounds { up_to: number },
             2 => {
                 self.version.ballot.round += 1;
-                Record::Promise { range, ballot: self.version.ballot }
+                VoterRecord::Promise { range, ballot: self.version.ballot }
             }
             3 if held.is_some_and(|(_, state)| state.value.is_none()) => {
                 let version = held.map_or(Version::default(), |(version, _)| *version);
-                Record::Dropped { range, key, version }
+                VoterRecord::Dropped { range, key, version }
             }
             5 if held.is_some_and(|(held, _)| held.ballot == self.version.ballot) => {
                 let base = held.map_or(Version::default(), |(version, _)| *version);
@@ -81,20 +81,20 @@ impl Writer {
                     tokens_new: vec![UsedToken { token, reply, stamp_ms: number }],
                     ..StateDelta::default()
                 };
-                self.accepted(range, key, Change::Since { base, delta: Arc::new(delta) })
+                self.accepted(range, key, StateChange::Since { base, delta: Arc::new(delta) })
             }
             kind => {
                 let value = (kind == 5).then(|| vec![7; 30].into());
                 let state = State { value, stamp_ms: number, ..State::default() };
-                self.accepted(range, key, Change::Whole(Arc::new(state)))
+                self.accepted(range, key, StateChange::Whole(Arc::new(state)))
             }
         }
     }
 
-    fn accepted(&mut self, range: Range, key: Name, change: Change) -> Record {
+    fn accepted(&mut self, range: Range, key: Name, change: StateChange) -> VoterRecord {
         self.version.seq += 1;
         let entry = AcceptEntry { key, seq: self.version.seq, change };
-        Record::Accepted { range, ballot: self.version.ballot, entry }
+        VoterRecord::Accepted { range, ballot: self.version.ballot, entry }
     }
 }
 
@@ -105,7 +105,7 @@ fn write(
     storage: &FaultyStorage,
     writer: &mut Writer,
     count: usize,
-) -> Option<Record> {
+) -> Option<VoterRecord> {
     for _ in 0..count {
         let record = writer.next(engine);
         if store.write([&record].into_iter()).is_err() {

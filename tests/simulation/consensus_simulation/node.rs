@@ -17,7 +17,7 @@ use headcount_paxos::router::{
     BatchId, BootstrapConfig, MembershipChange, MembershipChangeError, PeerId, Router,
     RouterIdentity,
 };
-use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::settings::{Now, PaxosSettings, TokenLimits};
 use headcount_paxos::wire::{decode_envelope, encode_envelope};
 use headcount_paxos::{Engine, NodeId, Outcome, ProcessId};
 use headcount_replication::ClockOffset;
@@ -461,15 +461,15 @@ pub fn address(index: NodeIndex) -> Name {
     Name::from_slice(format!("node-{index}:7000").as_bytes())
 }
 
-fn settings(setting: &Setting) -> Settings {
-    Settings {
+fn settings(setting: &Setting) -> PaxosSettings {
+    PaxosSettings {
         tokens: TokenLimits { max: 1_000, age_ms: 1_000_000 },
         lease_ms: setting.lease_ms,
         collect_after_ms: 200,
         // No registers are cached, so that they are read again under the same ballot.
         cached_keys_max: 0,
         batch_max: 8,
-        ..Settings::default()
+        ..PaxosSettings::default()
     }
 }
 

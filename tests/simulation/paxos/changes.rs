@@ -3,21 +3,21 @@
 use crate::paxos::rig::{A, B, ME, Rig, UNLEASED, ballot, configuration, key};
 use crate::paxos::said::{accept, prepare, whole};
 use headcount_paxos::NodeId;
-use headcount_paxos::change::{Change, ChangeError};
+use headcount_paxos::change::{ChangeError, VoterChange};
 use headcount_paxos::configuration::Configuration;
-use headcount_paxos::message::{Part, Record, Verdict};
-use headcount_paxos::settings::Settings;
+use headcount_paxos::message::{AcceptVerdict, Part, VoterRecord};
+use headcount_paxos::settings::PaxosSettings;
 
-fn add(node: NodeId) -> Change {
-    Change { add: Some((node, Default::default())), remove: None }
+fn add(node: NodeId) -> VoterChange {
+    VoterChange { add: Some((node, Default::default())), remove: None }
 }
 
-fn remove(node: NodeId) -> Change {
-    Change { add: None, remove: Some(node) }
+fn remove(node: NodeId) -> VoterChange {
+    VoterChange { add: None, remove: Some(node) }
 }
 
 /// The only voter, which has decided that A votes too. The configuration is joint.
-fn joint(settings: Settings) -> Rig {
+fn joint(settings: PaxosSettings) -> Rig {
     let mut rig = Rig::with(configuration(&[1], 1, 1), settings);
     rig.engine.change(&add(A), 2000).expect("a change");
     rig.engine.flush(rig.now);
@@ -40,7 +40,7 @@ fn answer(rig: &mut Rig) -> Vec<Part> {
                 rig.handle(A, Part::Values { range, request, held });
             }
             Part::Accept { range, ballot, entries } => {
-                let stored = entries.into_iter().map(|it| (it.key, it.seq, Verdict::Ack));
+                let stored = entries.into_iter().map(|it| (it.key, it.seq, AcceptVerdict::Ack));
                 rig.handle(A, Part::Accepted { range, ballot, verdicts: stored.collect() });
             }
             _ => {}
@@ -64,12 +64,12 @@ fn rule_12_the_new_set_decides_alone_after_all_is_handed_over() {
     assert!(said.contains(&Part::Configuration(settled.clone())));
     assert_eq!((settled.number, settled.is_stable()), (3, true));
     assert_eq!((settled.current.read(), settled.current.write()), (2, 2));
-    assert!(rig.records.contains(&Record::Configuration(settled.clone())));
+    assert!(rig.records.contains(&VoterRecord::Configuration(settled.clone())));
 }
 
 #[test]
 fn rule_12_leases_of_before_must_be_over() {
-    let mut rig = joint(Settings { lease_ms: 700, ..UNLEASED });
+    let mut rig = joint(PaxosSettings { lease_ms: 700, ..UNLEASED });
     let mut told_ms = None;
     while told_ms.is_none() {
         rig.pass(5);
@@ -83,7 +83,7 @@ fn rule_12_leases_of_before_must_be_over() {
 #[test]
 fn rule_12_what_cannot_be_is_refused() {
     let mut rig = Rig::with(configuration(&[1, 2], 2, 2), UNLEASED);
-    let mut refused = |change: &Change| rig.engine.change(change, 2000).err();
+    let mut refused = |change: &VoterChange| rig.engine.change(change, 2000).err();
     assert_eq!(refused(&add(A)), Some(ChangeError::AlreadyVoter));
     assert_eq!(refused(&remove(B)), Some(ChangeError::NoSuchVoter));
     assert_eq!(refused(&add(B)), None);
@@ -113,14 +113,14 @@ fn rule_12_who_votes_again_remembers_nothing() {
     rig.handle(A, accept(ballot(5, A), 3, whole("7")));
     rig.handle(A, prepare(ballot(6, A)));
     let first = rig.engine.configuration().clone();
-    let step = |before: &Configuration, change: &Change| {
+    let step = |before: &Configuration, change: &VoterChange| {
         let joint = before.changed(change).expect("a change");
         let current = joint.next.clone().expect("the next voters");
         let mut members = joint.members.clone();
         members.retain(|node, _| current.voters().contains(node));
         Configuration { number: joint.number + 1, current, next: None, members, ..joint }
     };
-    let other = Change { add: Some((NodeId(4), Default::default())), remove: None };
+    let other = VoterChange { add: Some((NodeId(4), Default::default())), remove: None };
     let larger = step(&first, &other);
     rig.handle(A, Part::Configuration(larger.clone()));
     assert!(rig.engine.held(&key()).is_some(), "it goes on voting");

@@ -5,14 +5,14 @@ use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, promised, values, verdict, version,
 };
 use headcount_paxos::collection::CollectionStep;
-use headcount_paxos::message::{Part, Verdict};
+use headcount_paxos::message::{AcceptVerdict, Part};
 use headcount_paxos::operation::Operation;
-use headcount_paxos::register::{Change, State};
+use headcount_paxos::register::{State, StateChange};
 use headcount_paxos::{Ballot, NodeId, Version};
 use std::sync::Arc;
 
-fn tombstone() -> Change {
-    Change::Whole(Arc::new(State { stamp_ms: 1_000_000, ..State::default() }))
+fn tombstone() -> StateChange {
+    StateChange::Whole(Arc::new(State { stamp_ms: 1_000_000, ..State::default() }))
 }
 
 fn collect(step: CollectionStep, version: Version) -> Part {
@@ -62,11 +62,11 @@ fn rule_10_the_floor_gates_accepts_and_is_there_after_a_start() {
         let mut rig = Rig::new();
         rig.records = records;
         let mut rig = rig.restart();
-        rig.handle(A, accept(at, 2, Change::Whole(crate::paxos::said::state("1"))));
-        assert_eq!(rig.said_to(A), [verdict(at, 2, Verdict::Stale)], "of its old life");
+        rig.handle(A, accept(at, 2, StateChange::Whole(crate::paxos::said::state("1"))));
+        assert_eq!(rig.said_to(A), [verdict(at, 2, AcceptVerdict::Stale)], "of its old life");
         assert_eq!(read(&mut rig), [values(REQUEST, None)]);
-        rig.handle(A, accept(at, 4, Change::Whole(crate::paxos::said::state("1"))));
-        assert_eq!(rig.said_to(A), [verdict(at, 4, Verdict::Ack)]);
+        rig.handle(A, accept(at, 4, StateChange::Whole(crate::paxos::said::state("1"))));
+        assert_eq!(rig.said_to(A), [verdict(at, 4, AcceptVerdict::Ack)]);
     }
 }
 
@@ -77,7 +77,7 @@ fn deleter() -> (Rig, Ballot) {
     let (own, request) = asked(&mut rig);
     rig.handle(A, promised(own, request, None));
     rig.submit(2, Operation::Del);
-    rig.handle(A, verdict(own, 2, Verdict::Ack));
+    rig.handle(A, verdict(own, 2, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1), done(2, 1)]);
     rig.said_to(A);
     rig.said_to(B);
@@ -99,7 +99,7 @@ fn rule_10_only_what_all_voters_hold_is_collected_and_in_two_steps() {
     rig.pass(300);
     assert_eq!(steps(&mut rig, A), [], "B does not hold it");
     assert!(rig.said_to(B).iter().any(|part| matches!(part, Part::Accept { .. })), "so it is sent");
-    rig.handle(B, verdict(own, 2, Verdict::Ack));
+    rig.handle(B, verdict(own, 2, AcceptVerdict::Ack));
     rig.pass(110);
     assert_eq!(steps(&mut rig, A)[0], CollectionStep::Mark);
     rig.handle(A, collected(CollectionStep::Mark, last));
@@ -116,10 +116,10 @@ fn rule_10_only_what_all_voters_hold_is_collected_and_in_two_steps() {
 #[test]
 fn rule_10_a_key_that_is_written_again_is_not_collected() {
     let (mut rig, own) = deleter();
-    rig.handle(B, verdict(own, 2, Verdict::Ack));
+    rig.handle(B, verdict(own, 2, AcceptVerdict::Ack));
     rig.pass(10);
     increment(&mut rig, 3);
-    rig.handle_both(&verdict(own, 3, Verdict::Ack));
+    rig.handle_both(&verdict(own, 3, AcceptVerdict::Ack));
     rig.handle_both(&collected(CollectionStep::Mark, version(own, 2)));
     rig.pass(300);
     assert!(!steps(&mut rig, A).contains(&CollectionStep::Drop));

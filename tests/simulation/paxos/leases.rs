@@ -4,14 +4,14 @@ use crate::paxos::rig::{A, B, ME, Rig, UNLEASED, ballot, configuration, key, ran
 use crate::paxos::said::{
     REQUEST, accept, asked, done, increment, nack, prepare, promised, verdict, whole,
 };
-use headcount_paxos::message::{Part, Verdict};
+use headcount_paxos::message::{AcceptVerdict, Part};
 use headcount_paxos::operation::{Operation, Reply};
-use headcount_paxos::settings::Settings;
+use headcount_paxos::settings::PaxosSettings;
 use headcount_paxos::{Ballot, LEASE_MAX_MS, Outcome};
 
 /// Settings with leases of 700 ms. As clocks may differ by 1 %, the holder uses a lease for 693 ms,
 /// and voters keep it for 708 ms.
-const LEASED: Settings = Settings { lease_ms: 700, ..UNLEASED };
+const LEASED: PaxosSettings = PaxosSettings { lease_ms: 700, ..UNLEASED };
 
 fn lease(ballot: Ballot, sent_ms: u64) -> Part {
     Part::Lease { range: range(), ballot, sent_ms, term_ms: 700 }
@@ -43,7 +43,7 @@ fn rule_9_while_it_runs_no_other_ballot_is_heard() {
     rig.handle(B, accept(rival, 1, whole("1")));
     assert_eq!(rig.said_to(B), [wait(rival, holder, 8), wait(rival, holder, 8)]);
     rig.handle(A, accept(holder, 1, whole("1")));
-    assert_eq!(rig.said_to(A), [verdict(holder, 1, Verdict::Ack)]);
+    assert_eq!(rig.said_to(A), [verdict(holder, 1, AcceptVerdict::Ack)]);
     rig.pass(10);
     rig.handle(B, prepare(rival));
     assert!(matches!(rig.said_to(B)[..], [Part::Promised { .. }]));
@@ -117,7 +117,7 @@ fn holder() -> (Rig, Ballot, u64) {
     increment(&mut rig, 1);
     let (own, request) = asked(&mut rig);
     rig.handle(A, promised(own, request, None));
-    rig.handle(A, verdict(own, 1, Verdict::Ack));
+    rig.handle(A, verdict(own, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1)]);
     let sent_ms = rig.now.elapsed_ms;
     assert!(rig.said_to(A).contains(&lease(own, sent_ms)));
@@ -143,7 +143,7 @@ fn rule_9_the_holder_answers_without_asking_anyone() {
     increment(&mut rig, 3);
     get(&mut rig, 4);
     assert_eq!(rig.ended(), []);
-    rig.handle(A, verdict(own, 2, Verdict::Ack));
+    rig.handle(A, verdict(own, 2, AcceptVerdict::Ack));
     let two = Outcome::Done(Reply::Text(b"2"[..].into()));
     assert_eq!(rig.ended(), [done(3, 2), (4, two)]);
     assert_eq!(rig.engine.counts().leased, 2);

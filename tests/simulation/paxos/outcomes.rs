@@ -5,10 +5,10 @@ use crate::paxos::rig::{A, B, Rig, UNLEASED, ballot, configuration, key, range};
 use crate::paxos::said::{
     asked, done, increment, nack, promised, proposer, state, values, verdict, version,
 };
-use headcount_paxos::message::{Part, RequestId, Verdict};
+use headcount_paxos::message::{AcceptVerdict, Part, RequestId};
 use headcount_paxos::operation::{Operation, OperationError, Reply, Request};
-use headcount_paxos::register::{Change, LINEAGE_MAX, Lineage, State};
-use headcount_paxos::settings::{Settings, TokenLimits};
+use headcount_paxos::register::{LINEAGE_MAX, Lineage, State, StateChange};
+use headcount_paxos::settings::{PaxosSettings, TokenLimits};
 use headcount_paxos::tokens::Token;
 use headcount_paxos::{Ballot, OperationId, Outcome, Version};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ fn proposed(rig: &mut Rig) -> (Version, Arc<State>) {
         _ => None,
     });
     let (ballot, entry) = found.unwrap_or_else(|| panic!("no accept in {said:?}"));
-    let Change::Whole(state) = entry.change else { panic!("{entry:?}") };
+    let StateChange::Whole(state) = entry.change else { panic!("{entry:?}") };
     (version(ballot, entry.seq), state)
 }
 
@@ -60,7 +60,7 @@ fn rule_7_what_the_new_base_includes_is_done_with_the_first_reply() {
     rig.handle_both(&promised(next, request, held));
     assert_eq!(proposed(&mut rig).1.value.as_deref(), Some(&b"5"[..]));
     assert_eq!(rig.ended(), [], "not before the base is chosen");
-    rig.handle_both(&verdict(next, 1, Verdict::Ack));
+    rig.handle_both(&verdict(next, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1)]);
 }
 
@@ -69,7 +69,7 @@ fn rule_7_what_is_provably_absent_is_done_again() {
     let (mut rig, _, next, request) = deposed();
     let held = Some((version(ballot(6, B), 1), state("5")));
     rig.handle_both(&promised(next, request, held));
-    rig.handle_both(&verdict(next, 1, Verdict::Ack));
+    rig.handle_both(&verdict(next, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 6)]);
     assert_eq!(rig.engine.counts().retries, 1);
 }
@@ -98,7 +98,7 @@ fn rule_7_an_attempt_that_was_called_absent_may_come_back() {
     lineage.push(lost);
     let held = Some((version(ballot(20, B), 1), built_on("1", lineage)));
     rig.handle_both(&promised(third, request, held.clone()));
-    rig.handle_both(&verdict(third, 1, Verdict::Ack));
+    rig.handle_both(&verdict(third, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1)]);
     assert_eq!(proposed(&mut rig).1.value.as_deref(), Some(&b"1"[..]));
 }
@@ -130,13 +130,13 @@ fn rule_7_no_quorum_only_if_no_accept_was_sent() {
 fn rule_7_a_nack_without_a_higher_promise_deposes_nobody() {
     let (mut rig, own) = proposer();
     rig.handle(B, nack(own, own));
-    rig.handle(A, verdict(own, 1, Verdict::Ack));
+    rig.handle(A, verdict(own, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1)]);
 }
 
 #[test]
 fn too_many_operations_are_refused_at_once() {
-    let settings = Settings { operations_max: 2, ..UNLEASED };
+    let settings = PaxosSettings { operations_max: 2, ..UNLEASED };
     let mut rig = Rig::with(configuration(&[2, 3, 4], 2, 2), settings);
     (1..=3).for_each(|id| increment(&mut rig, id));
     assert_eq!(rig.ended(), [(3, Outcome::NoQuorum)]);
@@ -174,7 +174,7 @@ fn rule_8_else_it_sends_that_accept_again_as_it_was() {
     assert_eq!(rig.ended(), []);
     assert_eq!(proposed(&mut rig), (seen, state("7")));
     assert_eq!(rig.said_to(B).len(), 1, "B holds it, and was asked once");
-    rig.handle(A, verdict(seen.ballot, 4, Verdict::Ack));
+    rig.handle(A, verdict(seen.ballot, 4, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [read("7")]);
 }
 
@@ -223,7 +223,7 @@ fn what_has_ended_is_not_called_nil_before_that_is_chosen() {
     let (own, request) = asked(&mut rig);
     rig.handle_both(&promised(own, request, held.clone()));
     assert_eq!(proposed(&mut rig).1.value, None);
-    rig.handle_both(&verdict(own, 1, Verdict::Ack));
+    rig.handle_both(&verdict(own, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [(1, Outcome::Done(Reply::Nil))]);
 }
 
@@ -291,7 +291,7 @@ fn rule_11_one_token_twice_in_a_batch_is_answered_once() {
     let (own, request) = asked(&mut rig);
     rig.handle_both(&promised(own, request, None));
     assert_eq!(proposed(&mut rig).1.value.as_deref(), Some(&b"1"[..]));
-    rig.handle_both(&verdict(own, 1, Verdict::Ack));
+    rig.handle_both(&verdict(own, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1), done(2, 1)]);
 }
 

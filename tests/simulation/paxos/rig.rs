@@ -2,9 +2,9 @@
 
 use headcount_base::Name;
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::{Message, Part, Record};
+use headcount_paxos::message::{Message, Part, VoterRecord};
 use headcount_paxos::operation::{Operation, Request};
-use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::settings::{Now, PaxosSettings, TokenLimits};
 use headcount_paxos::{
     Ballot, Engine, NodeId, OperationId, Outcome, ProcessId, Range, RecordBatch,
 };
@@ -17,17 +17,17 @@ pub struct Rig {
     pub engine: Engine,
     pub now: Now,
     pub sent: Vec<(NodeId, Part)>,
-    pub records: Vec<Record>,
+    pub records: Vec<VoterRecord>,
     pub outcomes: Vec<(u64, Outcome)>,
     /// Whether records are durable as soon as they are written.
     pub is_durable: bool,
     position: RecordBatch,
-    settings: Settings,
+    settings: PaxosSettings,
     first: Configuration,
 }
 
 /// Settings without leases, so that the process sends only what a test causes.
-pub const UNLEASED: Settings = Settings {
+pub const UNLEASED: PaxosSettings = PaxosSettings {
     tokens: TokenLimits { max: 1000, age_ms: 600_000 },
     operations_max: 1000,
     pipeline_max: 4,
@@ -64,7 +64,7 @@ impl Rig {
         Rig::with(configuration(&[1, 2, 3], 2, 2), UNLEASED)
     }
 
-    pub fn with(configuration: Configuration, settings: Settings) -> Rig {
+    pub fn with(configuration: Configuration, settings: PaxosSettings) -> Rig {
         let process = ProcessId { node: ME, start: 1 };
         Rig {
             engine: Engine::new(process, configuration.clone(), settings, 7),

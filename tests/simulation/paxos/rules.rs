@@ -6,8 +6,8 @@ use crate::paxos::said::{
     verdict, version, whole,
 };
 use headcount_paxos::NodeId;
-use headcount_paxos::message::{Message, Part, Record, Verdict};
-use headcount_paxos::register::{Change, Fate, StateDelta};
+use headcount_paxos::message::{AcceptVerdict, Message, Part, VoterRecord};
+use headcount_paxos::register::{Fate, StateChange, StateDelta};
 use std::sync::Arc;
 
 #[test]
@@ -27,7 +27,7 @@ fn rule_1_a_prepare_waits_until_its_round_is_durable() {
     rig.is_durable = false;
     increment(&mut rig, 1);
     assert_eq!(rig.said_to(A), []);
-    assert!(matches!(rig.records[..], [Record::Rounds { .. }, ..]));
+    assert!(matches!(rig.records[..], [VoterRecord::Rounds { .. }, ..]));
     rig.persist();
     assert!(matches!(rig.said_to(A)[..], [Part::Prepare { .. }]));
 }
@@ -43,7 +43,7 @@ fn rule_1_an_older_configuration_is_refused_and_told_the_newer() {
     let newer = headcount_paxos::configuration::Configuration { number: 2, ..own };
     rig.handle(A, Part::Configuration(newer.clone()));
     assert_eq!(rig.engine.configuration(), &newer);
-    assert!(rig.records.contains(&Record::Configuration(newer)));
+    assert!(rig.records.contains(&VoterRecord::Configuration(newer)));
 }
 
 #[test]
@@ -94,10 +94,10 @@ fn rule_5_only_later_versions_are_stored() {
         rig.handle(A, part);
         rig.said_to(A)
     };
-    assert_eq!(said(accept(at, 3, whole("3"))), [verdict(at, 3, Verdict::Ack)]);
-    assert_eq!(said(accept(at, 2, whole("2"))), [verdict(at, 2, Verdict::Ack)]);
+    assert_eq!(said(accept(at, 3, whole("3"))), [verdict(at, 3, AcceptVerdict::Ack)]);
+    assert_eq!(said(accept(at, 2, whole("2"))), [verdict(at, 2, AcceptVerdict::Ack)]);
     let higher = ballot(6, A);
-    assert_eq!(said(accept(higher, 1, whole("4"))), [verdict(higher, 1, Verdict::Ack)]);
+    assert_eq!(said(accept(higher, 1, whole("4"))), [verdict(higher, 1, AcceptVerdict::Ack)]);
     assert_eq!(said(accept(at, 9, whole("9"))), [nack(at, higher)]);
     let held = rig.engine.held(&key()).cloned();
     assert_eq!(held, Some((version(higher, 1), state("4"))));
@@ -108,12 +108,12 @@ fn rule_5_a_delta_needs_what_it_is_based_on() {
     let mut rig = Rig::new();
     let at = ballot(5, A);
     let delta = Arc::new(StateDelta::between(&state("1"), &state("2")));
-    let since = |seq| Change::Since { base: version(at, seq), delta: delta.clone() };
+    let since = |seq| StateChange::Since { base: version(at, seq), delta: delta.clone() };
     rig.handle(A, accept(at, 2, since(1)));
-    assert_eq!(rig.said_to(A), [verdict(at, 2, Verdict::NeedFull)]);
+    assert_eq!(rig.said_to(A), [verdict(at, 2, AcceptVerdict::NeedFull)]);
     rig.handle(A, accept(at, 1, whole("1")));
     rig.handle(A, accept(at, 2, since(1)));
-    assert_eq!(rig.said_to(A)[1..], [verdict(at, 2, Verdict::Ack)]);
+    assert_eq!(rig.said_to(A)[1..], [verdict(at, 2, AcceptVerdict::Ack)]);
     assert_eq!(rig.engine.held(&key()).map(|held| held.1.clone()), Some(state("2")));
 }
 
@@ -141,7 +141,7 @@ fn rule_6_the_highest_version_is_built_on_and_enters_the_lineage() {
     rig.handle(B, promised(own, request, Some((higher, state("20")))));
     let said = rig.said_to(A);
     let [Part::Accept { entries, .. }] = &said[..] else { panic!("{said:?}") };
-    let Change::Whole(proposed) = &entries[0].change else { panic!("{said:?}") };
+    let StateChange::Whole(proposed) = &entries[0].change else { panic!("{said:?}") };
     assert_eq!(proposed.value.as_deref(), Some(&b"21"[..]));
     let fate = proposed.lineage.fate(version(own, 1), higher);
     assert_eq!(fate, Fate::Included);
@@ -154,9 +154,9 @@ fn rule_6_a_reply_waits_for_a_write_quorum_and_what_follows_builds_on_what_is_pr
     increment(&mut rig, 2);
     assert_eq!(rig.ended(), [], "the own vote is not enough");
     // This node's disk has stopped, so the second state has only one vote.
-    rig.handle(A, verdict(own, 2, Verdict::Ack));
+    rig.handle(A, verdict(own, 2, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(1, 1)]);
-    rig.handle(B, verdict(own, 2, Verdict::Ack));
+    rig.handle(B, verdict(own, 2, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [done(2, 2)]);
 }
 
@@ -167,7 +167,7 @@ fn all_that_waits_for_a_key_shares_a_round() {
     let (own, request) = asked(&mut rig);
     rig.handle(A, promised(own, request, None));
     assert_eq!(rig.said_to(A).len(), 1);
-    rig.handle(A, verdict(own, 1, Verdict::Ack));
+    rig.handle(A, verdict(own, 1, AcceptVerdict::Ack));
     assert_eq!(rig.ended(), [1, 2, 3, 4, 5].map(|id| done(id, id as i64)));
     assert_eq!(rig.engine.counts().rounds, 1);
 }

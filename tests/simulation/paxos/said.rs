@@ -1,9 +1,9 @@
 //! Short constructors for the messages of voters and proposers.
 
 use crate::paxos::rig::{A, Rig, key, range};
-use headcount_paxos::message::{AcceptEntry, Part, RequestId, StoredState, Verdict};
+use headcount_paxos::message::{AcceptEntry, AcceptVerdict, Part, RequestId, StoredState};
 use headcount_paxos::operation::{Operation, Reply};
-use headcount_paxos::register::{Change, State};
+use headcount_paxos::register::{State, StateChange};
 use headcount_paxos::{Ballot, Outcome, Version};
 use std::sync::Arc;
 
@@ -21,16 +21,16 @@ pub fn prepare(ballot: Ballot) -> Part {
     Part::Prepare { range: range(), ballot, request: REQUEST, keys: vec![key()] }
 }
 
-pub fn accept(ballot: Ballot, seq: u64, change: Change) -> Part {
+pub fn accept(ballot: Ballot, seq: u64, change: StateChange) -> Part {
     let entries = vec![AcceptEntry { key: key(), seq, change }];
     Part::Accept { range: range(), ballot, entries }
 }
 
-pub fn whole(value: &str) -> Change {
-    Change::Whole(state(value))
+pub fn whole(value: &str) -> StateChange {
+    StateChange::Whole(state(value))
 }
 
-pub fn verdict(ballot: Ballot, seq: u64, verdict: Verdict) -> Part {
+pub fn verdict(ballot: Ballot, seq: u64, verdict: AcceptVerdict) -> Part {
     Part::Accepted { range: range(), ballot, verdicts: vec![(key(), seq, verdict)] }
 }
 

@@ -3,7 +3,7 @@
 use crate::paxos::rig::{A, Rig, ballot, key, range};
 use headcount_paxos::message::{AcceptEntry, Message, Part, RequestId};
 use headcount_paxos::operation::Operation;
-use headcount_paxos::register::{Change, State};
+use headcount_paxos::register::{State, StateChange};
 use headcount_paxos::wire::{decode_message, decode_record, encode_message, encode_record};
 use proptest::prelude::*;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[test]
 fn the_encoding_of_an_accept_is_stable() {
     let state = State { value: Some(b"7"[..].into()), stamp_ms: 300, ..State::default() };
-    let entry = AcceptEntry { key: key(), seq: 5, change: Change::Whole(Arc::new(state)) };
+    let entry = AcceptEntry { key: key(), seq: 5, change: StateChange::Whole(Arc::new(state)) };
     let part = Part::Accept { range: range(), ballot: ballot(9, A), entries: vec![entry] };
     let bytes = encode_message(&Message { configuration: 1, parts: vec![part] });
     let head = [1, 1, 1, 5, range().0, 9, 2, 1, 1, 7];

@@ -1,10 +1,10 @@
 //! A simulated cluster of protocol cores: processes, their disks and the network in virtual time.
 
 use crate::paxos::random::Random;
-use headcount_paxos::change::Change;
+use headcount_paxos::change::VoterChange;
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::{Message, Record};
-use headcount_paxos::settings::{Now, Settings};
+use headcount_paxos::message::{Message, VoterRecord};
+use headcount_paxos::settings::{Now, PaxosSettings};
 use headcount_paxos::wire;
 use headcount_paxos::{Engine, NodeId, OperationId, Outcome, ProcessId, RecordBatch};
 use std::collections::{BTreeMap, VecDeque};
@@ -46,9 +46,9 @@ struct Node {
     id: NodeId,
     engine: Option<Engine>,
     starts: u64,
-    durable: Vec<Record>,
+    durable: Vec<VoterRecord>,
     /// Batches that are being written, with the time at which each is durable.
-    writing: VecDeque<(u64, RecordBatch, Vec<Record>)>,
+    writing: VecDeque<(u64, RecordBatch, Vec<VoterRecord>)>,
     cut_until_ms: u64,
     starts_at_ms: u64,
 }
@@ -78,7 +78,7 @@ pub struct World {
     wiped: Option<usize>,
 }
 
-const SETTINGS: Settings = Settings {
+const SETTINGS: PaxosSettings = PaxosSettings {
     tokens: headcount_paxos::settings::TokenLimits { max: 1000, age_ms: 1_000_000 },
     operations_max: 1000,
     pipeline_max: 4,
@@ -181,7 +181,7 @@ impl World {
         let remove = (removes && (add.is_some() || !adds)).then(|| *lost.unwrap_or(&remove));
         let add = add.map(|id| (**id, Default::default()));
         // The request may be refused, for example while another change is in progress.
-        let _ = engine.change(&Change { add, remove }, self.now_ms + 300);
+        let _ = engine.change(&VoterChange { add, remove }, self.now_ms + 300);
     }
 
     /// Makes one node lose its disk and return with a new id.
@@ -232,7 +232,7 @@ impl World {
         let state = &mut self.nodes[node];
         state.starts += 1;
         let process = ProcessId { node: state.id, start: state.starts };
-        let settings = Settings { lease_ms: self.profile.lease_ms, ..SETTINGS };
+        let settings = PaxosSettings { lease_ms: self.profile.lease_ms, ..SETTINGS };
         let mut engine = Engine::new(process, Configuration::first(set), settings, seed);
         state.durable.iter().cloned().for_each(|record| engine.restore(record));
         engine.start(Now { elapsed_ms: self.now_ms, ..Now::default() });

@@ -4,9 +4,9 @@
 use crate::paxos_model::order::{Seen, is_possible};
 use headcount_base::Name;
 use headcount_paxos::configuration::{Configuration, VoterSet};
-use headcount_paxos::message::Record;
+use headcount_paxos::message::VoterRecord;
 use headcount_paxos::operation::{Operation, Reply, Request};
-use headcount_paxos::settings::{Now, Settings, TokenLimits};
+use headcount_paxos::settings::{Now, PaxosSettings, TokenLimits};
 use headcount_paxos::tokens::Token;
 use headcount_paxos::{Engine, NodeId, OperationId, Outcome, ProcessId, RecordBatch, wire};
 use stateright::{Model, Property};
@@ -48,8 +48,8 @@ pub struct Scenario {
 struct Node {
     engine: Engine,
     starts: u64,
-    durable: Vec<Record>,
-    writing: VecDeque<(RecordBatch, Vec<Record>)>,
+    durable: Vec<VoterRecord>,
+    writing: VecDeque<(RecordBatch, Vec<VoterRecord>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,8 +81,8 @@ pub enum Action {
 }
 
 impl Scenario {
-    fn settings(&self) -> Settings {
-        Settings {
+    fn settings(&self) -> PaxosSettings {
+        PaxosSettings {
             tokens: TokenLimits { max: 4, age_ms: 1_000_000 },
             pipeline_max: 2,
             resend_ms: 50,
@@ -90,11 +90,11 @@ impl Scenario {
             backoff_max_ms: 1,
             collect_after_ms: 1_000_000,
             lease_ms: self.lease_ms,
-            ..Settings::default()
+            ..PaxosSettings::default()
         }
     }
 
-    fn process(&self, node: usize, starts: u64, durable: &[Record], now: Now) -> Engine {
+    fn process(&self, node: usize, starts: u64, durable: &[VoterRecord], now: Now) -> Engine {
         let voters = (0..NODES as u64).map(NodeId).collect();
         let set = VoterSet::majorities(voters).expect("voters");
         let process = ProcessId { node: NodeId(node as u64), start: starts };

@@ -384,9 +384,9 @@ fn brief(key: &Key) -> String {
     let lives = key.incarnations().iter().map(|life| {
         let (end, counter) = (life.deadline(), life.counter());
         let base = counter.base().get().map(|(_, text)| text.escape_ascii().to_string());
-        let slots = counter.slots().map(|(replica, slot)| {
+        let slots = counter.cells().map(|(replica, slot)| {
             let epoch = replica.epoch % 1_000;
-            format!(" {}/{epoch}:{}~{}", replica.node, slot.value(), slot.is_forgotten())
+            format!(" {}/{epoch}:{}~{}", replica.node, slot.value(), slot.is_reset())
         });
         let floats = counter.floats().map(|(replica, slot)| {
             format!(" {}/{}:{}f", replica.node, replica.epoch % 1_000, slot.value())

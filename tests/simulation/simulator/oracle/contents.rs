@@ -221,7 +221,7 @@ fn read_counter(
     counter: &Counter,
     seen: &mut IncarnationContents,
 ) -> Result<(), String> {
-    let mut sum: i128 = counter.slots().map(|(_, slot)| slot.value()).sum();
+    let mut sum: i128 = counter.cells().map(|(_, slot)| slot.value()).sum();
     for (_, slot) in counter.floats() {
         // All numbers are whole, because increments can only be told apart in whole numbers.
         let value = slot.value().to_string().parse::<i128>();
