@@ -1,7 +1,7 @@
 //! Every write that redis-server has, with random options: `headcount follow`, `headcount import`
 //! of the append-only file and a first start on that file have to reproduce the data.
 //!
-//! The data to expect is what redis-server itself loads from the file, because it does not pass on
+//! The data to expect is what redis-server itself loads from the file, because it does not forward
 //! every effect of a command. `HEADCOUNT_DIFFERENTIAL_SEED` and `HEADCOUNT_DIFFERENTIAL_COMMANDS`
 //! choose other and longer runs.
 
@@ -29,6 +29,8 @@ const ROUNDS: u64 = 10;
 /// Number of commands by default, and the number from which each write must have succeeded.
 const COMMANDS: u64 = 2_000;
 const COMMANDS_FOR_ALL: u64 = 50_000;
+/// Number of entries in a node of the source's streams.
+const NODE_ENTRIES: usize = 2;
 
 #[test]
 #[needs("redis-server")]
@@ -115,7 +117,7 @@ impl Source {
         let preamble = if rng.random() { "yes" } else { "no" };
         let flags = format!(
             "--repl-diskless-sync-delay 0 --appendonly yes --appendfsync no --hz 100 \
-             --stream-node-max-entries 2 --aof-use-rdb-preamble {preamble} --dir"
+             --stream-node-max-entries {NODE_ENTRIES} --aof-use-rdb-preamble {preamble} --dir"
         );
         let flags: Vec<&str> = flags.split(' ').chain(folder.path().to_str()).collect();
         let redis = Server::redis(&flags);
@@ -173,8 +175,29 @@ impl Source {
     }
 
     /// Replaces the data by what the append-only file says.
+    ///
+    /// Redis 8.8 logs `MAXLEN ~ … ACKED` as an exact trim. When it replays that, it may stop too
+    /// early, at the end of a radix tree node whose entries are all pending. That cannot happen to
+    /// a stream in one node, so this replay decides. Small nodes are kept if they give the same
+    /// data, because approximate trims remove only whole nodes.
     fn reload(&mut self) {
+        let expected = self.reload_with_node_size(0);
+        if self.reload_with_node_size(NODE_ENTRIES) != expected {
+            self.reload_with_node_size(0);
+        }
+        self.set_node_size(NODE_ENTRIES);
+    }
+
+    fn reload_with_node_size(&mut self, entries: usize) -> Contents {
+        self.set_node_size(entries);
         assert_eq!(ask(&mut self.client, "DEBUG LOADAOF"), "OK");
+        everything(&mut self.redis.connect())
+    }
+
+    /// Sets how many entries of a stream are stored in one node. 0 means any number.
+    fn set_node_size(&mut self, entries: usize) {
+        let command = format!("CONFIG SET stream-node-max-entries {entries}");
+        assert_eq!(ask(&mut self.client, &command), "OK");
     }
 
     fn rewrite(&mut self) {
