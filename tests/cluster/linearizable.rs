@@ -61,6 +61,18 @@ fn pipelines_are_answered_in_order() {
 
 #[test]
 fn the_minority_refuses_and_the_majority_counts_on() {
+    refuse_in_the_minority();
+}
+
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_the_minority_refuses_soon_after_its_timeout() {
+    let took = refuse_in_the_minority();
+    assert!(took < Duration::from_secs(5), "{took:?}");
+}
+
+/// Returns how long the minority takes to refuse.
+fn refuse_in_the_minority() -> Duration {
     let voters = Voters::start(3, &["--linearizable-timeout", "1000"]);
     assert_eq!(ask::<i64>(&mut voters.connect(0), "INCR exact:stock"), 1);
     voters.cluster.between(&[0], &[1, 2], Way::Silent);
@@ -69,13 +81,14 @@ fn the_minority_refuses_and_the_majority_counts_on() {
         try_ask::<i64>(&mut voters.connect(0), "INCR exact:stock").expect_err("a minority");
     let code = refused.code().unwrap_or_default().to_owned();
     assert!(["NOQUORUM", "UNKNOWN"].contains(&code.as_str()), "{refused}");
-    assert!(begun.elapsed() < Duration::from_secs(5), "it hung for {:?}", begun.elapsed());
+    let took = begun.elapsed();
     let counted = voters.incr_until_done(1, "exact:stock");
     // A command whose outcome was unknown may have been executed meanwhile.
     assert!((2..=3).contains(&counted), "{counted}");
     voters.cluster.network.open();
     let all = voters.incr_until_done(0, "exact:stock");
     assert!(all > counted, "{all} after {counted}");
+    took
 }
 
 #[test]
@@ -112,9 +125,15 @@ fn a_retry_elsewhere_is_answered_as_the_first_time() {
     assert!(other.expect_err("another command").to_string().contains("another command"));
 }
 
-/// Other tests on the same machine may slow down an attempt, so the best of a few counts.
 #[test]
-fn a_dead_owner_is_replaced_within_two_seconds() {
+fn a_dead_owner_is_replaced() {
+    time_to_replace_an_owner();
+}
+
+/// Other processes may slow down an attempt, so the best of a few counts.
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_a_dead_owner_is_replaced_within_two_seconds() {
     let mut times = (0..5).map(|_| time_to_replace_an_owner());
     assert!(times.any(|time| time < Duration::from_secs(2)), "the output has the times");
 }

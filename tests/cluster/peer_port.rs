@@ -212,20 +212,30 @@ fn a_peer_that_says_nothing_more_is_no_trouble() {
 
 #[test]
 fn many_silent_strangers_keep_nobody_out() {
+    join_among_silent_clients();
+}
+
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_a_peer_does_not_wait_for_silent_clients_to_time_out() {
+    let took = join_among_silent_clients();
+    assert!(took < HANDSHAKE, "{took:?}");
+}
+
+/// Checks that the node closes silent connections to make room, and returns how long a peer takes
+/// to join.
+fn join_among_silent_clients() -> Duration {
     let node = Node::start(&[]);
     let begun = Instant::now();
     let silent: Vec<_> = (0..300).map(|_| node.connect()).collect();
     let mut peer = node.connect();
     peer.join(b"", 7);
-    assert!(
-        begun.elapsed() < HANDSHAKE,
-        "{:?}: none of the strangers was waited for",
-        begun.elapsed()
-    );
+    let took = begun.elapsed();
     node.logs("Too many connections to the cluster-port have not authenticated");
     node.logs("it had not authenticated when too many others connected");
     drop(silent);
     node.serves();
+    took
 }
 
 #[test]

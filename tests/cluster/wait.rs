@@ -129,13 +129,15 @@ fn what_is_sent_meanwhile_is_bounded() {
 
 #[test]
 fn the_server_does_not_wait_for_it_to_stop() {
-    let server = Server::headcount(&[]);
+    let folder = tempfile::TempDir::new().expect("a folder");
+    let log = folder.path().join("log").display().to_string();
+    let server = Server::headcount(&["--logfile", &log]);
     if server.kind == Kind::Redis {
         return;
     }
     let (mut client, _) = waiting(&server, "WAIT 1 0");
-    let begun = Instant::now();
     assert!(server.signal(Signal::TERM).success());
-    assert!(begun.elapsed() < Duration::from_secs(2), "less than clients are given to finish");
+    let log = std::fs::read_to_string(log).expect("the log");
+    assert!(!log.is_empty() && !log.contains("did not finish in time"), "{log}");
     assert_eq!(show(&client.receive()), "(closed)");
 }

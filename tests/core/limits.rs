@@ -1,5 +1,6 @@
 //! Limits on several nodes that hear of each other late: how much passes within any period.
 
+use crate::cpu_time::cpu_ns;
 use crate::drains::Drains;
 use crate::random::Random;
 use crate::seeds::seeds;
@@ -7,7 +8,6 @@ use headcount_base::limit::{Answer, LimitRequest};
 use headcount_base::{Name, Replica};
 use headcount_crdt::{HeldAmounts, Key};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
-use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
 
 const NODES: usize = 3;
@@ -166,12 +166,6 @@ fn a_busy_limit_stays_small() {
         drop(keys);
         node.drain_states(now_ms, &mut |_| {});
     }
-}
-
-/// The CPU time of this thread, which a busy machine does not lengthen.
-fn cpu_ns() -> i64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec * 1_000_000_000 + time.tv_nsec
 }
 
 /// Lets a name ask for an amount, as LIMIT does.

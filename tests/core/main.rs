@@ -3,6 +3,7 @@
 #[allow(dead_code)]
 #[path = "../support/linearizability/mod.rs"]
 mod checker;
+mod cpu_time;
 #[path = "../engines/mod.rs"]
 mod engines;
 #[allow(dead_code)]

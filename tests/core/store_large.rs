@@ -1,10 +1,10 @@
 //! The cost of changing a large set depends on the size of the change, not on that of the set.
 
+use crate::cpu_time::cpu_ns;
 use crate::drains::Drains;
 use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode};
-use std::time::{Duration, Instant};
 
 const NOW_MS: u64 = 1_000_000;
 const MEMBERS: u32 = 100_000;
@@ -31,18 +31,18 @@ fn tell(from: &Keyspace, to: &Keyspace) {
     });
 }
 
-/// Returns the shortest time of several rounds, because other load only adds to it.
-fn time(mut round: impl FnMut(u32)) -> Duration {
+/// Returns the least CPU time of several rounds, in nanoseconds.
+fn time(mut round: impl FnMut(u32)) -> i64 {
     let rounds = (0..20).map(|number| {
-        let start = Instant::now();
+        let before_ns = cpu_ns();
         round(number);
-        start.elapsed()
+        cpu_ns() - before_ns
     });
     rounds.min().unwrap_or_default()
 }
 
 /// The time that it takes to tell another node one member of a set, in each of its forms.
-fn times_of_one_member(members: u32) -> [Duration; 2] {
+fn times_of_one_member(members: u32) -> [i64; 2] {
     let (a, b) = (node(1), node(2));
     insert(&a, 0..members);
     tell(&a, &b);
@@ -66,6 +66,6 @@ fn times_of_one_member(members: u32) -> [Duration; 2] {
 fn one_member_is_told_and_merged_without_a_look_at_the_others() {
     let (of_few, of_many) = (times_of_one_member(MEMBERS / 20), times_of_one_member(MEMBERS));
     for (few, many) in of_few.into_iter().zip(of_many) {
-        assert!(many < few * 5, "{many:?} in a set 20 times as large as one with {few:?}");
+        assert!(many < few * 5, "{many} ns in a set 20 times as large as one with {few}");
     }
 }

@@ -2,7 +2,7 @@
 //! for evictions, and that freed memory returns to the system.
 
 use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::support::{Server, eventually};
 use headcount_client::{Client, Reply};
@@ -91,14 +91,14 @@ fn the_least_frequently_used_go_first() {
     );
 }
 
-/// The command that finds the limit exceeded evicts at most half a million bytes. The rest is
-/// evicted in the background.
+/// The command that finds the limit exceeded evicts only a few keys, which `benches/instructions`
+/// checks. The rest is evicted in the background.
 #[test]
-fn a_limit_far_below_what_is_used_holds_nobody_up() {
-    BOTH.iter().for_each(|flags| nobody_is_held_up(&Server::headcount(flags)));
+fn a_limit_far_below_what_is_used_is_reached_in_the_background() {
+    BOTH.iter().for_each(|flags| the_limit_is_reached(&Server::headcount(flags)));
 }
 
-fn nobody_is_held_up(server: &Server) {
+fn the_limit_is_reached(server: &Server) {
     const KEYS: usize = 20_000;
     const LEAST: u64 = 14_000;
     let mut client = server.connect();
@@ -107,10 +107,7 @@ fn nobody_is_held_up(server: &Server) {
     wait_for_disk(server, &mut client);
     let limit = empty + (number(server, "used_memory") - empty) / 4;
     set_maxmemory(&mut client, "allkeys-random", limit);
-    let start = Instant::now();
     client.call(&["SET", "new", "x"]).expect("SET");
-    let (took, evicted) = (start.elapsed(), number(server, "evicted_keys"));
-    assert!(evicted < LEAST || took < Duration::from_millis(20), "{evicted} keys in {took:?}");
     // The names of evicted keys are kept until they are in the log, and this memory is only
     // estimated. So it may take two rounds to reach the limit.
     let is_done = || number(server, "evicted_keys") > LEAST && counted(server) <= limit;

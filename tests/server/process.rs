@@ -225,6 +225,18 @@ fn ping_tells_a_server_that_loads_from_one_that_is_not_there() {
 
 #[test]
 fn nobody_keeps_it_from_ending() {
+    end_with_stuck_clients();
+}
+
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_stuck_clients_delay_the_end_by_less_than_five_seconds() {
+    let took = end_with_stuck_clients();
+    assert!(took < Duration::from_secs(5), "{took:?}");
+}
+
+/// Checks that the server ends although its clients never finish, and returns how long it takes.
+fn end_with_stuck_clients() -> Duration {
     let server = Server::headcount(&["--appendonly", "yes"]);
     let mut client = server.connect();
     client.call(&["INCR", "a"]).expect("a reply");
@@ -237,7 +249,7 @@ fn nobody_keeps_it_from_ending() {
     thread::sleep(Duration::from_millis(100));
     let begun = Instant::now();
     assert!(server.signal(Signal::TERM).success());
-    assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
+    begun.elapsed()
 }
 
 #[test]

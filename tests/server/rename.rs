@@ -1,16 +1,13 @@
-//! RENAME and MOVE take the same time for keys of any size, because they move the entry.
-
-use std::time::{Duration, Instant};
+//! RENAME and MOVE move the entry of a key instead of copying it. `benches/instructions` checks
+//! that they take as many instructions for a large key as for a small one.
 
 use crate::support::Server;
 use headcount_client::{Client, Reply};
 
 const MEMBERS: usize = 100_000;
 
-fn timed(client: &mut Client, command: &[&str], expected: &Reply) -> Duration {
-    let start = Instant::now();
-    assert_eq!(&client.call(command).expect("a reply"), expected, "{command:?}");
-    start.elapsed()
+fn peak_bytes(server: &Server) -> u64 {
+    server.info("used_memory_peak").and_then(|bytes| bytes.parse().ok()).expect("a number")
 }
 
 #[test]
@@ -27,11 +24,19 @@ fn a_large_set_is_renamed_and_moved_without_being_copied() {
     client.call(&["EXPIREAT", "online", "4102444800"]).expect("EXPIREAT");
 
     let (ok, one) = (Reply::Simple("OK".into()), Reply::Integer(1));
-    let copy = timed(&mut client, &["COPY", "online", "copy"], &one);
-    let mut renames = timed(&mut client, &["RENAME", "online", "copy"], &ok);
-    renames += timed(&mut client, &["RENAMENX", "copy", "again"], &one);
-    renames += timed(&mut client, &["MOVE", "again", "1"], &one);
-    assert!(renames < copy, "three took {renames:?}, one copy {copy:?}");
+    let usage = client.call(&["MEMORY", "USAGE", "online"]);
+    let Ok(Reply::Integer(set_bytes)) = usage else { panic!("{usage:?}") };
+    assert_eq!(client.call(&["COPY", "online", "copy"]).expect("COPY"), one);
+    assert_eq!(client.call(&["COPY", "online", "spare"]).expect("COPY"), one);
+    // Memory use is at its peak now, so one more copy would raise the peak.
+    let before = peak_bytes(&server);
+    assert_eq!(client.call(&["RENAMENX", "online", "again"]).expect("RENAMENX"), one);
+    assert_eq!(client.call(&["RENAME", "again", "copy"]).expect("RENAME"), ok);
+    assert_eq!(client.call(&["RENAME", "copy", "again"]).expect("RENAME"), ok);
+    assert_eq!(client.call(&["MOVE", "again", "1"]).expect("MOVE"), one);
+    let grown = peak_bytes(&server) - before;
+    assert!(grown < set_bytes as u64 / 4, "{grown} more bytes for a set of {set_bytes}");
+    client.call(&["DEL", "spare"]).expect("DEL");
 
     client.call(&["SELECT", "1"]).expect("SELECT");
     for (command, expected) in [

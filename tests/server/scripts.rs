@@ -197,6 +197,18 @@ fn a_script_in_a_function_of_a_library_is_killed() {
 /// it.
 #[test]
 fn a_script_that_cannot_be_stopped_does_not_keep_the_server_from_ending() {
+    end_with_a_stuck_script();
+}
+
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_a_stuck_script_delays_the_end_by_less_than_eight_seconds() {
+    let took = end_with_a_stuck_script();
+    assert!(took < Duration::from_secs(8), "{took:?}");
+}
+
+/// Returns how long the server takes to end.
+fn end_with_a_stuck_script() -> Duration {
     let server = Server::headcount(&["--busy-reply-threshold", "100", "--io-threads", "2"]);
     let mut client = server.connect();
     let mut stuck = server.connect();
@@ -206,7 +218,7 @@ fn a_script_that_cannot_be_stopped_does_not_keep_the_server_from_ending() {
     assert_eq!(call(&mut client, "SCRIPT KILL"), "OK");
     let begun = Instant::now();
     assert!(server.signal(Signal::TERM).success());
-    assert!(begun.elapsed() < Duration::from_secs(8), "it took {:?}", begun.elapsed());
+    begun.elapsed()
 }
 
 /// Starts a server with a log and an endless script that has written `half`, and increments

@@ -44,8 +44,8 @@ fn a_count_of_all_or_more_takes_the_whole_set() {
 /// Popping the whole set takes one read and one deletion, instead of a hundred thousand removals
 /// while the set is locked.
 #[test]
-#[ignore = "compares times, which takes an optimised build and a quiet machine"]
-fn taking_all_is_faster_than_taking_all_but_one() {
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_taking_all_is_faster_than_taking_all_but_one() {
     let server = Server::headcount(&[]);
     let mut client = server.connect();
     let mut timed = |count: usize| {

@@ -298,11 +298,11 @@ mod tests {
         }
     }
 
+    /// `benches/instructions` checks that this does not compare all pairs.
     #[test]
-    fn many_prefixes_are_checked_and_added_quickly() {
+    fn many_prefixes_are_checked_and_added() {
         let prefixes = Prefixes::default();
         let names: Vec<String> = (0..40_000).map(|number| format!("{number}:")).collect();
-        let begun = std::time::Instant::now();
         for name in &names {
             assert_eq!(prefixes.overlap(&[name.as_bytes()], 1), None);
             assert!(prefixes.add(vec![name.as_bytes().into()], 1) > 0);
@@ -312,8 +312,6 @@ mod tests {
         assert_eq!(prefixes.overlap(&all, 2), None);
         let overlap = prefixes.overlap(&[b"x", b"39999:a"], 1).expect("an overlap");
         assert_eq!((&*overlap.other, overlap.is_existing), (&b"39999:"[..], true));
-        // Comparing all pairs would take more than a minute here.
-        assert!(begun.elapsed().as_secs() < 10, "{:?}", begun.elapsed());
     }
 
     #[test]

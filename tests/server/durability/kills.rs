@@ -98,8 +98,30 @@ fn nothing_acknowledged_under_always_is_lost_nor_counted_twice() {
     });
 }
 
+/// No client asks for the write, so only the server's timer can cause it.
 #[test]
-fn everysec_loses_no_more_than_what_is_young() {
+fn everysec_writes_counts_by_itself() {
+    let mut place = Place::new(&["--appendfsync", "everysec"]);
+    place.start();
+    let is_logged = |place: &Place| {
+        // A copy of the folder has what a crash at this moment would leave.
+        let mut copy = Place::new(&["--appendonly", "yes"]);
+        let mut cp = std::process::Command::new("cp");
+        let is_copied = cp.arg("-R").arg(place.path().join(".")).arg(copy.path()).status();
+        assert!(is_copied.expect("cp").success());
+        copy.start();
+        copy.ask(&["GET", "k"]) == "\"100\""
+    };
+    let mut client = place.connect();
+    for _ in 0..100 {
+        client.call(&["INCR", "k"]).expect("a reply");
+    }
+    crate::support::eventually("the log has all counts", || is_logged(&place));
+}
+
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_everysec_loses_no_more_than_two_seconds() {
     let mut place = Place::new(&["--appendfsync", "everysec"]);
     place.start();
     let (mut client, begun) = (place.connect(), Instant::now());
