@@ -2,12 +2,12 @@
 
 mod changes;
 mod clients;
-mod figures;
 mod limits;
 mod quotas;
 mod refusals;
 mod repairs;
 mod slots;
+mod statistics;
 mod voters;
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

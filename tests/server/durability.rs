@@ -1,9 +1,9 @@
 //! Real processes with data on disk: acknowledged writes survive however the process ends.
 
 mod dumps;
+mod external_writers;
 mod failing;
 mod functions;
-mod guests;
 mod kills;
 mod large_keys;
 pub mod nodes;
