@@ -1,5 +1,5 @@
 //! The least that a server does for a pipeline: it reads, counts the requests, and answers each.
-//! Nearly all of its processor time is the kernel's.
+//! Nearly all of its CPU time is the kernel's.
 
 use super::tools::process;
 use memchr::memchr_iter;
@@ -29,7 +29,7 @@ impl Floor {
         floor.recv().map_err(|_| io::Error::other("the thread did not start"))
     }
 
-    /// Returns the processor time used so far, in nanoseconds.
+    /// Returns the CPU time used so far, in nanoseconds.
     ///
     /// # Errors
     /// Fails if the thread has ended.

@@ -1,4 +1,4 @@
-//! Compares Headcount with Redis and Valkey: processor time per request, memory per key, and how
+//! Compares Headcount with Redis and Valkey: CPU time per request, memory per key, and how
 //! long single commands keep other clients waiting. All servers write a log.
 //!
 //! `cargo bench --bench against_redis` takes half an hour and stores the results in
@@ -10,7 +10,7 @@
 //! measure one part and store its results.
 //!
 //! All servers run all the time and take turns with the same load. This process generates the load,
-//! and its own processor time is not counted.
+//! and its own CPU time is not counted.
 
 mod floor;
 mod limits;
@@ -117,7 +117,7 @@ fn measure_speed(sides: &Sides, extent: &Extent) -> Result<String, Box<dyn Error
          turns {} times. Times are medians; the ratio is that to the better peer in each turn: the median (least–most). \
          `#` is one of so many numbers at random, all there before. The floor is the ratio of a program that only reads, \
          counts the requests and answers `:1` to each.\n\n\
-         ![Bars: processor time of INCR by the length of the pipeline](one-node.svg)\n\n{speed}\n\
+         ![Bars: CPU time of INCR by the length of the pipeline](one-node.svg)\n\n{speed}\n\
          ### Online users\n\n\
          For each heartbeat of one of 100k users, with the number of users online after it, 16 at a time: SADDEX and \
          SCARD in Headcount; ZADD, ZREMRANGEBYSCORE and ZCARD in the others.\n\n{online}\n\

@@ -1,4 +1,4 @@
-//! Draws processor time per request as a bar chart.
+//! Draws CPU time per request as a bar chart.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! Measures the server's processor time per request.
+//! Measures the server's CPU time per request.
 
 use super::floor::Floor;
 use super::plot::Group;
@@ -164,7 +164,7 @@ pub fn compare(
     Ok((table(&head, &rows), plotted))
 }
 
-/// Returns the names of the columns, of which those of [`Costs::columns`] stand in the middle.
+/// Returns the names of the columns, of which those of [`Costs::columns`] are in the middle.
 ///
 /// # Errors
 /// Fails if a server does not respond.
@@ -174,7 +174,7 @@ pub fn head(sides: &Sides, before: &[&str], after: &[&str]) -> io::Result<Vec<St
     Ok(before.chain(times).chain(["ratio".to_owned()]).chain(after).collect())
 }
 
-/// Runs a case. Returns the processor time per command in µs, and for INCR the ratio of the floor.
+/// Runs a case. Returns the CPU time per command in µs, and for INCR the ratio of the floor.
 fn run(
     case: &Case,
     sides: &Sides,
@@ -210,7 +210,7 @@ fn run(
     Ok((costs, Some(ratio)))
 }
 
-/// Runs a load and returns the server's processor time per request in µs.
+/// Runs a load and returns the server's CPU time per request in µs.
 pub fn cost_us(server: &Server, load: &Load<'_>) -> io::Result<f64> {
     cost_of(load, server.address(), || server.cpu_ns())
 }

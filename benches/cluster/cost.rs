@@ -1,4 +1,4 @@
-//! Measures processor time and network traffic per acknowledged INCR.
+//! Measures CPU time and network traffic per acknowledged INCR.
 
 use super::Extent;
 use super::group::Group;

@@ -1,4 +1,4 @@
-//! Measures three nodes that are each in a group of their own: their memory, and the processor time
+//! Measures three nodes that are each in a group of their own: their memory, and the CPU time
 //! of an INCR that a client sends to the right node or to any node.
 
 use super::Extent;
@@ -134,7 +134,7 @@ fn row(sides: &[Side<'_>; 4], pipeline: usize, extent: &Extent) -> io::Result<Ve
 }
 
 impl Side<'_> {
-    /// Returns the processor time per request in µs. The servers get their shares one after the
+    /// Returns the CPU time per request in µs. The servers get their shares one after the
     /// other, so that each is as busy as a server that has all keys.
     fn cost_us(&self, pipeline: usize, requests: usize, seed: u64) -> io::Result<f64> {
         let (before_ns, each) = (self.group.cpu_ns()?, requests / self.shares.len());

@@ -196,7 +196,7 @@ impl Group {
         self.servers.iter().map(|server| Client::connect(server.address())).collect()
     }
 
-    /// Returns the processor time that all servers have used so far, in nanoseconds.
+    /// Returns the CPU time that all servers have used so far, in nanoseconds.
     ///
     /// # Errors
     /// Fails if a server has ended.

@@ -7,7 +7,7 @@
 //! With `-- --quick` or HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark works.
 //! HEADCOUNT_BENCH_PROGRAM names another program to measure; its results are not stored.
 //!
-//! All nodes run on this machine, as does the load generator, whose processor time is not counted.
+//! All nodes run on this machine, as does the load generator, whose CPU time is not counted.
 
 mod cost;
 mod divided;

@@ -37,8 +37,8 @@ enum Pair {
     Valkey([Server; 2]),
 }
 
-/// The figures of one move.
-struct Figures {
+/// The measurements of one move.
+struct Measurements {
     seconds: f64,
     calm_ms: f64,
     slowest_ms: f64,
@@ -62,7 +62,8 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
             if all.is_empty() {
                 continue;
             }
-            let middle = |of: fn(&Figures) -> f64| median(&all.iter().map(of).collect::<Vec<_>>());
+            let middle =
+                |of: fn(&Measurements) -> f64| median(&all.iter().map(of).collect::<Vec<_>>());
             let mut row = vec![format!("{} {name}", short(extent.keys)), version];
             row.push(format!("{:.2}", middle(|it| it.seconds)));
             let others = [middle(|it| it.calm_ms), middle(|it| it.slowest_ms), middle(|it| it.mib)];
@@ -158,7 +159,7 @@ impl Pair {
         }
     }
 
-    fn measure(&self, request: &Request, keys: usize) -> io::Result<Figures> {
+    fn measure(&self, request: &Request, keys: usize) -> io::Result<Measurements> {
         let (from, to) = (&self.servers()[0], &self.servers()[1]);
         Load { request, numbers: Numbers::RISING, pipeline: 64, requests: keys }
             .run(&[from.address()])?;
@@ -172,12 +173,12 @@ impl Pair {
         let (slowest_ms, (seconds, bytes)) = counter.slowest_during(|| {
             let begun = Instant::now();
             give(from, to, MOVED)?;
-            let figures = (begun.elapsed().as_secs_f64(), self.wire_bytes()? - before);
+            let measured = (begun.elapsed().as_secs_f64(), self.wire_bytes()? - before);
             sleep(CALM);
-            Ok(figures)
+            Ok(measured)
         })?;
         counter.check_sum()?;
-        Ok(Figures { seconds, calm_ms, slowest_ms, mib: bytes as f64 / f64::from(1 << 20) })
+        Ok(Measurements { seconds, calm_ms, slowest_ms, mib: bytes as f64 / f64::from(1 << 20) })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Measures throughput and processor time per INCR for different persistence settings.
+//! Measures throughput and CPU time per INCR for different persistence settings.
 
 use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
 use super::tools::server::{Program, Server};
@@ -121,7 +121,7 @@ fn row(name: &str, pipeline: usize, pair: &[Side]) -> Vec<String> {
     ]
 }
 
-/// Compares the processor time of a server with that of the same server without persistence.
+/// Compares the CPU time of a server with that of the same server without persistence.
 fn own_row(sides: &[Side], nth: usize, pipeline: usize) -> Vec<String> {
     let (side, (name, _)) = (&sides[nth], SETTINGS[nth / 2]);
     let ratios = ratios(&side.cpu_us, &sides[nth % 2].cpu_us);

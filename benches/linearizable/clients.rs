@@ -1,6 +1,6 @@
 //! Simulates clients that each wait for the reply to an INCR before they send the next one. All of
 //! them run on one thread with as few system calls as possible, because the thread competes with
-//! the servers for processor time.
+//! the servers for CPU time.
 
 use super::compare::Load;
 use super::tally::{LatencyStats, Sum};

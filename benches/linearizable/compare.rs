@@ -49,7 +49,7 @@ pub trait Side {
     /// Fails if a node ends or returns an error.
     fn run(&self, load: &Load) -> io::Result<Sum>;
 
-    /// Returns the processor time that the nodes have used so far, in nanoseconds.
+    /// Returns the CPU time that the nodes have used so far, in nanoseconds.
     ///
     /// # Errors
     /// Fails if a node has ended.
@@ -135,7 +135,7 @@ fn report(
          Increments of so many clients that each wait for the reply, spread evenly over all three nodes, each with a \
          connection of its own, but for more than {CONNECTIONS_MAX}: these share so many connections. \
          {turns} turns of {seconds} s. Numbers are medians of the turns: increments a second, milliseconds until they are \
-         acknowledged, µs of processor time of all three nodes, and tries (etcd's clients try again when another was faster) \
+         acknowledged, µs of CPU time of all three nodes, and tries (etcd's clients try again when another was faster) \
          for each increment.\n\n"
     );
     let head = ["", "clients", "per second", "p50 ms", "p99 ms", "p99.9 ms", "cpu µs", "tries"];

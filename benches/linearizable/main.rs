@@ -8,7 +8,7 @@
 //! works and stores nothing. Without `etcd` in PATH (Debian's package `etcd-server`), only
 //! Headcount is measured.
 //!
-//! All nodes run on this machine, as do the clients, whose processor time is not counted. The nodes
+//! All nodes run on this machine, as do the clients, whose CPU time is not counted. The nodes
 //! store their files in the temporary directory (`TMPDIR`), so the results apply to its disk.
 
 mod clients;

@@ -42,7 +42,7 @@ fn main() {
     }
 }
 
-/// Runs a function and returns this thread's processor time and the elapsed time.
+/// Runs a function and returns this thread's CPU time and the elapsed time.
 fn measured(run: impl FnOnce()) -> (Duration, Duration) {
     let (cpu, start) = (on_cpu(), Instant::now());
     run();
@@ -123,15 +123,15 @@ fn snapshot(directory: &Directory, block_bytes: usize, compression: Compression)
     let mut writer = open(directory);
     writer.commit().expect("a disk");
     let header = writer.snapshot_header().expect("it has begun");
-    let mut sealed = Vec::new();
+    let mut encoded = Vec::new();
     let (sealing, _) = measured(|| {
         let seal = |raw| Block::encode(1, 1, raw, compression).expect("a short one");
-        sealed = blocks.into_iter().map(seal).collect();
+        encoded = blocks.into_iter().map(seal).collect();
     });
     let mut snapshot = SnapshotWriter::create(directory.clone(), header).expect("a disk");
     let mut bytes = 0;
     let (writing, wall) = measured(|| {
-        sealed.iter().for_each(|block| snapshot.add(block).expect("a disk"));
+        encoded.iter().for_each(|block| snapshot.add(block).expect("a disk"));
         bytes = snapshot.bytes();
         snapshot.finish().expect("a disk");
     });

@@ -1,4 +1,4 @@
-//! A storage that discards everything, to measure the log's own processor time.
+//! A storage that discards everything, to measure the log's own CPU time.
 
 use headcount_log::{Append, ReadAt, Storage};
 use std::io;

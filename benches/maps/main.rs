@@ -52,7 +52,7 @@ struct Candidate {
 }
 
 /// Measurements of one round, in which a table is created, filled, used and dropped. Times are
-/// processor time per addition and thread, in nanoseconds.
+/// CPU time per addition and thread, in nanoseconds.
 struct Round {
     bytes_per_key: f64,
     /// Additions to random names, one at a time, by one thread and by two.
@@ -150,7 +150,7 @@ impl Candidate {
     }
 }
 
-/// Returns the processor time of `threads` threads that each make `adds` additions to random names.
+/// Returns the CPU time of `threads` threads that each make `adds` additions to random names.
 fn add<T: Table>(
     table: &T,
     names: &[Name],

@@ -1,10 +1,10 @@
-//! Reads the processor time and memory of processes and threads from Linux's /proc.
+//! Reads the CPU time and memory of processes and threads from Linux's /proc.
 
 use std::fs;
 use std::io;
 use std::path::Path;
 
-/// Returns the processor time that all running threads of a process have used so far, in
+/// Returns the CPU time that all running threads of a process have used so far, in
 /// nanoseconds. It includes user and system time.
 ///
 /// # Errors
@@ -17,7 +17,7 @@ pub fn cpu_ns(pid: u32) -> io::Result<u64> {
     Ok(sum_ns)
 }
 
-/// Returns the processor time of a process in nanoseconds, including threads that have ended. The
+/// Returns the CPU time of a process in nanoseconds, including threads that have ended. The
 /// resolution is a hundredth of a second.
 ///
 /// # Errors
@@ -33,7 +33,7 @@ pub fn cpu_ns_of_all(pid: u32) -> io::Result<u64> {
     ticks.map(|ticks| ticks * TICK_NS).ok_or_else(|| io::Error::other("stat without times"))
 }
 
-/// Returns the processor time of the calling thread in nanoseconds.
+/// Returns the CPU time of the calling thread in nanoseconds.
 ///
 /// # Errors
 /// Fails in the same cases as [`cpu_ns`].
@@ -41,7 +41,7 @@ pub fn thread_cpu_ns() -> io::Result<u64> {
     ran_ns(Path::new("/proc/thread-self/schedstat"))
 }
 
-/// Returns the processor time of a thread in nanoseconds, given its `schedstat` file.
+/// Returns the CPU time of a thread in nanoseconds, given its `schedstat` file.
 ///
 /// # Errors
 /// Fails in the same cases as [`cpu_ns`].

@@ -245,7 +245,7 @@ impl Server {
         self.info("used_memory")?.parse().map_err(io::Error::other)
     }
 
-    /// Returns the processor time used so far, in nanoseconds.
+    /// Returns the CPU time used so far, in nanoseconds.
     ///
     /// # Errors
     /// Fails in the same cases as [`process::cpu_ns`].

@@ -163,7 +163,7 @@ fn who_is_gone_confirms_nothing() {
         let peer = peer(&first);
         !peer.contains(",unconfirmed_deltas=0,") && !peer.contains(",lag_ms=0,")
     });
-    // A peer that was forgotten is no longer counted.
+    // A peer that was removed is no longer counted.
     assert_eq!(call(&mut client, "CLUSTER FORGET b"), "OK");
     eventually("it is no member", || first.info("peers").as_deref() == Some("0"));
 }

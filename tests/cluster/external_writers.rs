@@ -7,12 +7,12 @@ use headcount_client::Client;
 use headcount_needs::needs;
 use std::process::{Command, Stdio};
 
-/// What a guest does on node 1 while node 0 has not heard of it, nor node 1 of node 0.
+/// What an external writer does on node 1 while node 0 has not heard of it, nor node 1 of node 0.
 struct Case {
     /// A change that all nodes have.
     before: &'static str,
     on_node_0: &'static str,
-    by_guest: &'static str,
+    by_external: &'static str,
     question: &'static str,
     answer: &'static str,
 }
@@ -20,11 +20,11 @@ struct Case {
 const fn case(
     before: &'static str,
     on_node_0: &'static str,
-    by_guest: &'static str,
+    by_external: &'static str,
     question: &'static str,
     answer: &'static str,
 ) -> Case {
-    Case { before, on_node_0, by_guest, question, answer }
+    Case { before, on_node_0, by_external, question, answer }
 }
 
 /// By the rules between nodes in docs/semantics/merging.md.
@@ -64,8 +64,8 @@ const CASES: &[Case] = &[
     case("pfadd ann joe", "PFADD key bob", "del", "PFCOUNT key", "(integer) 1"),
 ];
 
-/// Changes of a guest and, in capitals, commands of a client of another node, each of which has
-/// reached all nodes before the next. The last word is what GET replies in the end.
+/// Changes of an external writer and, in capitals, commands of a client of another node, each of
+/// which has reached all nodes before the next. The last word is what GET replies in the end.
 const IN_PLACE: &[&str] = &[
     "set 1; setbit 6 1; incrby 1; \"4\"",
     "incrby 1; setbit 6 1; incrby 1; \"4\"",
@@ -91,7 +91,7 @@ fn change(client: &mut Client, key: &str, change: &str) {
 }
 
 #[test]
-fn what_a_guest_writes_merges_as_if_a_node_had_written_it() {
+fn what_an_external_writer_writes_merges_as_if_a_node_had_written_it() {
     // Tombstones wait for as long as clocks may differ. These nodes share one.
     let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);
     let mut clients = [0, 1, 2].map(|node| cluster.server(node).connect());
@@ -103,17 +103,17 @@ fn what_a_guest_writes_merges_as_if_a_node_had_written_it() {
     cluster.between(&[1], &[2], Way::Reset);
     for (key, case) in cases() {
         ask(&mut clients[0], key, case.on_node_0);
-        change(&mut clients[1], key, case.by_guest);
+        change(&mut clients[1], key, case.by_external);
     }
     cluster.heal().converge();
     for (node, client) in clients.iter_mut().enumerate() {
-        for (key, Case { before, on_node_0, by_guest, question, answer }) in cases() {
+        for (key, Case { before, on_node_0, by_external, question, answer }) in cases() {
             let answered = ask(client, key, question);
-            assert_eq!(answered, *answer, "node {node}: {before}; {on_node_0} ‖ {by_guest}");
+            assert_eq!(answered, *answer, "node {node}: {before}; {on_node_0} ‖ {by_external}");
         }
     }
 
-    // DEL of the guest and of a client leave nothing behind.
+    // DEL of the external writer and of a client leave nothing behind.
     for key in &keys {
         change(&mut clients[1], key, "del");
         ask(&mut clients[2], key, "DEL key");
@@ -128,7 +128,7 @@ fn what_a_guest_writes_merges_as_if_a_node_had_written_it() {
 }
 
 #[test]
-fn bits_belong_to_a_guest_until_a_client_writes_some() {
+fn bits_belong_to_an_external_writer_until_a_client_writes_some() {
     let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);
     let mut clients = [0, 1, 2].map(|node| cluster.server(node).connect());
     let split = |case: &'static str| case.rsplit_once("; ").expect("a reply");
@@ -140,7 +140,7 @@ fn bits_belong_to_a_guest_until_a_client_writes_some() {
                 Some(command) if command.contains("key") => {
                     ask(&mut clients[0], &key, command);
                 }
-                Some(by_guest) => change(&mut clients[1], &key, by_guest),
+                Some(by_external) => change(&mut clients[1], &key, by_external),
                 None => {}
             }
         }
@@ -156,7 +156,7 @@ fn bits_belong_to_a_guest_until_a_client_writes_some() {
 /// The node has lost the last changes then, together with the position, so they are applied again.
 #[test]
 #[needs("redis-server")]
-fn what_a_forgotten_node_had_of_a_guest_counts_once() {
+fn what_a_removed_node_had_of_an_external_writer_counts_once() {
     let redis = Server::redis(&["--repl-diskless-sync-delay", "0"]);
     let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);
     let mut old = redis.connect();

@@ -203,7 +203,7 @@ fn a_move_waits_if_the_new_group_has_lost_all_nodes() {
 
 /// No member has the keys that had moved to the group, nor what it has counted since.
 #[test]
-fn a_group_that_was_forgotten_comes_back_with_its_keys() {
+fn a_group_that_was_removed_comes_back_with_its_keys() {
     let cluster = start(&["main", "b", "b"]);
     tell(&mut cluster.connect(0), &["INCRBY moved 5"]);
     give(&cluster, (0, 16_383), 1);

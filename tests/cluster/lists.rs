@@ -98,21 +98,25 @@ fn a_once_retry_on_another_node_gets_the_first_reply() {
 fn a_retry_of_a_user_with_few_keys_counts_once_on_another_node() {
     let cluster = Cluster::start(2);
     let mut owners = [0, 1].map(|node| cluster.connect(node));
-    let mut guests = [0, 1].map(|node| cluster.connect(node));
-    for guest in &mut guests {
-        tell(guest, &["ACL SETUSER guest on nopass ~v:* +@all", "AUTH guest x"]);
+    let mut limited_users = [0, 1].map(|node| cluster.connect(node));
+    for limited in &mut limited_users {
+        tell(limited, &["ACL SETUSER limited on nopass ~v:* +@all", "AUTH limited x"]);
     }
     for [first, other] in [[0, 1], [1, 0]] {
         let by_owner = format!("ONCE token{first} INCR views{first}");
-        let by_guest = format!("ONCE token{first} INCR v:{first}");
+        let by_limited = format!("ONCE token{first} INCR v:{first}");
         assert_eq!(ask::<i64>(&mut owners[first], &by_owner), 1);
         assert_eq!(ask::<i64>(&mut owners[first], "WAIT 1 0"), 1);
-        assert_eq!(ask::<i64>(&mut guests[other], &by_guest), 1);
-        assert_eq!(ask::<i64>(&mut guests[other], "WAIT 1 0"), 1);
+        assert_eq!(ask::<i64>(&mut limited_users[other], &by_limited), 1);
+        assert_eq!(ask::<i64>(&mut limited_users[other], "WAIT 1 0"), 1);
         for node in [0, 1] {
             assert_eq!(ask::<i64>(&mut owners[node], &by_owner), 1, "node {node}");
-            assert_eq!(ask::<i64>(&mut guests[node], &by_guest), 1, "node {node}");
-            assert_eq!(ask::<i64>(&mut guests[node], &format!("GET v:{first}")), 1, "node {node}");
+            assert_eq!(ask::<i64>(&mut limited_users[node], &by_limited), 1, "node {node}");
+            assert_eq!(
+                ask::<i64>(&mut limited_users[node], &format!("GET v:{first}")),
+                1,
+                "node {node}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes that join late, leave regularly, are forgotten and come back.
+//! Nodes that join late, leave regularly, are removed and come back.
 
 use crate::clients::{ask, members, tell};
 use crate::nodes::Cluster;
@@ -94,7 +94,7 @@ fn tombstones(cluster: &Cluster, node: usize) -> u64 {
 }
 
 #[test]
-fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_forgotten() {
+fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_removed() {
     let mut cluster = Cluster::with(3, &SOON);
     let mut client = cluster.connect(0);
     tell(&mut client, &["INCRBY views 5", "SADD online ann bob"]);
@@ -119,7 +119,7 @@ fn what_is_deleted_is_remembered_for_who_is_away_until_it_is_forgotten() {
     assert_eq!(members(client, "online"), ["ann"]);
 }
 
-/// The deadline is forgotten after the deletion has been saved, and has to be saved as well.
+/// The deadline is reset after the deletion has been saved, and has to be saved as well.
 #[test]
 fn a_deleted_key_with_a_deadline_is_collected_by_idle_nodes_with_snapshots() {
     let cluster = Cluster::with(2, &[SOON[0], SOON[1], "--appendonly", "no", "--save", "1 1"]);
@@ -129,10 +129,10 @@ fn a_deleted_key_with_a_deadline_is_collected_by_idle_nodes_with_snapshots() {
     }
 }
 
-/// The forgotten node has missed deletions that were collected, and has counted on alone. It takes
+/// The removed node has missed deletions that were collected, and has counted on alone. It takes
 /// over the state of the others, and gives them its new counts.
 #[test]
-fn a_forgotten_node_that_had_counted_on_comes_back_with_its_counts() {
+fn a_removed_node_that_had_counted_on_comes_back_with_its_counts() {
     let cluster = Cluster::with(3, &SOON);
     let mut client = cluster.connect(0);
     tell(&mut client, &["INCRBY views 5", "INCRBY visits 5", "SADD online ann bob"]);
@@ -162,7 +162,7 @@ fn a_forgotten_node_that_had_counted_on_comes_back_with_its_counts() {
 
 /// The node has deleted what another one wrote, so the keys do not name it.
 #[test]
-fn a_node_that_restarted_and_was_forgotten_comes_back_with_its_deletions() {
+fn a_node_that_restarted_and_was_removed_comes_back_with_its_deletions() {
     let folder = tempfile::tempdir().expect("a folder");
     let dir = folder.path().to_str().expect("UTF-8");
     let flags = ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"];

@@ -174,7 +174,7 @@ fn two_copies_take_the_data_of_a_member_that_they_do_not_know() {
     assert_all_counts_remain(&cluster);
 }
 
-/// The later copy has forgotten the earlier one, so both refuse node 2.
+/// The later copy has removed the earlier one, so both refuse node 2.
 #[test]
 fn a_member_that_old_copies_refuse_keeps_its_data() {
     let (cluster, _copies) = two_copies_that_have_met(1);

@@ -174,24 +174,24 @@ fn a_token_does_not_arrive_through_another_group_without_its_count() {
 #[test]
 fn a_user_with_few_keys_counts_once_on_both_sides() {
     let cluster = Cluster::start(2);
-    let mut guests = [0, 1].map(|node| cluster.connect(node));
-    for guest in &mut guests {
-        tell(guest, &["ACL SETUSER guest on nopass ~v:* +@all", "AUTH guest x"]);
+    let mut limited_users = [0, 1].map(|node| cluster.connect(node));
+    for limited in &mut limited_users {
+        tell(limited, &["ACL SETUSER limited on nopass ~v:* +@all", "AUTH limited x"]);
     }
     cluster.between(&[0], &[1], Way::Reset);
-    for (node, guest) in guests.iter_mut().enumerate() {
+    for (node, limited) in limited_users.iter_mut().enumerate() {
         // Another user has the token first, for another command.
         ask::<i64>(&mut cluster.connect(node), "ONCE token INCR views");
-        assert_eq!(ask::<i64>(guest, "ONCE token INCR v:1"), 1);
+        assert_eq!(ask::<i64>(limited, "ONCE token INCR v:1"), 1);
     }
     cluster.heal();
-    for (node, guest) in guests.iter_mut().enumerate() {
-        eventually("the guest counts once", || ask::<i64>(guest, "GET v:1") == 1);
+    for (node, limited) in limited_users.iter_mut().enumerate() {
+        eventually("the limited counts once", || ask::<i64>(limited, "GET v:1") == 1);
         let mut client = cluster.connect(node);
         eventually("the other user does, too", || ask::<i64>(&mut client, "GET views") == 1);
     }
     cluster.converge();
-    for guest in &mut guests {
-        assert_eq!(ask::<i64>(guest, "GET v:1"), 1, "and it stays so");
+    for limited in &mut limited_users {
+        assert_eq!(ask::<i64>(limited, "GET v:1"), 1, "and it stays so");
     }
 }

@@ -26,10 +26,10 @@ impl Node {
         Node { server: Server::headcount(&all.concat()), cluster_port }
     }
 
-    fn connect(&self) -> Stranger {
+    fn connect(&self) -> RawClient {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.cluster_port)).expect("a peer");
         stream.set_read_timeout(Some(patience())).expect("a timeout");
-        Stranger { stream, reader: FrameReader::new(HANDSHAKE_LIMIT_BYTES), sent: 0 }
+        RawClient { stream, reader: FrameReader::new(HANDSHAKE_LIMIT_BYTES), sent: 0 }
     }
 
     fn log(&self) -> String {
@@ -49,13 +49,13 @@ impl Node {
     }
 }
 
-struct Stranger {
+struct RawClient {
     stream: TcpStream,
     reader: FrameReader,
     sent: u32,
 }
 
-impl Stranger {
+impl RawClient {
     fn send(&mut self, frame: &SealedFrame) {
         self.stream.write_all(&frame.encode(self.sent)).expect("it takes what is sent");
         self.sent += 1;
@@ -112,11 +112,11 @@ fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
 fn who_is_no_peer_is_closed_and_told_nothing() {
     let node = Node::start(&["--cluster-secret", "secret"]);
     for bytes in ["PING\r\n".as_bytes(), b"\xC1", &[0xC1; 100], &[0xC2; 16], &[0; 5000]] {
-        let mut stranger = node.connect();
+        let mut client = node.connect();
         // The server may close the connection before it has read everything.
-        let _ = stranger.stream.write_all(bytes);
-        let _ = stranger.stream.shutdown(std::net::Shutdown::Write);
-        assert_eq!(stranger.receive(), None, "{bytes:?}");
+        let _ = client.stream.write_all(bytes);
+        let _ = client.stream.shutdown(std::net::Shutdown::Write);
+        assert_eq!(client.receive(), None, "{bytes:?}");
     }
     node.logs("data that is not from a Headcount node");
     node.logs("a frame of format version 2, while this node reads version 1");
@@ -124,19 +124,19 @@ fn who_is_no_peer_is_closed_and_told_nothing() {
 }
 
 #[test]
-fn a_stranger_who_says_too_much_is_closed() {
+fn an_unauthenticated_client_that_says_too_much_is_closed() {
     let node = Node::start(&[]);
-    let mut stranger = node.connect();
+    let mut client = node.connect();
     let noise = (0..HANDSHAKE_LIMIT_BYTES as u64 + 1)
         .map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) as u8);
-    stranger.send(&SealedFrame::new(0xF0, noise.collect()));
-    assert_eq!(stranger.receive(), None);
+    client.send(&SealedFrame::new(0xF0, noise.collect()));
+    assert_eq!(client.receive(), None);
     node.logs(&format!("more than the limit of {HANDSHAKE_LIMIT_BYTES}"));
     node.serves();
 }
 
 #[test]
-fn a_stranger_who_says_nothing_is_closed_in_time() {
+fn an_unauthenticated_client_that_says_nothing_is_closed_in_time() {
     let node = Node::start(&[]);
     let begun = Instant::now();
     let (mut silent, mut slow) = (node.connect(), node.connect());
@@ -152,15 +152,15 @@ fn a_stranger_who_says_nothing_is_closed_in_time() {
 #[test]
 fn a_wrong_secret_is_refused_with_a_reason_in_the_log() {
     let node = Node::start(&["--cluster-secret", "secret"]);
-    let mut stranger = node.connect();
+    let mut client = node.connect();
     let dialler = dialler(b"guess", 7);
-    stranger.send(&dialler.hello());
-    let challenge = stranger.receive().expect("a challenge");
+    client.send(&dialler.hello());
+    let challenge = client.receive().expect("a challenge");
     let (challenged, proof) = dialler.challenged(&challenge).expect("a good one");
-    stranger.send(&proof);
-    let answer = stranger.receive().expect("a refusal");
+    client.send(&proof);
+    let answer = client.receive().expect("a refusal");
     assert_eq!(challenged.answered(&answer), Err(HandshakeError::Secret));
-    assert_eq!(stranger.receive(), None);
+    assert_eq!(client.receive(), None);
     node.logs("the nodes have different values of cluster-secret");
     assert!(!node.log().contains("guess"));
     node.serves();
@@ -211,7 +211,7 @@ fn a_peer_that_says_nothing_more_is_no_trouble() {
 }
 
 #[test]
-fn many_silent_strangers_keep_nobody_out() {
+fn many_silent_clients_keep_nobody_out() {
     join_among_silent_clients();
 }
 
@@ -239,7 +239,7 @@ fn join_among_silent_clients() -> Duration {
 }
 
 #[test]
-fn a_node_that_starts_gets_the_data_of_peers_beset_by_silent_strangers() {
+fn a_node_that_starts_gets_the_data_of_peers_beset_by_silent_clients() {
     let old = Node::start(&[]);
     assert_eq!(crate::support::show(&old.server.connect().call(&["INCR", "key"])), "(integer) 1");
     let _silent: Vec<_> = (0..300).map(|_| old.connect()).collect();
@@ -299,15 +299,16 @@ fn a_taken_cluster_port_is_told_at_the_start() {
     assert!(error.contains(&expected), "{error}");
 }
 
-/// Each of these strangers names another version of the protocol, so no two errors are the same.
+/// Each of these unauthenticated clients names another version of the protocol, so no two errors
+/// are the same.
 #[test]
-fn strangers_do_not_fill_the_log() {
+fn unauthenticated_clients_do_not_fill_the_log() {
     let node = Node::start(&["--cluster-secret", "secret", "--loglevel", "notice"]);
     for version in 0..100 {
-        let mut stranger = node.connect();
+        let mut client = node.connect();
         // A hello with the version as a varint.
-        stranger.send(&SealedFrame::new(0xF0, vec![0x80 | version, 1]));
-        while stranger.receive().is_some() {}
+        client.send(&SealedFrame::new(0xF0, vec![0x80 | version, 1]));
+        while client.receive().is_some() {}
     }
     let lines = || node.log().lines().filter(|line| line.contains("Refused a peer")).count();
     assert!((1..10).contains(&lines()), "{} lines", lines());

@@ -172,7 +172,7 @@ impl Direction {
         if let Way::Slow(delay) = self.passes().await? {
             tokio::time::sleep(delay).await;
         }
-        // Data that was under way when the direction was blocked is held back as well.
+        // Data that was in flight when the direction was blocked is held back as well.
         self.passes().await.map(drop)
     }
 }

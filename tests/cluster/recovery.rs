@@ -151,8 +151,8 @@ fn a_lost_group_is_restored_and_the_others_keep_what_they_have() {
     expect_resets_to_last(&mut site, &[7008, 7009]);
 }
 
-/// Has clients delete the counters and count anew, and checks that `restore --group b` does not add
-/// the counts of the backup.
+/// Has clients delete the counters and count from scratch, and checks that `restore --group b` does
+/// not add the counts of the backup.
 fn expect_resets_to_last(site: &mut Site, ports: &[u16]) {
     let mut client = site.connect(7001);
     for key in 0..KEYS {

@@ -8,7 +8,7 @@ use crate::proxy::Way;
 use crate::support::eventually;
 use redis::{Connection, Value};
 
-/// Collects the ids and the texts of all entries in a reply, however deep they stand.
+/// Collects the ids and the values of all entries in a reply, however deeply they are nested.
 fn entries(reply: &Value, found: &mut Vec<(String, String)>) {
     let Value::Array(parts) = reply else { return };
     let text = |value: &Value| match value {
@@ -51,7 +51,7 @@ fn entries_of_both_sides_of_a_partition_are_all_there_in_one_order() {
     assert_eq!(one, other);
     assert_eq!(one.len(), 100, "the other side had seen only the first entry, and trimmed it");
     assert!(one.iter().map(|(id, _)| id).collect::<BTreeSet<_>>().len() == 100);
-    // It goes on behind the last id, and misses none of those that came later with lower ids.
+    // It goes on after the last id, and misses none of those that came later with lower ids.
     loop {
         let (last, _) = seen.last().cloned().expect("an entry");
         let more = read(&mut clients[0], &format!("XREAD COUNT 7 STREAMS log {last}"));

@@ -72,9 +72,9 @@ fn peers_need_a_certificate_of_the_authority() {
         let log = log(&nodes[0]);
         log.contains("it does not use TLS") && log.contains("the TLS handshake failed")
     });
-    eventually("the stranger knows", || log(&foreign).contains("invalid peer certificate"));
-    for stranger in [&plain, &foreign] {
-        assert_eq!(call(stranger, &["GET", "views"]), "\"1\"");
+    eventually("the outsider knows", || log(&foreign).contains("invalid peer certificate"));
+    for outsider in [&plain, &foreign] {
+        assert_eq!(call(outsider, &["GET", "views"]), "\"1\"");
     }
     assert_eq!(nodes[0].info("peers").as_deref(), Some("1"));
 }

@@ -1,4 +1,4 @@
-//! Any bytes as a segment of the log, and any frames behind right checksums:
+//! Any bytes as a segment of the log, and any frames with right checksums:
 //! `tests/fuzz/run log_segment`.
 
 #![no_main]

@@ -1,4 +1,4 @@
-//! Feeds arbitrary bytes to the server as a DUMP payload, alone and behind a valid header with a
+//! Feeds arbitrary bytes to the server as a DUMP payload, alone and with a valid header with a
 //! valid checksum. Run it with `tests/fuzz/run payload`.
 
 #![no_main]

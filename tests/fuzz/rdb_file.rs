@@ -1,4 +1,4 @@
-//! Any bytes as an RDB file, and any entries behind a right header: `tests/fuzz/run rdb_file`.
+//! Any bytes as an RDB file, and any entries with a right header: `tests/fuzz/run rdb_file`.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Any bytes as a snapshot, and any blocks behind right checksums:
+//! Any bytes as a snapshot, and any blocks with right checksums:
 //! `tests/fuzz/run snapshot_file`.
 
 #![no_main]

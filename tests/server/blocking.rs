@@ -439,7 +439,7 @@ fn every_element_goes_to_one_client() {
     const EACH: usize = 200;
     let server = Server::headcount(&["--io-threads", "3"]);
     let mut taken: Vec<String> = std::thread::scope(|scope| {
-        let takers: Vec<_> = (0..CLIENTS)
+        let consumers: Vec<_> = (0..CLIENTS)
             .map(|_| {
                 scope.spawn(|| {
                     let mut client = server.connect();
@@ -457,7 +457,7 @@ fn every_element_goes_to_one_client() {
                 }
             });
         }
-        takers.into_iter().flat_map(|taker| taker.join().expect("a client")).collect()
+        consumers.into_iter().flat_map(|consumer| consumer.join().expect("a client")).collect()
     });
     taken.sort_unstable();
     taken.dedup();

@@ -1,5 +1,5 @@
-//! The dashboard: its files, and the problems that it shows first. `tests/clients/browser` looks at it in
-//! a browser.
+//! The dashboard: its files, and the problems that it shows first. `tests/clients/browser` looks at
+//! it in a browser.
 
 use super::http::{request, server};
 use crate::support::{eventually, show};

@@ -22,7 +22,7 @@ fn dump(client: &mut Client, key: &str) -> Vec<u8> {
     }
 }
 
-/// Sends RESTORE with further options behind the payload.
+/// Sends RESTORE with further options after the payload.
 fn restore(client: &mut Client, key: &str, ttl: &str, payload: &[u8], options: &str) -> String {
     let mut command: Vec<&[u8]> = vec![b"RESTORE", key.as_bytes(), ttl.as_bytes(), payload];
     command.extend(options.split_terminator(' ').map(str::as_bytes));

@@ -69,7 +69,7 @@ fn what_is_removed_eagerly_is_freed_before_the_answer() {
 /// Deletions by a server outside of the cluster leave no tombstones behind: with a log, as soon as
 /// they are on disk.
 #[test]
-fn what_a_guest_deletes_is_freed() {
+fn what_an_external_writer_deletes_is_freed() {
     const KEYS: usize = 5_000;
     for log in ["no", "yes"] {
         let server = Server::headcount(&["--appendonly", log]);

@@ -148,7 +148,7 @@ fn inline_commands_and_odd_but_legal_requests_are_answered() {
             (b"\r\n\n\r\nPING\r\n", "+PONG\r\n"),
             (b"*0\r\n*-1\r\n*-5\r\nPING\r\n", "+PONG\r\n"),
             (b"*1\r\n$0\r\n\r\n", "-ERR unknown command '', with args beginning with: \r\n"),
-            // Redis does not check the two bytes behind a bulk string.
+            // Redis does not check the two bytes after a bulk string.
             (b"*1\r\n$4\r\nPINGxx", "+PONG\r\n"),
         ];
         for (sent, answer) in cases {

@@ -192,7 +192,7 @@ fn large_counts_have_their_exact_digits() {
 }
 
 #[test]
-fn requests_run_with_the_rights_of_their_user() {
+fn requests_run_with_the_permissions_of_their_user() {
     let (server, port) = server(&["--requirepass", "secret"]);
     let mut client = server.connect();
     for command in
@@ -321,7 +321,7 @@ const WITHOUT_METRIC: &str = "redis_git_sha1 redis_git_dirty redis_build_id arch
     used_cpu_user_children cluster_enabled";
 
 #[test]
-fn every_figure_of_info_has_its_metric() {
+fn every_number_of_info_has_its_metric() {
     let cluster_port = free_port().to_string();
     let (server, port) = server(&["--cluster-port", &cluster_port, "--appendonly", "yes"]);
     let mut client = server.connect();
@@ -330,10 +330,10 @@ fn every_figure_of_info_has_its_metric() {
     let table = std::fs::read_to_string(Path::new(ROOT).join("src/http/metrics/table.rs"))
         .expect("the table");
     let known: BTreeSet<&str> = table.split('"').chain(WITHOUT_METRIC.split_whitespace()).collect();
-    let figures = info.lines().filter_map(|line| line.split_once(':'));
-    let figures = figures.filter(|(_, value)| value.trim().parse::<f64>().is_ok());
+    let numbers = info.lines().filter_map(|line| line.split_once(':'));
+    let numbers = numbers.filter(|(_, value)| value.trim().parse::<f64>().is_ok());
     let missing: Vec<_> =
-        figures.map(|(name, _)| name).filter(|name| !known.contains(name)).collect();
+        numbers.map(|(name, _)| name).filter(|name| !known.contains(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
     let (status, _, metrics) = request(port, "GET /metrics", &[], "");
     assert_eq!(status, 200);

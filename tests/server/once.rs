@@ -144,49 +144,52 @@ fn tokens_are_kept_for_a_time_and_up_to_a_number() {
 
 /// Starts a server with a user who may write only some keys, and connects as that user and as the
 /// default one.
-fn with_guest(flags: &[&str]) -> Option<(Server, Client, Client)> {
+fn with_limited_user(flags: &[&str]) -> Option<(Server, Client, Client)> {
     let server = server(flags)?;
-    let (mut owner, mut guest) = (server.connect(), server.connect());
-    assert_eq!(call(&mut owner, "ACL SETUSER guest on nopass ~v:* +@all"), "OK");
-    assert_eq!(call(&mut guest, "AUTH guest x"), "OK");
-    Some((server, owner, guest))
+    let (mut owner, mut limited) = (server.connect(), server.connect());
+    assert_eq!(call(&mut owner, "ACL SETUSER limited on nopass ~v:* +@all"), "OK");
+    assert_eq!(call(&mut limited, "AUTH limited x"), "OK");
+    Some((server, owner, limited))
 }
 
 #[test]
 fn a_user_with_few_keys_cannot_take_a_token_from_others() {
-    let Some((_server, mut owner, mut guest)) = with_guest(&[]) else { return };
-    assert_eq!(call(&mut guest, "ONCE t INCR v:1"), "(integer) 1");
+    let Some((_server, mut owner, mut limited)) = with_limited_user(&[]) else { return };
+    assert_eq!(call(&mut limited, "ONCE t INCR v:1"), "(integer) 1");
     for _ in 0..2 {
         assert_eq!(call(&mut owner, "ONCE t INCRBY views 5"), "(integer) 5");
-        assert_eq!(call(&mut guest, "ONCE t INCR v:1"), "(integer) 1", "a retry");
+        assert_eq!(call(&mut limited, "ONCE t INCR v:1"), "(integer) 1", "a retry");
     }
     // Neither can others keep this user from using a token.
     assert_eq!(call(&mut owner, "ONCE u INCR views"), "(integer) 6");
     for _ in 0..2 {
-        assert_eq!(call(&mut guest, "ONCE u INCRBY v:1 10"), "(integer) 11");
+        assert_eq!(call(&mut limited, "ONCE u INCRBY v:1 10"), "(integer) 11");
     }
     let refused = "(error) ERR another command has run under this token";
     assert_eq!(call(&mut owner, "ONCE t INCR likes"), refused, "of one user, it is of one command");
     for command in ["ONCE t INCR v:2", "ONCE u INCR v:2"] {
-        assert_eq!(call(&mut guest, command), refused, "{command}");
+        assert_eq!(call(&mut limited, command), refused, "{command}");
     }
     // Nobody gets at what is kept for another one.
-    assert_eq!(call(&mut guest, "ONCE t INCRBY views 5").split(' ').nth(1), Some("NOPERM"));
+    assert_eq!(call(&mut limited, "ONCE t INCRBY views 5").split(' ').nth(1), Some("NOPERM"));
     let reserved = ["ONCE", "\0tokens of users\0t", "INCR", "v:1"];
-    assert_eq!(show(&guest.call(&reserved)), "(error) ERR the token begins with a reserved prefix");
+    assert_eq!(
+        show(&limited.call(&reserved)),
+        "(error) ERR the token begins with a reserved prefix"
+    );
 }
 
 #[test]
 fn a_user_cannot_take_all_the_room_for_tokens() {
     let flags = ["--once-tokens-max", "10", "--once-retention", "1000"];
-    let Some((_server, mut owner, mut guest)) = with_guest(&flags) else { return };
+    let Some((_server, mut owner, mut limited)) = with_limited_user(&flags) else { return };
     let store = |client: &mut Client, name: &str| {
         let stored = |at: &i32| !call(client, &format!("ONCE {name}{at} INCR v:1")).contains("ERR");
         (0..30).filter(stored).count()
     };
-    assert_eq!(store(&mut guest, "g"), 10);
+    assert_eq!(store(&mut limited, "g"), 10);
     assert_eq!(store(&mut owner, "o"), 5);
-    assert_eq!(store(&mut guest, "h"), 0);
+    assert_eq!(store(&mut limited, "h"), 0);
 }
 
 /// Two connections send the same token at the same time, and only one of them executes the command.

@@ -201,7 +201,7 @@ fn cache_until(server: &Server, is_over: &AtomicBool) -> HashMap<String, String>
             let value = call(&mut client, &format!("GET {key}"));
             drop_told(&mut client, &mut cache);
             cache.insert(key, value);
-            // An invalidation behind the reply is handled after the next call.
+            // An invalidation that follows the reply is handled after the next call.
         } else {
             call(&mut client, "PING");
         }

@@ -13,7 +13,7 @@ impl Voters {
         ask(&mut self.connect(node), "CLUSTER VOTER LIST")
     }
 
-    /// Returns the addresses of the voters, or `None` while a change is under way.
+    /// Returns the addresses of the voters, or `None` while a change is in progress.
     fn places(&self, node: usize) -> Option<Vec<String>> {
         let voters = self.list(node);
         let is_settled = voters.iter().all(|voter| voter["state"] == "voter");

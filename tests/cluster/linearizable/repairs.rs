@@ -25,7 +25,7 @@ fn repair(from: &Path, into: &Path) -> (bool, String) {
     run(&["repair".as_ref(), from, into])
 }
 
-/// Flips a bit in the middle of the log, with durable records behind it.
+/// Flips a bit in the middle of the log, with durable records after it.
 fn damage(log: &Path) {
     let segment = log.join(SEGMENT);
     let mut bytes = fs::read(&segment).expect("a segment");

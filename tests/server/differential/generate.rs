@@ -8,7 +8,7 @@ use super::Command;
 use super::sorted_sets;
 
 /// Upper-case words are literal, and lower-case words are filled in by [`fill`]. A `?` in front
-/// makes a word optional, and a `+` behind it repeats it one to three times.
+/// makes a word optional, and a `+` after it repeats it one to three times.
 const GRAMMAR: &[&str] = &[
     "GET key",
     "GET key",

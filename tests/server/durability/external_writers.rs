@@ -1,6 +1,6 @@
 //! What servers outside of the cluster have written (GUEST) survives a restart.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 
@@ -31,9 +31,11 @@ fn changes(client: &mut Client) {
     // Both changes may be drained together, and the bits lie over a text that peers and the log do
     // not have yet.
     let long = "x".repeat(5_000);
-    let guest = ["GUEST", "long", "7", "0", "-1"];
-    let (set, bit) =
-        ([&guest[..], &["set", &long]].concat(), [&guest[..], &["setbit", "39999", "1"]].concat());
+    let external = ["GUEST", "long", "7", "0", "-1"];
+    let (set, bit) = (
+        [&external[..], &["set", &long]].concat(),
+        [&external[..], &["setbit", "39999", "1"]].concat(),
+    );
     client.send(&[&set, &bit]).expect("sent");
     for _ in 0..2 {
         assert!(matches!(client.receive(), Ok(Reply::Simple(_))));
@@ -50,8 +52,8 @@ fn changes(client: &mut Client) {
 }
 
 #[test]
-fn what_a_guest_has_written_survives_and_can_still_be_deleted() {
-    let mut node = Place::new(&["--appendfsync", "always"]);
+fn what_an_external_writer_has_written_survives_and_can_still_be_deleted() {
+    let mut node = DurableServer::new(&["--appendfsync", "always"]);
     node.start();
     changes(&mut node.connect());
     let digest = node.ask(&["DEBUG", "DIGEST"]);

@@ -1,6 +1,6 @@
 //! A disk that accepts no more writes.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::{eventually, print};
 use rustix::process::Signal;
 use std::io::Read;
@@ -8,8 +8,8 @@ use std::time::Duration;
 
 const REFUSED: &str = "(error) MISCONF Errors writing to the AOF file: File too large";
 
-fn status(place: &Place) -> String {
-    let info = print::text(&place.connect().call(&["INFO", "persistence"]).expect("INFO"));
+fn status(durable: &DurableServer) -> String {
+    let info = print::text(&durable.connect().call(&["INFO", "persistence"]).expect("INFO"));
     let field = info.lines().find_map(|line| line.strip_prefix("aof_last_write_status:"));
     field.expect("the field").trim().to_owned()
 }
@@ -17,62 +17,65 @@ fn status(place: &Place) -> String {
 #[test]
 fn writes_are_refused_while_the_disk_is_full_and_reads_go_on() {
     for policy in ["always", "everysec"] {
-        let mut place = Place::new(&["--appendfsync", policy]);
-        place.start();
-        assert_eq!(place.ask(&["INCR", "k"]), "(integer) 1");
-        place.limit_files(Some(0));
+        let mut durable = DurableServer::new(&["--appendfsync", policy]);
+        durable.start();
+        assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 1");
+        durable.limit_files(Some(0));
         // The first write that fails on disk has been executed. Under `always` it is not
         // acknowledged.
-        let mut first = place.connect();
+        let mut first = durable.connect();
         first.set_timeout(Some(Duration::from_millis(300))).expect("a timeout");
         let reply = first.call(&["INCR", "k"]);
         assert_eq!(reply.is_err(), policy == "always", "{reply:?}");
-        eventually("it is noticed", || status(&place) == "err");
-        assert_eq!(place.ask(&["INCR", "k"]), REFUSED);
-        assert_eq!(place.ask(&["PING"]), REFUSED);
-        assert_eq!(place.ask(&["GET", "k"]), "\"2\"");
-        assert_eq!(place.ask(&["SHUTDOWN"]), "(error) ERR Errors trying to SHUTDOWN. Check logs.");
-        assert!(place.ask(&["DUMP", "k"]).starts_with("(error) MISCONF"));
-        assert!(place.ask(&["SAVE"]).starts_with("(error)"), "nobody waits for what cannot be");
-        place.limit_files(None);
-        eventually("it recovers", || status(&place) == "ok");
-        assert_eq!(place.ask(&["INCR", "k"]), "(integer) 3");
-        assert!(place.signal(Signal::TERM).success());
-        place.start();
-        assert_eq!(place.ask(&["GET", "k"]), "\"3\"", "{policy}");
+        eventually("it is noticed", || status(&durable) == "err");
+        assert_eq!(durable.ask(&["INCR", "k"]), REFUSED);
+        assert_eq!(durable.ask(&["PING"]), REFUSED);
+        assert_eq!(durable.ask(&["GET", "k"]), "\"2\"");
+        assert_eq!(
+            durable.ask(&["SHUTDOWN"]),
+            "(error) ERR Errors trying to SHUTDOWN. Check logs."
+        );
+        assert!(durable.ask(&["DUMP", "k"]).starts_with("(error) MISCONF"));
+        assert!(durable.ask(&["SAVE"]).starts_with("(error)"), "nobody waits for what cannot be");
+        durable.limit_files(None);
+        eventually("it recovers", || status(&durable) == "ok");
+        assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 3");
+        assert!(durable.signal(Signal::TERM).success());
+        durable.start();
+        assert_eq!(durable.ask(&["GET", "k"]), "\"3\"", "{policy}");
     }
 }
 
 #[test]
 fn who_stops_while_the_disk_is_full_is_told_that_something_is_lost() {
-    let mut place = Place::new(&["--appendfsync", "everysec"]);
-    place.start();
-    assert_eq!(place.ask(&["INCR", "k"]), "(integer) 1");
-    place.limit_files(Some(0));
-    assert_eq!(place.ask(&["INCR", "k"]), "(integer) 2");
-    eventually("it is noticed", || status(&place) == "err");
-    assert_eq!(place.signal(Signal::TERM).code(), Some(1));
+    let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);
+    durable.start();
+    assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 1");
+    durable.limit_files(Some(0));
+    assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 2");
+    eventually("it is noticed", || status(&durable) == "err");
+    assert_eq!(durable.signal(Signal::TERM).code(), Some(1));
 }
 
 /// More data waits for the disk than the log accepts at once, and another key was written since.
 #[test]
 fn a_stop_writes_also_what_was_counted_behind_more_than_fits() {
-    let mut place = Place::new(&[]);
-    place.start();
+    let mut durable = DurableServer::new(&[]);
+    durable.start();
     // The values are random, because compressible ones would not fill the log's buffer.
     let mut value = vec![0; 70_000_000];
     let mut random = std::fs::File::open("/dev/urandom").expect("random numbers");
     random.read_exact(&mut value).expect("random numbers");
     let words: [&[u8]; 7] = [b"MSET", b"a", &value, b"b", &value, b"c", &value];
-    place.connect().call(&words).expect("a reply");
+    durable.connect().call(&words).expect("a reply");
     let waits = || {
-        let info = print::text(&place.connect().call(&["INFO", "memory"]).expect("INFO"));
+        let info = print::text(&durable.connect().call(&["INFO", "memory"]).expect("INFO"));
         let bytes = info.lines().find_map(|line| line.strip_prefix("mem_not_counted_for_evict:"));
         bytes.expect("the field").trim().parse::<u64>().expect("a number")
     };
     eventually("it is being written", || waits() >= 128 << 20);
-    assert_eq!(place.ask(&["INCR", "k"]), "(integer) 1");
-    assert!(place.signal(Signal::TERM).success());
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "\"1\"");
+    assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 1");
+    assert!(durable.signal(Signal::TERM).success());
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "\"1\"");
 }

@@ -1,6 +1,6 @@
 //! Function libraries are kept on disk.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use rustix::process::Signal;
 
 const ONE: &str = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
@@ -8,23 +8,23 @@ const TWO: &str = "#!lua name=lib\nredis.register_function('f', function() retur
 
 #[test]
 fn libraries_are_there_after_a_crash() {
-    let mut place = Place::new(&["--appendfsync", "always"]);
-    place.start();
-    assert_eq!(place.ask(&["FUNCTION", "LOAD", ONE]), "\"lib\"");
+    let mut durable = DurableServer::new(&["--appendfsync", "always"]);
+    durable.start();
+    assert_eq!(durable.ask(&["FUNCTION", "LOAD", ONE]), "\"lib\"");
     for how in ["log", "snapshot"] {
         if how == "snapshot" {
-            assert_eq!(place.ask(&["SAVE"]), "OK");
+            assert_eq!(durable.ask(&["SAVE"]), "OK");
         }
-        place.signal(Signal::KILL);
-        place.start();
-        assert_eq!(place.ask(&["FCALL", "f", "0"]), "(integer) 1", "{how}");
+        durable.signal(Signal::KILL);
+        durable.start();
+        assert_eq!(durable.ask(&["FCALL", "f", "0"]), "(integer) 1", "{how}");
     }
-    assert_eq!(place.ask(&["FUNCTION", "LOAD", "REPLACE", TWO]), "\"lib\"");
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["FCALL", "f", "0"]), "(integer) 2");
-    assert_eq!(place.ask(&["FUNCTION", "DELETE", "lib"]), "OK");
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["FUNCTION", "LIST"]), "(empty array)");
+    assert_eq!(durable.ask(&["FUNCTION", "LOAD", "REPLACE", TWO]), "\"lib\"");
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["FCALL", "f", "0"]), "(integer) 2");
+    assert_eq!(durable.ask(&["FUNCTION", "DELETE", "lib"]), "OK");
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["FUNCTION", "LIST"]), "(empty array)");
 }

@@ -1,6 +1,6 @@
 //! The server is killed with SIGKILL while clients write and snapshots are taken.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::patience;
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
@@ -53,11 +53,15 @@ fn count_until_it_ends(address: SocketAddr, seed: usize, counts: &Mutex<Counts>)
     }
 }
 
-fn kill_again_and_again(place: &mut Place, kills: usize, check: impl Fn(&Counts, [u64; KEYS])) {
+fn kill_again_and_again(
+    durable: &mut DurableServer,
+    kills: usize,
+    check: impl Fn(&Counts, [u64; KEYS]),
+) {
     let counts = Mutex::new(Counts::default());
     for kill in 0..kills {
-        place.start();
-        let address = place.address();
+        durable.start();
+        let address = durable.address();
         std::thread::scope(|scope| {
             for seed in 0..CONNECTIONS {
                 let counts = &counts;
@@ -66,21 +70,21 @@ fn kill_again_and_again(place: &mut Place, kills: usize, check: impl Fn(&Counts,
             if kill % 3 == 0 {
                 // Some of the kills happen while the server takes a snapshot or removes the files
                 // that it covers.
-                place.ask(&["BGSAVE"]);
+                durable.ask(&["BGSAVE"]);
             }
             std::thread::sleep(Duration::from_millis(30 + 37 * kill as u64 % 100));
-            place.signal(Signal::KILL);
+            durable.signal(Signal::KILL);
         });
-        place.start();
+        durable.start();
         let there = std::array::from_fn(|key| {
-            place
+            durable
                 .ask(&["INCRBY", &name(key), "0"])
                 .replace("(integer) ", "")
                 .parse()
                 .expect("a number")
         });
         check(&counts.lock().expect("counts"), there);
-        place.signal(Signal::KILL);
+        durable.signal(Signal::KILL);
     }
     let acknowledged: u64 = counts.lock().expect("counts").acknowledged.iter().sum();
     assert!(acknowledged > 100, "{acknowledged} increments were acknowledged only");
@@ -88,8 +92,8 @@ fn kill_again_and_again(place: &mut Place, kills: usize, check: impl Fn(&Counts,
 
 #[test]
 fn nothing_acknowledged_under_always_is_lost_nor_counted_twice() {
-    let mut place = Place::new(&["--appendfsync", "always"]);
-    kill_again_and_again(&mut place, kills(), |counts, there| {
+    let mut durable = DurableServer::new(&["--appendfsync", "always"]);
+    kill_again_and_again(&mut durable, kills(), |counts, there| {
         for (key, there) in there.into_iter().enumerate() {
             assert!(there >= counts.acknowledged[key], "{there} < {:?}", counts.acknowledged);
             assert!(there >= counts.shown[key], "{there} was {} once", counts.shown[key]);
@@ -101,40 +105,40 @@ fn nothing_acknowledged_under_always_is_lost_nor_counted_twice() {
 /// No client asks for the write, so only the server's timer can cause it.
 #[test]
 fn everysec_writes_counts_by_itself() {
-    let mut place = Place::new(&["--appendfsync", "everysec"]);
-    place.start();
-    let is_logged = |place: &Place| {
+    let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);
+    durable.start();
+    let is_logged = |durable: &DurableServer| {
         // A copy of the folder has what a crash at this moment would leave.
-        let mut copy = Place::new(&["--appendonly", "yes"]);
+        let mut copy = DurableServer::new(&["--appendonly", "yes"]);
         let mut cp = std::process::Command::new("cp");
-        let is_copied = cp.arg("-R").arg(place.path().join(".")).arg(copy.path()).status();
+        let is_copied = cp.arg("-R").arg(durable.path().join(".")).arg(copy.path()).status();
         assert!(is_copied.expect("cp").success());
         copy.start();
         copy.ask(&["GET", "k"]) == "\"100\""
     };
-    let mut client = place.connect();
+    let mut client = durable.connect();
     for _ in 0..100 {
         client.call(&["INCR", "k"]).expect("a reply");
     }
-    crate::support::eventually("the log has all counts", || is_logged(&place));
+    crate::support::eventually("the log has all counts", || is_logged(&durable));
 }
 
 #[test]
 #[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
 fn benchmark_everysec_loses_no_more_than_two_seconds() {
-    let mut place = Place::new(&["--appendfsync", "everysec"]);
-    place.start();
-    let (mut client, begun) = (place.connect(), Instant::now());
+    let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);
+    durable.start();
+    let (mut client, begun) = (durable.connect(), Instant::now());
     let mut acknowledged = Vec::new();
     while begun.elapsed() < Duration::from_millis(3_500) {
         client.call(&["INCR", "k"]).expect("a reply");
         acknowledged.push(begun.elapsed());
     }
     let killed = begun.elapsed();
-    place.signal(Signal::KILL);
-    place.start();
+    durable.signal(Signal::KILL);
+    durable.start();
     let there: usize =
-        place.ask(&["INCRBY", "k", "0"]).replace("(integer) ", "").parse().expect("a number");
+        durable.ask(&["INCRBY", "k", "0"]).replace("(integer) ", "").parse().expect("a number");
     assert!(there <= acknowledged.len());
     // Up to a second passes until the counts are drained, and a busy machine may take another
     // second to write them.
@@ -144,19 +148,19 @@ fn benchmark_everysec_loses_no_more_than_two_seconds() {
 
 #[test]
 fn an_orderly_end_loses_nothing() {
-    let mut place = Place::new(&[]);
-    place.start();
+    let mut durable = DurableServer::new(&[]);
+    durable.start();
     for (round, signal) in [Signal::TERM, Signal::INT].into_iter().enumerate() {
-        place.ask(&["INCR", "k"]);
-        place.ask(&["SADD", "s", &round.to_string()]);
-        assert!(place.signal(signal).success());
-        place.start();
+        durable.ask(&["INCR", "k"]);
+        durable.ask(&["SADD", "s", &round.to_string()]);
+        assert!(durable.signal(signal).success());
+        durable.start();
     }
-    place.ask(&["SET", "text", "kept", "EX", "1000"]);
-    let _ = place.connect().call(&["SHUTDOWN"]);
-    assert!(place.end().success());
-    place.start();
-    let all = [["GET", "k"], ["SCARD", "s"], ["GET", "text"]].map(|command| place.ask(&command));
+    durable.ask(&["SET", "text", "kept", "EX", "1000"]);
+    let _ = durable.connect().call(&["SHUTDOWN"]);
+    assert!(durable.end().success());
+    durable.start();
+    let all = [["GET", "k"], ["SCARD", "s"], ["GET", "text"]].map(|command| durable.ask(&command));
     assert_eq!(all, ["\"2\"", "(integer) 2", "\"kept\""]);
-    assert_ne!(place.ask(&["TTL", "text"]), "(integer) -1");
+    assert_ne!(durable.ask(&["TTL", "text"]), "(integer) -1");
 }

@@ -1,6 +1,6 @@
 //! Three nodes that are killed in turn while clients count.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::{eventually, free_port, patience};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
@@ -9,12 +9,12 @@ use std::time::Duration;
 
 const ROUNDS: usize = 6;
 
-pub fn nodes(appendfsync: &str) -> Vec<Place> {
+pub fn nodes(appendfsync: &str) -> Vec<DurableServer> {
     let ports: Vec<String> = (0..3).map(|_| free_port().to_string()).collect();
     let node = |at: usize| {
         let peer = format!("127.0.0.1:{}", ports[(at + 1) % 3]);
         let id = format!("{}", at + 1);
-        Place::new(&[
+        DurableServer::new(&[
             "--appendfsync",
             appendfsync,
             "--cluster-port",
@@ -39,8 +39,8 @@ fn count(client: &mut Client) -> bool {
 #[test]
 fn counts_are_exact_after_rolling_kills() {
     let mut nodes = nodes("always");
-    nodes.iter_mut().for_each(Place::spawn);
-    let addresses: Vec<_> = nodes.iter().map(Place::address).collect();
+    nodes.iter_mut().for_each(DurableServer::spawn);
+    let addresses: Vec<_> = nodes.iter().map(DurableServer::address).collect();
     nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
     let (acknowledged, asked) = (AtomicU64::new(0), AtomicU64::new(0));
     let is_over = AtomicBool::new(false);
@@ -89,7 +89,7 @@ fn counts_are_exact_after_rolling_kills() {
     );
 }
 
-pub fn is_up(node: &Place) -> bool {
+pub fn is_up(node: &DurableServer) -> bool {
     let ping = Client::connect(node.address()).and_then(|mut client| client.call(&["PING"]));
     matches!(ping, Ok(Reply::Simple(_)))
 }
@@ -103,7 +103,7 @@ pub fn number(shown: &str) -> u64 {
 #[test]
 fn what_peers_have_in_memory_and_what_on_disk_are_told_apart() {
     let mut nodes = nodes("no");
-    nodes.iter_mut().for_each(Place::spawn);
+    nodes.iter_mut().for_each(DurableServer::spawn);
     nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
     let mut client = nodes[0].connect();
     eventually("all have met", || {

@@ -4,7 +4,7 @@
 //! that release. To write the replies again, run the test with `HEADCOUNT_TESTS_PROGRAM` set to the
 //! release and `UPDATE_EXPECT=1`.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use rustix::process::Signal;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -55,14 +55,14 @@ fn items(shown: &str) -> Vec<&str> {
 }
 
 /// Returns the type, content and deadline of every key in a database, by name.
-fn contents(place: &Place, db: &str) -> String {
-    let mut client = place.connect();
+fn contents(durable: &DurableServer, db: &str) -> String {
+    let mut client = durable.connect();
     let mut ask = |command: &[&[u8]]| {
         crate::support::print::redis_cli(&client.call(command).expect("a reply"))
     };
     ask(&[b"SELECT", db.as_bytes()]);
     let mut text = String::new();
-    for name in names(place, db) {
+    for name in names(durable, db) {
         let kind = ask(&[b"TYPE", &name]);
         let shown = match kind.as_str() {
             "set" => items(&ask(&[b"SORT", &name, b"ALPHA"])).join(" "),
@@ -83,8 +83,8 @@ fn contents(place: &Place, db: &str) -> String {
     text
 }
 
-fn names(place: &Place, db: &str) -> Vec<Vec<u8>> {
-    let mut client = place.connect();
+fn names(durable: &DurableServer, db: &str) -> Vec<Vec<u8>> {
+    let mut client = durable.connect();
     client.call(&["SELECT", db]).expect("a reply");
     let headcount_client::Reply::Array(names) = client.call(&["KEYS", "*"]).expect("a reply")
     else {
@@ -99,26 +99,26 @@ fn names(place: &Place, db: &str) -> Vec<Vec<u8>> {
     names
 }
 
-fn answers(place: &Place) -> String {
-    let mut text = contents(place, "0") + &contents(place, "3");
+fn answers(durable: &DurableServer) -> String {
+    let mut text = contents(durable, "0") + &contents(durable, "3");
     for range in ["snap", "log"] {
         for at in 0..20 {
             let name = format!("exact:{range}:{at}");
-            text += &format!("{name} {}\n", place.ask(&["GET", &name]));
+            text += &format!("{name} {}\n", durable.ask(&["GET", &name]));
         }
     }
     for command in COMMANDS {
-        text += &format!("{}: {}\n", command.join(" "), place.ask(command));
+        text += &format!("{}: {}\n", command.join(" "), durable.ask(command));
     }
     text
 }
 
 #[test]
 fn data_of_the_first_release_opens_whole() {
-    let mut place = Place::new(&["--linearizable-prefix", "exact:"]);
-    unpack(place.path());
-    place.start();
-    let answers = answers(&place);
+    let mut durable = DurableServer::new(&["--linearizable-prefix", "exact:"]);
+    unpack(durable.path());
+    durable.start();
+    let answers = answers(&durable);
     let expected = fixture().join("expected.txt");
     if std::env::var("UPDATE_EXPECT").is_ok() {
         fs::write(&expected, &answers).expect("the answers");
@@ -129,9 +129,9 @@ fn data_of_the_first_release_opens_whole() {
     }
     assert_eq!(answers.len(), expected.len());
     // This build can also read what it appends to the old files.
-    place.ask(&["INCR", "count:log:0"]);
-    assert!(place.signal(Signal::TERM).success());
-    place.start();
-    assert_eq!(place.ask(&["GET", "count:log:0"]), "\"-2\"");
-    assert_eq!(place.ask(&["GET", "exact:log:3"]), "\"4\"");
+    durable.ask(&["INCR", "count:log:0"]);
+    assert!(durable.signal(Signal::TERM).success());
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "count:log:0"]), "\"-2\"");
+    assert_eq!(durable.ask(&["GET", "exact:log:3"]), "\"4\"");
 }

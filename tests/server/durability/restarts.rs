@@ -2,7 +2,7 @@
 //! noticed.
 
 use crate::durability::nodes::{is_up, nodes, number};
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::eventually;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -12,22 +12,22 @@ use std::time::Duration;
 
 const RESTARTS: u64 = 12;
 
-fn count(node: &Place, by: u64) {
+fn count(node: &DurableServer, by: u64) {
     node.ask(&["INCRBY", "k", &by.to_string()]);
 }
 
-fn shown(node: &Place) -> u64 {
+fn shown(node: &DurableServer) -> u64 {
     number(&node.ask(&["INCRBY", "k", "0"]))
 }
 
 /// Waits until all nodes show this value.
-fn all_show(nodes: &[Place], expected: u64) {
+fn all_show(nodes: &[DurableServer], expected: u64) {
     eventually(&format!("all show {expected}"), || {
         nodes.iter().all(|node| is_up(node) && shown(node) == expected)
     });
 }
 
-fn epoch(node: &Place) -> String {
+fn epoch(node: &DurableServer) -> String {
     let info = node.ask(&["INFO", "replication"]);
     let (_, epoch) = info.split_once("node_epoch:").expect("an epoch");
     epoch.chars().take(8).collect()
@@ -48,7 +48,7 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn a_node_that_is_killed_again_and_again_writes_in_few_epochs() {
     let mut nodes = nodes("always");
-    nodes.iter_mut().for_each(Place::spawn);
+    nodes.iter_mut().for_each(DurableServer::spawn);
     all_show(&nodes, 0);
     let (mut counted, mut epochs) = (0, BTreeSet::new());
     for _ in 0..RESTARTS {
@@ -71,7 +71,7 @@ fn a_node_that_is_killed_again_and_again_writes_in_few_epochs() {
 #[test]
 fn a_disk_that_went_back_swallows_nothing() {
     let mut nodes = nodes("always");
-    nodes.iter_mut().for_each(Place::spawn);
+    nodes.iter_mut().for_each(DurableServer::spawn);
     all_show(&nodes, 0);
     let mut counted = 0;
     let aside = tempfile::TempDir::new().expect("a directory");
@@ -100,9 +100,9 @@ fn a_disk_that_went_back_swallows_nothing() {
 /// A node without peers continues in its epoch, so its keys take no more memory than before.
 #[test]
 fn keys_of_a_node_alone_take_no_more_after_a_restart() {
-    let mut node = Place::new(&["--appendfsync", "always"]);
+    let mut node = DurableServer::new(&["--appendfsync", "always"]);
     node.start();
-    let memory = |node: &Place| node.ask(&["MEMORY", "USAGE", "k"]);
+    let memory = |node: &DurableServer| node.ask(&["MEMORY", "USAGE", "k"]);
     count(&node, 1);
     let before = memory(&node);
     for start in 2..6 {

@@ -1,6 +1,6 @@
 //! Servers without a log keep their data in snapshots, as Redis does.
 
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::{eventually, print};
 use rustix::process::Signal;
 use std::fs;
@@ -8,15 +8,15 @@ use std::fs;
 /// Flags for a server that takes snapshots only on request and when it stops.
 const RARELY: [&str; 4] = ["--appendonly", "no", "--save", "3600 1000000"];
 
-fn info(place: &Place, field: &str) -> String {
-    let info = print::text(&place.connect().call(&["INFO", "persistence"]).expect("INFO"));
+fn info(durable: &DurableServer, field: &str) -> String {
+    let info = print::text(&durable.connect().call(&["INFO", "persistence"]).expect("INFO"));
     let value = info.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
     value.expect("the field").trim().to_owned()
 }
 
 /// Runs commands and waits until they are in the log.
-fn log(place: &Place, commands: &[&[&str]]) {
-    let mut client = place.connect();
+fn log(durable: &DurableServer, commands: &[&[&str]]) {
+    let mut client = durable.connect();
     for command in commands {
         client.call(command).expect("a reply");
     }
@@ -27,83 +27,83 @@ fn log(place: &Place, commands: &[&[&str]]) {
 #[test]
 fn a_stop_keeps_everything() {
     for flags in [&["--appendonly", "no"][..], &RARELY] {
-        let mut place = Place::new(flags);
-        place.start();
-        assert_eq!(info(&place, "aof_enabled"), "0");
-        assert_eq!(info(&place, "headcount_durability"), "snapshots");
-        place.ask(&["INCR", "k"]);
-        place.ask(&["RPUSH", "list", "a", "b"]);
-        assert!(place.signal(Signal::TERM).success());
-        place.start();
-        assert_eq!(place.ask(&["INCR", "k"]), "(integer) 2");
-        place.ask(&["RPUSH", "list", "c"]);
-        assert!(place.signal(Signal::INT).success());
-        place.start();
-        assert_eq!(place.ask(&["INCR", "k"]), "(integer) 3");
-        assert_eq!(place.ask(&["LLEN", "list"]), "(integer) 3");
-        let _ = place.connect().call(&["SHUTDOWN"]);
-        assert!(place.end().success());
-        place.start();
-        assert_eq!(place.ask(&["INCR", "k"]), "(integer) 4");
-        assert_eq!(place.ask(&["DEL", "list"]), "(integer) 1");
-        let _ = place.connect().call(&["SHUTDOWN", "NOSAVE"]);
-        assert!(place.end().success());
-        place.start();
-        assert_eq!(place.ask(&["GET", "k"]), "\"3\"", "as of the last stop that saved");
-        assert_eq!(place.ask(&["LLEN", "list"]), "(integer) 3");
+        let mut durable = DurableServer::new(flags);
+        durable.start();
+        assert_eq!(info(&durable, "aof_enabled"), "0");
+        assert_eq!(info(&durable, "headcount_durability"), "snapshots");
+        durable.ask(&["INCR", "k"]);
+        durable.ask(&["RPUSH", "list", "a", "b"]);
+        assert!(durable.signal(Signal::TERM).success());
+        durable.start();
+        assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 2");
+        durable.ask(&["RPUSH", "list", "c"]);
+        assert!(durable.signal(Signal::INT).success());
+        durable.start();
+        assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 3");
+        assert_eq!(durable.ask(&["LLEN", "list"]), "(integer) 3");
+        let _ = durable.connect().call(&["SHUTDOWN"]);
+        assert!(durable.end().success());
+        durable.start();
+        assert_eq!(durable.ask(&["INCR", "k"]), "(integer) 4");
+        assert_eq!(durable.ask(&["DEL", "list"]), "(integer) 1");
+        let _ = durable.connect().call(&["SHUTDOWN", "NOSAVE"]);
+        assert!(durable.end().success());
+        durable.start();
+        assert_eq!(durable.ask(&["GET", "k"]), "\"3\"", "as of the last stop that saved");
+        assert_eq!(durable.ask(&["LLEN", "list"]), "(integer) 3");
     }
 }
 
 #[test]
 fn the_default_save_points_are_those_of_redis() {
-    let mut place = Place::new(&["--appendonly", "no"]);
-    place.start();
-    let points = place.ask(&["CONFIG", "GET", "save"]);
+    let mut durable = DurableServer::new(&["--appendonly", "no"]);
+    durable.start();
+    let points = durable.ask(&["CONFIG", "GET", "save"]);
     assert_eq!(points, "1) \"save\"\n2) \"3600 1 300 100 60 10000\"");
-    assert_eq!(place.ask(&["CONFIG", "SET", "save", "7 1"]), "OK");
-    assert_eq!(place.ask(&["CONFIG", "GET", "save"]), "1) \"save\"\n2) \"7 1\"");
+    assert_eq!(durable.ask(&["CONFIG", "SET", "save", "7 1"]), "OK");
+    assert_eq!(durable.ask(&["CONFIG", "GET", "save"]), "1) \"save\"\n2) \"7 1\"");
 }
 
 #[test]
 fn a_crash_takes_what_came_after_the_last_snapshot() {
-    let mut place = Place::new(&["--appendonly", "no", "--save", "1", "3"]);
-    place.start();
-    (0..3).for_each(|_| drop(place.ask(&["INCR", "k"])));
-    place.ask(&["SADD", "s", "a", "b"]);
-    eventually("the save point is reached", || info(&place, "rdb_saves") == "1");
-    assert_eq!(info(&place, "rdb_changes_since_last_save"), "0");
-    place.ask(&["DEL", "s"]);
-    place.ask(&["INCR", "k"]);
-    assert_eq!(info(&place, "rdb_changes_since_last_save"), "2");
-    place.signal(Signal::KILL);
+    let mut durable = DurableServer::new(&["--appendonly", "no", "--save", "1", "3"]);
+    durable.start();
+    (0..3).for_each(|_| drop(durable.ask(&["INCR", "k"])));
+    durable.ask(&["SADD", "s", "a", "b"]);
+    eventually("the save point is reached", || info(&durable, "rdb_saves") == "1");
+    assert_eq!(info(&durable, "rdb_changes_since_last_save"), "0");
+    durable.ask(&["DEL", "s"]);
+    durable.ask(&["INCR", "k"]);
+    assert_eq!(info(&durable, "rdb_changes_since_last_save"), "2");
+    durable.signal(Signal::KILL);
     for _ in 0..2 {
-        place.start();
-        assert_eq!(place.ask(&["GET", "k"]), "\"3\"");
-        assert_eq!(place.ask(&["SCARD", "s"]), "(integer) 2");
-        place.ask(&["INCR", "k"]);
-        place.ask(&["SADD", "s", "c"]);
-        place.signal(Signal::KILL);
+        durable.start();
+        assert_eq!(durable.ask(&["GET", "k"]), "\"3\"");
+        assert_eq!(durable.ask(&["SCARD", "s"]), "(integer) 2");
+        durable.ask(&["INCR", "k"]);
+        durable.ask(&["SADD", "s", "c"]);
+        durable.signal(Signal::KILL);
     }
     // New writes take the place of those that the crashes took.
-    place.start();
-    place.ask(&["INCR", "k"]);
-    assert_eq!(place.ask(&["SAVE"]), "OK");
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "\"4\"");
-    assert_eq!(place.ask(&["SCARD", "s"]), "(integer) 2");
+    durable.start();
+    durable.ask(&["INCR", "k"]);
+    assert_eq!(durable.ask(&["SAVE"]), "OK");
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "\"4\"");
+    assert_eq!(durable.ask(&["SCARD", "s"]), "(integer) 2");
 }
 
 /// A snapshot has the effects of a command on several keys as a whole, even if it is taken while
 /// they change.
 #[test]
 fn snapshots_do_not_tear_transactions() {
-    let mut place = Place::new(&RARELY);
+    let mut durable = DurableServer::new(&RARELY);
     for _ in 0..3 {
-        place.start();
+        durable.start();
         let names: Vec<String> = (0..50).map(|at| format!("k{at}")).collect();
         let is_over = std::sync::atomic::AtomicBool::new(false);
-        let address = place.address();
+        let address = durable.address();
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let mut client = headcount_client::Client::connect(address).expect("a connection");
@@ -119,189 +119,189 @@ fn snapshots_do_not_tear_transactions() {
                 }
             });
             for _ in 0..5 {
-                assert_eq!(place.ask(&["SAVE"]), "OK");
+                assert_eq!(durable.ask(&["SAVE"]), "OK");
             }
-            place.signal(Signal::KILL);
+            durable.signal(Signal::KILL);
             is_over.store(true, std::sync::atomic::Ordering::Relaxed);
         });
-        place.start();
-        let first = place.ask(&["GET", "k0"]);
+        durable.start();
+        let first = durable.ask(&["GET", "k0"]);
         assert_ne!(first, "(nil)");
-        names.iter().for_each(|name| assert_eq!(place.ask(&["GET", name]), first, "{name}"));
-        place.signal(Signal::KILL);
+        names.iter().for_each(|name| assert_eq!(durable.ask(&["GET", name]), first, "{name}"));
+        durable.signal(Signal::KILL);
     }
 }
 
 #[test]
 fn a_crash_during_a_snapshot_leaves_the_one_before() {
-    let mut place = Place::new(&RARELY);
-    place.start();
-    place.ask(&["SET", "k", "old"]);
-    assert_eq!(place.ask(&["SAVE"]), "OK");
+    let mut durable = DurableServer::new(&RARELY);
+    durable.start();
+    durable.ask(&["SET", "k", "old"]);
+    assert_eq!(durable.ask(&["SAVE"]), "OK");
     for round in 0..5 {
         // With so many keys the snapshot takes some time.
-        place.ask(&["DEBUG", "POPULATE", "50000", "many", "20"]);
-        place.ask(&["SET", "k", "new"]);
-        assert_eq!(place.ask(&["BGSAVE"]), "Background saving started");
+        durable.ask(&["DEBUG", "POPULATE", "50000", "many", "20"]);
+        durable.ask(&["SET", "k", "new"]);
+        assert_eq!(durable.ask(&["BGSAVE"]), "Background saving started");
         std::thread::sleep(std::time::Duration::from_millis(10 * round));
-        place.signal(Signal::KILL);
-        place.start();
-        let kept = (place.ask(&["GET", "k"]), place.ask(&["DBSIZE"]));
+        durable.signal(Signal::KILL);
+        durable.start();
+        let kept = (durable.ask(&["GET", "k"]), durable.ask(&["DBSIZE"]));
         let (old, new) = (("\"old\"", "(integer) 1"), ("\"new\"", "(integer) 50001"));
         let is_whole = kept == (old.0.to_owned(), old.1.to_owned())
             || kept == (new.0.to_owned(), new.1.to_owned());
         assert!(is_whole, "{kept:?}");
-        place.ask(&["FLUSHALL"]);
-        place.ask(&["SET", "k", "old"]);
-        assert_eq!(place.ask(&["SAVE"]), "OK");
+        durable.ask(&["FLUSHALL"]);
+        durable.ask(&["SET", "k", "old"]);
+        assert_eq!(durable.ask(&["SAVE"]), "OK");
     }
 }
 
 #[test]
 fn a_full_disk_stops_snapshots_and_not_reads() {
-    let mut place = Place::new(&RARELY);
-    place.start();
-    place.ask(&["SET", "k", "old"]);
-    assert_eq!(place.ask(&["SAVE"]), "OK");
-    place.ask(&["SET", "k", "new"]);
-    place.limit_files(Some(0));
-    assert!(place.ask(&["SAVE"]).starts_with("(error)"));
-    assert_eq!(info(&place, "rdb_last_bgsave_status"), "err");
-    let refused = place.ask(&["INCR", "n"]);
+    let mut durable = DurableServer::new(&RARELY);
+    durable.start();
+    durable.ask(&["SET", "k", "old"]);
+    assert_eq!(durable.ask(&["SAVE"]), "OK");
+    durable.ask(&["SET", "k", "new"]);
+    durable.limit_files(Some(0));
+    assert!(durable.ask(&["SAVE"]).starts_with("(error)"));
+    assert_eq!(info(&durable, "rdb_last_bgsave_status"), "err");
+    let refused = durable.ask(&["INCR", "n"]);
     assert!(refused.starts_with("(error) MISCONF Redis is configured to save RDB"), "{refused}");
-    assert_eq!(place.ask(&["GET", "k"]), "\"new\"");
-    place.ask(&["CONFIG", "SET", "stop-writes-on-bgsave-error", "no"]);
-    assert_eq!(place.ask(&["INCR", "n"]), "(integer) 1");
+    assert_eq!(durable.ask(&["GET", "k"]), "\"new\"");
+    durable.ask(&["CONFIG", "SET", "stop-writes-on-bgsave-error", "no"]);
+    assert_eq!(durable.ask(&["INCR", "n"]), "(integer) 1");
     // As in Redis, SHUTDOWN is refused while the server cannot save.
-    assert_eq!(place.ask(&["SHUTDOWN"]), "(error) ERR Errors trying to SHUTDOWN. Check logs.");
-    assert_eq!(place.ask(&["INCR", "n"]), "(integer) 2");
-    place.limit_files(None);
-    eventually("it is saved again", || place.ask(&["SAVE"]) == "OK");
-    assert_eq!(info(&place, "rdb_last_bgsave_status"), "ok");
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["GET", "n"]), "\"2\"");
+    assert_eq!(durable.ask(&["SHUTDOWN"]), "(error) ERR Errors trying to SHUTDOWN. Check logs.");
+    assert_eq!(durable.ask(&["INCR", "n"]), "(integer) 2");
+    durable.limit_files(None);
+    eventually("it is saved again", || durable.ask(&["SAVE"]) == "OK");
+    assert_eq!(info(&durable, "rdb_last_bgsave_status"), "ok");
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "n"]), "\"2\"");
 }
 
 #[test]
 fn who_forces_a_stop_loses_what_cannot_be_saved() {
-    let mut place = Place::new(&RARELY);
-    place.start();
-    place.ask(&["SET", "k", "old"]);
-    assert_eq!(place.ask(&["SAVE"]), "OK");
-    place.ask(&["SET", "k", "new"]);
-    place.limit_files(Some(0));
-    let _ = place.connect().call(&["SHUTDOWN", "FORCE"]);
-    place.end();
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "\"old\"");
+    let mut durable = DurableServer::new(&RARELY);
+    durable.start();
+    durable.ask(&["SET", "k", "old"]);
+    assert_eq!(durable.ask(&["SAVE"]), "OK");
+    durable.ask(&["SET", "k", "new"]);
+    durable.limit_files(Some(0));
+    let _ = durable.connect().call(&["SHUTDOWN", "FORCE"]);
+    durable.end();
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "\"old\"");
 }
 
 #[test]
 fn the_log_is_switched_on_with_all_that_there_is() {
-    let mut place = Place::new(&RARELY);
-    place.start();
-    place.ask(&["SET", "k", "1"]);
-    place.ask(&["RPUSH", "list", "a"]);
-    assert_eq!(place.ask(&["CONFIG", "SET", "appendonly", "yes"]), "OK");
-    eventually("it logs", || info(&place, "aof_rewrite_in_progress") == "0");
-    assert_eq!(info(&place, "aof_enabled"), "1");
-    log(&place, &[&["INCR", "k"]]);
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "\"2\"");
-    assert_eq!(place.ask(&["LLEN", "list"]), "(integer) 1");
+    let mut durable = DurableServer::new(&RARELY);
+    durable.start();
+    durable.ask(&["SET", "k", "1"]);
+    durable.ask(&["RPUSH", "list", "a"]);
+    assert_eq!(durable.ask(&["CONFIG", "SET", "appendonly", "yes"]), "OK");
+    eventually("it logs", || info(&durable, "aof_rewrite_in_progress") == "0");
+    assert_eq!(info(&durable, "aof_enabled"), "1");
+    log(&durable, &[&["INCR", "k"]]);
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "\"2\"");
+    assert_eq!(durable.ask(&["LLEN", "list"]), "(integer) 1");
 }
 
 /// The log is switched off and on again, and the server restarts with another configuration. It
 /// always starts with one consistent state, the latest that was saved.
 #[test]
 fn a_log_that_was_switched_off_does_not_come_back_beside_what_followed() {
-    let mut place = Place::new(&["--appendonly", "yes"]);
-    place.start();
-    place.ask(&["MSET", "a", "1", "b", "1"]);
-    assert_eq!(place.ask(&["CONFIG", "SET", "appendonly", "no", "save", "3600 1000000"]), "OK");
-    eventually("it is off", || info(&place, "headcount_durability") == "snapshots");
-    place.ask(&["MSET", "a", "2", "b", "2"]);
-    place.ask(&["SADD", "s", "x"]);
+    let mut durable = DurableServer::new(&["--appendonly", "yes"]);
+    durable.start();
+    durable.ask(&["MSET", "a", "1", "b", "1"]);
+    assert_eq!(durable.ask(&["CONFIG", "SET", "appendonly", "no", "save", "3600 1000000"]), "OK");
+    eventually("it is off", || info(&durable, "headcount_durability") == "snapshots");
+    durable.ask(&["MSET", "a", "2", "b", "2"]);
+    durable.ask(&["SADD", "s", "x"]);
     std::thread::sleep(std::time::Duration::from_millis(1_200));
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["MGET", "a", "b", "s"]), "1) \"1\"\n2) \"1\"\n3) (nil)");
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["MGET", "a", "b", "s"]), "1) \"1\"\n2) \"1\"\n3) (nil)");
     // From here on the server logs again. The writes without a log are not part of it.
-    log(&place, &[&["INCR", "a"], &["SADD", "s", "y"]]);
-    place.signal(Signal::KILL);
-    place.start();
-    assert_eq!(place.ask(&["MGET", "a", "b"]), "1) \"2\"\n2) \"1\"");
-    assert_eq!(place.ask(&["SMEMBERS", "s"]), "1) \"y\"");
+    log(&durable, &[&["INCR", "a"], &["SADD", "s", "y"]]);
+    durable.signal(Signal::KILL);
+    durable.start();
+    assert_eq!(durable.ask(&["MGET", "a", "b"]), "1) \"2\"\n2) \"1\"");
+    assert_eq!(durable.ask(&["SMEMBERS", "s"]), "1) \"y\"");
     // A regular shutdown without the log saves what was written without it.
-    assert_eq!(place.ask(&["CONFIG", "SET", "appendonly", "no"]), "OK");
-    place.ask(&["INCR", "a"]);
-    assert!(place.signal(Signal::TERM).success());
-    place.start();
-    assert_eq!(place.ask(&["GET", "a"]), "\"3\"");
+    assert_eq!(durable.ask(&["CONFIG", "SET", "appendonly", "no"]), "OK");
+    durable.ask(&["INCR", "a"]);
+    assert!(durable.signal(Signal::TERM).success());
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "a"]), "\"3\"");
 }
 
 #[test]
 fn a_server_that_kept_nothing_begins_to() {
     for (on, flag) in [("appendonly", "yes"), ("save", "3600 1000000")] {
-        let mut place = Place::new(&["--appendonly", "no", "--save", ""]);
-        place.start();
-        place.ask(&["INCR", "k"]);
-        place.ask(&["RPUSH", "list", "a", "b", "c"]);
-        place.ask(&["SETBIT", "bits", "7", "1"]);
-        place.ask(&["HSET", "hash", "f", "1"]);
-        assert!(place.ask(&["SAVE"]).starts_with("(error)"));
-        assert_eq!(place.ask(&["CONFIG", "SET", on, flag]), "OK");
-        assert_eq!(place.ask(&["LPOP", "list"]), "\"a\"");
+        let mut durable = DurableServer::new(&["--appendonly", "no", "--save", ""]);
+        durable.start();
+        durable.ask(&["INCR", "k"]);
+        durable.ask(&["RPUSH", "list", "a", "b", "c"]);
+        durable.ask(&["SETBIT", "bits", "7", "1"]);
+        durable.ask(&["HSET", "hash", "f", "1"]);
+        assert!(durable.ask(&["SAVE"]).starts_with("(error)"));
+        assert_eq!(durable.ask(&["CONFIG", "SET", on, flag]), "OK");
+        assert_eq!(durable.ask(&["LPOP", "list"]), "\"a\"");
         eventually("it is saved", || {
-            let is_saved = on == "save" || info(&place, "aof_rewrite_in_progress") == "0";
-            is_saved && (on == "appendonly" || place.ask(&["SAVE"]) == "OK")
+            let is_saved = on == "save" || info(&durable, "aof_rewrite_in_progress") == "0";
+            is_saved && (on == "appendonly" || durable.ask(&["SAVE"]) == "OK")
         });
         if on == "appendonly" {
-            log(&place, &[&["LPOP", "list"]]);
+            log(&durable, &[&["LPOP", "list"]]);
         } else {
-            place.ask(&["LPOP", "list"]);
-            assert_eq!(place.ask(&["SAVE"]), "OK");
+            durable.ask(&["LPOP", "list"]);
+            assert_eq!(durable.ask(&["SAVE"]), "OK");
         }
-        place.signal(Signal::KILL);
-        place.set_flags(&["--appendonly", "yes"]);
-        place.start();
-        assert_eq!(place.ask(&["GET", "k"]), "\"1\"", "{on}");
-        assert_eq!(place.ask(&["LRANGE", "list", "0", "-1"]), "1) \"c\"");
-        assert_eq!(place.ask(&["GETBIT", "bits", "7"]), "(integer) 1");
-        assert_eq!(place.ask(&["HGET", "hash", "f"]), "\"1\"");
+        durable.signal(Signal::KILL);
+        durable.set_flags(&["--appendonly", "yes"]);
+        durable.start();
+        assert_eq!(durable.ask(&["GET", "k"]), "\"1\"", "{on}");
+        assert_eq!(durable.ask(&["LRANGE", "list", "0", "-1"]), "1) \"c\"");
+        assert_eq!(durable.ask(&["GETBIT", "bits", "7"]), "(integer) 1");
+        assert_eq!(durable.ask(&["HGET", "hash", "f"]), "\"1\"");
     }
 }
 
 /// Enabling the log would replace data that the server has not read.
 #[test]
 fn data_that_was_not_read_is_not_replaced() {
-    let mut place = Place::new(&["--appendonly", "yes"]);
-    place.start();
-    place.ask(&["INCR", "k"]);
-    assert!(place.signal(Signal::TERM).success());
-    place.set_flags(&["--appendonly", "no", "--save", ""]);
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "(nil)");
-    let refused = place.ask(&["CONFIG", "SET", "appendonly", "yes"]);
+    let mut durable = DurableServer::new(&["--appendonly", "yes"]);
+    durable.start();
+    durable.ask(&["INCR", "k"]);
+    assert!(durable.signal(Signal::TERM).success());
+    durable.set_flags(&["--appendonly", "no", "--save", ""]);
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "(nil)");
+    let refused = durable.ask(&["CONFIG", "SET", "appendonly", "yes"]);
     assert!(refused.contains("did not load"), "{refused}");
-    assert_eq!(place.ask(&["CONFIG", "GET", "appendonly"]), "1) \"appendonly\"\n2) \"no\"");
-    place.signal(Signal::TERM);
-    place.set_flags(&["--appendonly", "yes"]);
-    place.start();
-    assert_eq!(place.ask(&["GET", "k"]), "\"1\"");
+    assert_eq!(durable.ask(&["CONFIG", "GET", "appendonly"]), "1) \"appendonly\"\n2) \"no\"");
+    durable.signal(Signal::TERM);
+    durable.set_flags(&["--appendonly", "yes"]);
+    durable.start();
+    assert_eq!(durable.ask(&["GET", "k"]), "\"1\"");
 }
 
 #[test]
 fn there_is_one_snapshot_and_a_short_log() {
-    let mut place = Place::new(&RARELY);
-    place.start();
-    (0..200).for_each(|at| drop(place.ask(&["SET", &format!("k{at}"), &"x".repeat(100)])));
+    let mut durable = DurableServer::new(&RARELY);
+    durable.start();
+    (0..200).for_each(|at| drop(durable.ask(&["SET", &format!("k{at}"), &"x".repeat(100)])));
     for _ in 0..3 {
-        assert_eq!(place.ask(&["SAVE"]), "OK");
+        assert_eq!(durable.ask(&["SAVE"]), "OK");
     }
-    let files = fs::read_dir(place.path()).expect("a directory");
+    let files = fs::read_dir(durable.path()).expect("a directory");
     let files = files.map(|entry| entry.expect("an entry"));
     let bytes = |extension: &str, entry: &fs::DirEntry| {
         let path = entry.path();
@@ -319,17 +319,17 @@ fn there_is_one_snapshot_and_a_short_log() {
 #[test]
 fn snapshots_update_the_file_of_redis_if_that_is_asked_for() {
     for flags in [&["--appendonly", "yes"][..], &RARELY] {
-        let mut place = Place::new(flags);
-        place.start();
-        place.ask(&["INCR", "k"]);
-        place.ask(&["SAVE"]);
-        let file = place.path().join("dump.rdb");
+        let mut durable = DurableServer::new(flags);
+        durable.start();
+        durable.ask(&["INCR", "k"]);
+        durable.ask(&["SAVE"]);
+        let file = durable.path().join("dump.rdb");
         assert!(!file.exists(), "it is not asked for");
-        place.ask(&["CONFIG", "SET", "export-redis-data", "yes"]);
-        place.ask(&["RPUSH", "list", "a", "b"]);
-        assert_eq!(place.ask(&["SAVE"]), "OK");
+        durable.ask(&["CONFIG", "SET", "export-redis-data", "yes"]);
+        durable.ask(&["RPUSH", "list", "a", "b"]);
+        assert_eq!(durable.ask(&["SAVE"]), "OK");
         assert!(fs::read(&file).expect("a file").starts_with(b"REDIS"));
-        let mut other = Place::new(&["--appendonly", "yes"]);
+        let mut other = DurableServer::new(&["--appendonly", "yes"]);
         fs::copy(&file, other.path().join("dump.rdb")).expect("a copy");
         other.start();
         assert_eq!(other.ask(&["INCR", "k"]), "(integer) 2");

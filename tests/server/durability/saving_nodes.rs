@@ -2,36 +2,36 @@
 //! It must not bring back deleted data, nor count in an epoch of which the others have more.
 
 use crate::durability::nodes::{is_up, number};
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::{eventually, free_port};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::time::Duration;
 
-fn nodes() -> Vec<Place> {
+fn nodes() -> Vec<DurableServer> {
     let ports: Vec<String> = (0..3).map(|_| free_port().to_string()).collect();
     let node = |at: usize| {
         let (peer, id) = (format!("127.0.0.1:{}", ports[(at + 1) % 3]), (at + 1).to_string());
         let mut flags = vec!["--appendonly", "no", "--save", "3600 1000000"];
         flags.extend(["--cluster-port", &ports[at], "--cluster-peer", &peer]);
         flags.extend(["--cluster-node-id", &id, "--cluster-node-timeout", "1000"]);
-        Place::new(&flags)
+        DurableServer::new(&flags)
     };
-    let mut nodes: Vec<Place> = (0..3).map(node).collect();
-    nodes.iter_mut().for_each(Place::spawn);
+    let mut nodes: Vec<DurableServer> = (0..3).map(node).collect();
+    nodes.iter_mut().for_each(DurableServer::spawn);
     nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
     eventually("all have met", || confirmed(&nodes[0], &["INCR", "met"]));
     nodes
 }
 
 /// Runs a command, and returns whether both other nodes have its effects.
-fn confirmed(node: &Place, command: &[&str]) -> bool {
+fn confirmed(node: &DurableServer, command: &[&str]) -> bool {
     let mut client: Client = node.connect();
     client.call(command).expect("a reply");
     client.call(&["WAIT", "2", "1000"]).expect("WAIT") == Reply::Integer(2)
 }
 
-fn all_agree(nodes: &[Place]) {
+fn all_agree(nodes: &[DurableServer]) {
     eventually("all show the same", || {
         let digests = nodes.iter().map(|node| node.ask(&["DEBUG", "DIGEST"]));
         let digests: Vec<String> = digests.collect();
@@ -74,7 +74,7 @@ fn a_regular_stop_loses_nothing() {
     for round in 1..=3 {
         nodes.iter().for_each(|node| drop(node.ask(&["INCR", "k"])));
         nodes.iter_mut().for_each(|node| assert!(node.signal(Signal::TERM).success()));
-        nodes.iter_mut().for_each(Place::spawn);
+        nodes.iter_mut().for_each(DurableServer::spawn);
         nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
         eventually("all is there", || {
             nodes.iter().all(|node| number(&node.ask(&["INCRBY", "k", "0"])) == 3 * round)

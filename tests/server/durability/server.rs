@@ -10,18 +10,18 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// A directory, and the server that runs in it, if any.
-pub struct Place {
+pub struct DurableServer {
     pub directory: TempDir,
     flags: Vec<String>,
     pub port: u16,
     child: Option<Child>,
 }
 
-impl Place {
-    pub fn new(flags: &[&str]) -> Place {
+impl DurableServer {
+    pub fn new(flags: &[&str]) -> DurableServer {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         let directory = TempDir::new().expect("a temporary directory");
-        Place { directory, flags, port: free_port(), child: None }
+        DurableServer { directory, flags, port: free_port(), child: None }
     }
 
     pub fn path(&self) -> &Path {
@@ -117,7 +117,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for DurableServer {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
             // Both calls can fail only if the process has already ended.

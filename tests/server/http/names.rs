@@ -1,5 +1,6 @@
 //! The names by which requests call the server. A web page can make its own name point to this
-//! machine (DNS rebinding), so a request that needs no password must use one that no stranger has.
+//! machine (DNS rebinding), so a request that needs no password must use one that no attacker
+//! controls.
 
 use super::{server, status};
 use crate::support::show;
@@ -20,7 +21,7 @@ const PUBLIC: [&str; 3] = [
 const LOGIN: &str = "Authorization: Bearer default:x";
 
 #[test]
-fn requests_without_a_password_need_a_name_that_no_stranger_has() {
+fn requests_without_a_password_need_a_name_that_no_attacker_controls() {
     let (server, port) = server(&[]);
     for name in PRIVATE {
         assert_eq!(status(port, "GET /counter", &[name]), 200, "{name}");

@@ -6,7 +6,7 @@ use headcount_needs::needs;
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
-/// Starts `headcount follow --back`, with its messages in the file `back`. `login` stands before
+/// Starts `headcount follow --back`, with its messages in the file `back`. `login` comes before
 /// the address, as in `ann:secret@`.
 fn back(redis: &Server, headcount: &Server, login: &str, options: &[&str]) -> Running {
     let messages = File::options().create(true).append(true).open(headcount.path("back"));
@@ -199,7 +199,7 @@ fn it_stops_if_changes_would_run_in_a_circle() {
     assert_eq!(messages(&headcount).matches("run in a circle").count(), 2);
 }
 
-/// Few systems have a Redis that can hold them all, so another Headcount stands for it.
+/// Few systems have a Redis that can hold them all, so another Headcount takes its role.
 #[test]
 fn deadlines_of_members_are_kept_where_the_server_has_them() {
     let (redis, headcount) = (Server::headcount(&[]), Server::headcount(&[]));

@@ -73,7 +73,7 @@ fn a_user_need_not_be_allowed_to_run_info() {
     assert!(report.ends_with("db 3: 'a' is missing\n"), "{report}");
 }
 
-/// Few systems have a Redis in which fields expire, so another Headcount stands for it.
+/// Few systems have a Redis in which fields expire, so another Headcount takes its role.
 #[test]
 fn expiry_times_of_fields_are_compared() {
     let (redis, headcount) = (Server::headcount(&[]), Server::headcount(&[]));

@@ -7,8 +7,8 @@ use headcount_needs::needs;
 /// An age by which each change may have been made before a field has expired.
 const LONG_AGO_MS: u64 = 3_600_000;
 
-/// Runs steps on a new hash or sorted set. Those in lower case are changes of a guest. `PAST` is a
-/// time that has just passed.
+/// Runs steps on a new hash or sorted set. Those in lower case are changes of an external writer.
+/// `PAST` is a time that has just passed.
 fn run(server: &Server, age_ms: u64, steps: &str) -> String {
     let mut client = server.connect();
     ask(&mut client, "DEL key");

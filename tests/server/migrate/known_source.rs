@@ -40,22 +40,22 @@ fn counts_survive_another_address_and_another_selection() {
     assert_eq!(ask(&mut new, "GET views"), "\"1007\"");
 }
 
-/// Returns the id of the guest in a position that `headcount follow` has stored.
-fn guest(new: &mut Client, position: &str) -> String {
+/// Returns the id of the external writer in a position that `headcount follow` has stored.
+fn writer_id(new: &mut Client, position: &str) -> String {
     let stored = print::text(&new.call(&["GET", position]).expect("a reply"));
-    stored.split(' ').nth(3).expect("a guest").to_owned()
+    stored.split(' ').nth(3).expect("a writer_id").to_owned()
 }
 
 /// Stores the position of a first copy that was interrupted.
-fn interrupt(new: &mut Client, position: &str, guest: &str) {
-    let stored = format!("? 0 0 {guest} 0 0 1");
-    assert!(new.call(&["GUEST", position, guest, "0", "-1", "set", &stored]).is_ok());
+fn interrupt(new: &mut Client, position: &str, writer_id: &str) {
+    let stored = format!("? 0 0 {writer_id} 0 0 1");
+    assert!(new.call(&["GUEST", position, writer_id, "0", "-1", "set", &stored]).is_ok());
 }
 
-/// Only the same guest can delete what earlier attempts have written.
+/// Only the same external writer can delete what earlier attempts have written.
 #[test]
 #[needs("redis-server")]
-fn a_first_copy_that_was_interrupted_begins_again_as_the_same_guest() {
+fn a_first_copy_that_was_interrupted_begins_again_as_the_same_external_writer() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
     let mut new = headcount.connect();
@@ -68,7 +68,7 @@ fn a_first_copy_that_was_interrupted_begins_again_as_the_same_guest() {
     let _following = follow(&redis, &headcount);
     in_step(&headcount, 1);
     assert_eq!(ask(&mut new, "MGET key gone own"), "1) \"new\"\n2) (nil)\n3) \"1\"");
-    assert_eq!(guest(&mut new, &position), "5");
+    assert_eq!(writer_id(&mut new, &position), "5");
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn counts_survive_if_the_copy_of_another_selection_is_interrupted() {
     stop(following);
     ask(&mut new, "INCRBY views 1000");
     let position = format!("headcount:follow:127.0.0.1:{}", redis.port);
-    let guest = guest(&mut new, &position);
-    interrupt(&mut new, &format!("{position} --pattern v*"), &guest);
+    let writer_id = writer_id(&mut new, &position);
+    interrupt(&mut new, &format!("{position} --pattern v*"), &writer_id);
     let _following = follow_with(&redis, &headcount, &["--pattern", "v*"]);
     in_step(&headcount, 2);
     assert_eq!(ask(&mut new, "GET views"), "\"1005\"");

@@ -5,7 +5,7 @@ use super::random::commands::commands;
 use super::{ask, redis};
 use crate::differential::from_env;
 use crate::durability::nodes::{is_up, nodes};
-use crate::durability::server::Place;
+use crate::durability::server::DurableServer;
 use crate::support::{Running, eventually, program};
 use headcount_needs::needs;
 use rand::SeedableRng;
@@ -17,7 +17,7 @@ use std::net::TcpListener;
 use std::process::{Command, Stdio};
 use std::thread;
 
-fn follow(port: u16, headcount: &Place) -> Running {
+fn follow(port: u16, headcount: &DurableServer) -> Running {
     let messages = File::create(headcount.path().join("follow")).expect("a file");
     let mut command = Command::new(program());
     command.args(["follow", &format!("redis://127.0.0.1:{port}")]);
@@ -35,7 +35,7 @@ fn what_headcount_has_lost_is_applied_again() {
         &["INCR views", "RPOP jobs", "LPUSH jobs z", "DEL gone", "APPEND text b", "HSET new a 1"];
     for saves in [true, false] {
         let redis = redis();
-        let mut headcount = Place::new(&["--appendonly", "no", "--save", ""]);
+        let mut headcount = DurableServer::new(&["--appendonly", "no", "--save", ""]);
         headcount.start();
         let mut old = redis.connect();
         FIRST.iter().for_each(|command| drop(ask(&mut old, command)));
@@ -67,7 +67,7 @@ fn what_headcount_has_lost_is_applied_again() {
 #[needs("redis-server")]
 fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
     let redis = redis();
-    let mut headcount = Place::new(&[]);
+    let mut headcount = DurableServer::new(&[]);
     headcount.start();
     let has_said = |text: &str| {
         fs::read_to_string(headcount.path().join("follow")).is_ok_and(|said| said.contains(text))
@@ -91,9 +91,9 @@ fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
 #[test]
 fn ids_of_stream_entries_still_differ_from_those_of_the_source_after_a_restart() {
     for flags in [&["--appendonly", "yes"][..], &["--appendonly", "no", "--save", "3600 1"]] {
-        let mut headcount = Place::new(flags);
+        let mut headcount = DurableServer::new(flags);
         headcount.start();
-        let add = |headcount: &Place| {
+        let add = |headcount: &DurableServer| {
             let id = headcount.ask(&["XADD", "stream", "*", "a", "1"]);
             id.trim_matches('"').split_once('-').expect("an id").1.to_owned()
         };
@@ -122,7 +122,7 @@ fn a_redis_that_still_loads_its_data_is_waited_for() {
         drop(client);
         drop(listener.accept().expect("the client again"));
     });
-    let mut headcount = Place::new(&["--appendonly", "no", "--save", ""]);
+    let mut headcount = DurableServer::new(&["--appendonly", "no", "--save", ""]);
     headcount.start();
     let _following = follow(port, &headcount);
     eventually("it tries again", || loading.is_finished());
@@ -136,7 +136,7 @@ fn all_nodes_of_a_cluster_get_what_is_followed() {
     let seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);
     println!("HEADCOUNT_DIFFERENTIAL_SEED={seed}");
     let mut nodes = nodes("everysec");
-    nodes.iter_mut().for_each(Place::spawn);
+    nodes.iter_mut().for_each(DurableServer::spawn);
     eventually("all are connected", || {
         nodes.iter().all(|node| {
             is_up(node) && node.ask(&["INFO", "replication"]).matches(",link=up,").count() == 2

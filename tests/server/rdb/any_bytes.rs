@@ -73,7 +73,7 @@ fn any_text() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![2 => plain, 1 => lzf, 1 => listpack, 1 => ziplist]
 }
 
-/// Generates a type or opcode with a value behind it that is often almost valid.
+/// Generates a type or opcode with a value after it that is often almost valid.
 fn entry() -> impl Strategy<Value = (u8, Vec<u8>)> {
     let part = prop_oneof![
         3 => any_text(),

@@ -44,7 +44,7 @@ pub fn imported(file: &Path, server: &Server, flags: &str) -> String {
     stdout(&output)
 }
 
-/// Returns the number behind a name in the summary.
+/// Returns the number after a name in the summary.
 pub fn told(summary: &str, name: &str) -> Option<usize> {
     let row = summary.lines().find_map(|line| line.strip_prefix("  ")?.strip_prefix(name))?;
     let number = row.strip_prefix("  ")?.split_whitespace().next()?;

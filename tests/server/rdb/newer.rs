@@ -12,7 +12,7 @@ fn key(name: &str, value: &[&[u8]]) -> Vec<u8> {
     [&text(name.as_bytes()), &value.concat()[..]].concat()
 }
 
-/// Returns the value of the key `k` in a file with another key behind it.
+/// Returns the value of the key `k` in a file with another key after it.
 fn only(version: u32, code: u8, value: &[&[u8]]) -> (Kind, Value) {
     let file = forged(version, &[(code, key("k", value)), (0, key("after", &[&text(b"v")]))]);
     let mut keys = contents(&file).expect("a good file").keys;

@@ -45,7 +45,7 @@ impl Effect {
     }
 }
 
-/// A test calls these methods in the order in which they stand here.
+/// A test calls these methods in the order in which they are written here.
 impl Cluster {
     pub fn before_requests(&self, fault: Fault) {
         match fault {

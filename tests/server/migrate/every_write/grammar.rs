@@ -89,7 +89,7 @@ pub struct Grammar {
     last_ms: u64,
 }
 
-/// Returns the value behind a name in a list of names and values.
+/// Returns the value after a name in a list of names and values.
 pub fn field<'r>(reply: &'r Reply, name: &str) -> Option<&'r Reply> {
     items(Some(reply)).chunks(2).find(|pair| print::text(&pair[0]) == name).map(|pair| &pair[1])
 }
