@@ -56,8 +56,8 @@ fn faketime() -> Option<PathBuf> {
     paths.find(|path| path.exists())
 }
 
-#[test]
 #[needs("libfaketime")]
+#[test]
 fn a_clock_that_was_an_hour_ahead_for_two_seconds_leaves_no_trace() {
     let library = faketime().expect("libfaketime");
     let folder = tempfile::TempDir::new().expect("a folder");
@@ -102,8 +102,8 @@ fn a_clock_that_was_an_hour_ahead_for_two_seconds_leaves_no_trace() {
 }
 
 /// After the jump keys live as long as they should, counts continue, and tokens are remembered.
-#[test]
 #[needs("libfaketime")]
+#[test]
 fn linearizable_keys_survive_a_clock_that_was_far_ahead() {
     let library = faketime().expect("libfaketime");
     let folders = [(); 3].map(|()| tempfile::TempDir::new().expect("a folder"));

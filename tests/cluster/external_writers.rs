@@ -154,8 +154,8 @@ fn bits_belong_to_an_external_writer_until_a_client_writes_some() {
 }
 
 /// The node has lost the last changes then, together with the position, so they are applied again.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn what_a_removed_node_had_of_an_external_writer_counts_once() {
     let redis = Server::redis(&["--repl-diskless-sync-delay", "0"]);
     let cluster = Cluster::with(3, &["--cluster-max-stamp-ahead", "300"]);

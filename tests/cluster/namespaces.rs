@@ -118,8 +118,8 @@ impl Cluster {
 /// Three short cuts, which TCP survives, and one that breaks its connections.
 const CUTS_MS: [u64; 4] = [300, 1_000, 2_500, 8_000];
 
-#[test]
 #[needs("root")]
+#[test]
 fn counts_add_up_after_links_were_down() {
     let cluster = Cluster::start();
     let mut expected = 0;
@@ -136,8 +136,8 @@ fn counts_add_up_after_links_were_down() {
     }
 }
 
-#[test]
 #[needs("root")]
+#[test]
 fn counts_add_up_after_two_did_not_hear_each_other() {
     let cluster = Cluster::start();
     let mut expected = 0;
@@ -152,8 +152,8 @@ fn counts_add_up_after_two_did_not_hear_each_other() {
     }
 }
 
-#[test]
 #[needs("netem", "root")]
+#[test]
 fn counts_add_up_where_packets_are_late_and_lost() {
     let cluster = Cluster::start();
     cluster.lan.impair("delay 30ms 20ms loss 5%").expect("a kernel with netem");

@@ -102,8 +102,8 @@ fn collect_garbage(site: &Site, ports: &[u16]) {
     }
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_lost_node_is_replaced_in_its_group() {
     let mut site = backed_up();
     count(&site, 7001, 1_000);
@@ -118,8 +118,8 @@ fn a_lost_node_is_replaced_in_its_group() {
     expect(&site, 7001, |_| 1_007);
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_lost_group_is_restored_and_the_others_keep_what_they_have() {
     let mut site = backed_up();
     let (of_b, deleted) = (held_by(&site, 7004), held_by(&site, 7001)[0]);
@@ -164,8 +164,8 @@ fn expect_resets_to_last(site: &mut Site, ports: &[u16]) {
     expect(site, 7001, |_| 50);
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_lost_group_that_was_overwritten_does_not_count_the_backup_again() {
     let mut site = backed_up();
     let lost = site.lose(&OF_B);
@@ -180,8 +180,8 @@ fn a_lost_group_that_was_overwritten_does_not_count_the_backup_again() {
     expect_resets_to_last(&mut site, &[7008, 7009]);
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
     let mut site = backed_up();
     let of_b = held_by(&site, 7004);
@@ -201,8 +201,8 @@ fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
     expect_status(&site, 7001, &problems, &["b degraded"], KEYS);
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     let mut site = backed_up();
     let lost = site.lose(&OF_B);
@@ -229,8 +229,8 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     assert!(info(&site).contains("data_lost_in:\r\n"));
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_loss_that_a_restart_has_hidden_is_stated() {
     let mut site = backed_up();
     let lost = site.lose(&OF_B);
@@ -248,8 +248,8 @@ fn a_loss_that_a_restart_has_hidden_is_stated() {
     expect(&site, 7001, |_| 1_007);
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_group_that_has_its_data_keeps_its_deletions() {
     let mut site = backed_up();
     let deleted = held_by(&site, 7004)[0];
@@ -272,8 +272,8 @@ fn a_group_that_has_its_data_keeps_its_deletions() {
     }
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_lost_cluster_is_restored_while_clients_use_the_new_one() {
     let mut site = backed_up();
     site.lose(&[7001, 7002, 7003, 7004, 7005, 7006, 7007]);
@@ -292,8 +292,8 @@ fn a_lost_cluster_is_restored_while_clients_use_the_new_one() {
     }
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn a_wrong_flushall_is_undone() {
     let mut site = backed_up();
     let _: () = ask(&mut site.connect(7002), "FLUSHALL");

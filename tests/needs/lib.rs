@@ -6,13 +6,17 @@
 //! If `HEADCOUNT_TESTS_MISSING` is set, it replaces the probes: it lists the missing needs, with
 //! spaces between them. All other tests run, and fail if something is missing. CI sets it.
 
-use proc_macro::TokenStream;
+use proc_macro::{TokenStream, TokenTree};
 
 include!("probes.rs");
 
 /// Ignores a test unless the machine has all of these: `#[needs("helm", "curl")]`.
 #[proc_macro_attribute]
 pub fn needs(names: TokenStream, test: TokenStream) -> TokenStream {
+    // Attributes are expanded from the top, so an earlier `#[test]` would not see `#[ignore]`.
+    let is_test =
+        |token| matches!(token, TokenTree::Group(it) if it.stream().to_string() == "test");
+    assert!(test.clone().into_iter().any(is_test), "#[needs] has to come before #[test]");
     let missing = missing_among(&names).join(" and ");
     match missing.is_empty() {
         true => test,

@@ -134,8 +134,8 @@ fn check(cases: &[Value]) {
     }
 }
 
-#[test]
 #[needs("promtool")]
+#[test]
 fn one_fault_fires_one_alert() {
     let healthy = State::default;
     let dead = |dead| State { dead, ..healthy() };
@@ -161,8 +161,8 @@ fn one_fault_fires_one_alert() {
     ]);
 }
 
-#[test]
 #[needs("promtool")]
+#[test]
 fn a_group_with_a_single_copy_fires_one_alert() {
     let removed = |removed| State { removed, ..State::default() };
     check(&[
@@ -173,8 +173,8 @@ fn a_group_with_a_single_copy_fires_one_alert() {
     ]);
 }
 
-#[test]
 #[needs("promtool")]
+#[test]
 fn a_move_fires_an_alert_only_if_it_stalls() {
     const MOVING: (&str, &str) = ("headcount_cluster_slots_moving", "100");
     const PULLED: &str = "headcount_cluster_keys_pulled_total";
@@ -191,8 +191,8 @@ fn a_move_fires_an_alert_only_if_it_stalls() {
     ]);
 }
 
-#[test]
 #[needs("promtool")]
+#[test]
 fn limits_fire_an_alert_only_if_they_refuse_much() {
     const ALLOWED: (&str, &str) = ("headcount_limits_allowed_total", "0+100");
     const REFUSED: &str = "headcount_limits_refused_total";

@@ -75,8 +75,8 @@ fn rendered(values: &str) -> Objects {
     render(&chart(), &with_password(values), &["--set", "scaleTimeout=120"]).expect("a chart")
 }
 
-#[test]
 #[needs("helm", "curl", "redis-cli", "user-namespaces")]
+#[test]
 fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
     let kubernetes = Kubernetes::new();
     let mut release = Release { kubernetes, flags: Vec::new() };
@@ -108,8 +108,8 @@ fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
     release.await_counts(&["hc-0", "hc-b-0"], KEYS, "1");
 }
 
-#[test]
 #[needs("helm", "curl", "redis-cli", "user-namespaces")]
+#[test]
 fn groups_with_tls_are_scaled_down_and_up_on_their_old_volumes() {
     let kubernetes = Kubernetes::new();
     let file = |name| kubernetes.path(TLS_SECRET).join(name).display().to_string();

@@ -40,8 +40,8 @@ fn value(config: &Config, name: &str) -> String {
     String::from_utf8_lossy(&found.first().expect(name).1).into_owned()
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn directives_reach_the_server_as_they_are_written() {
     let cases = [
         ("appendonly", "yes", "yes"),
@@ -72,8 +72,8 @@ fn directives_reach_the_server_as_they_are_written() {
     assert!(users.len() == 2 && users[0].ends_with("~* +get"), "{users:?}");
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn passwords_reach_the_server_as_they_are_written() {
     for (values, flags, expected) in [
         ("password: '0123'\nclusterSecret: '0123'", &[][..], "0123"),
@@ -86,8 +86,8 @@ fn passwords_reach_the_server_as_they_are_written() {
     }
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn values_that_worked_with_the_first_chart_give_the_same_configuration_and_volumes() {
     let directives = r#"password: 123456
 config:
@@ -115,8 +115,8 @@ config:
     }
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
     for (values, named) in [
         ("password: 12345678", "password is not a string"),
@@ -160,8 +160,8 @@ fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
     }
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn each_group_has_its_pods_its_budget_and_its_anti_affinity() {
     let objects = rendered(&format!("{GROUPS}\nantiAffinity: required")).expect("a chart");
     let (sets, jobs) = (objects.of_kind("StatefulSet"), objects.of_kind("Job"));
@@ -187,8 +187,8 @@ fn each_group_has_its_pods_its_budget_and_its_anti_affinity() {
     assert_eq!(claim["resources"]["requests"]["storage"], "1Gi");
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn a_group_without_replicas_goes_and_a_cluster_without_any_only_stops() {
     let objects =
         rendered("{ replicas: 1, groups: { b: { replicas: 0 }, c: null } }").expect("a chart");
@@ -199,8 +199,8 @@ fn a_group_without_replicas_goes_and_a_cluster_without_any_only_stops() {
     assert_eq!(stopped.of_kind("StatefulSet").len(), 2);
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn there_are_no_jobs_that_the_directives_would_lock_out() {
     for (config, jobs) in [
         ("{ user: [ann on, default off] }", 0),
@@ -213,8 +213,8 @@ fn there_are_no_jobs_that_the_directives_would_lock_out() {
     }
 }
 
-#[test]
 #[needs("helm")]
+#[test]
 fn https_may_have_a_secret_of_its_own() {
     let objects = rendered("tls: { httpSecret: web, http: optional }").expect("a chart");
     let config = config_of(&objects, "hc");
@@ -225,8 +225,8 @@ fn https_may_have_a_secret_of_its_own() {
 }
 
 /// `helm upgrade --reuse-values` renders the new templates with the defaults of the old chart.
-#[test]
 #[needs("helm")]
+#[test]
 fn the_defaults_of_the_first_chart_are_enough() {
     let folder = TempDir::new().expect("a folder");
     for entry in fs::read_dir(chart()).expect("a folder") {

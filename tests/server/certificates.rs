@@ -57,8 +57,8 @@ fn make() -> TempDir {
     folder
 }
 
-#[test]
 #[needs("openssl")]
+#[test]
 fn files_of_openssl_work_for_servers_and_clients() {
     let folder = make();
     let path = |name: &str| folder.path().join(name);

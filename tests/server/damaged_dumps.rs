@@ -145,8 +145,8 @@ fn a_damaged_value_of_redis_is_refused_or_usable() {
 }
 
 /// Only Redis writes the packed encodings.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_damaged_packed_value_is_refused_or_usable() {
     damage_all(&Server::redis(&[]), Format::Redis, &Server::headcount(&[]), "REPLACE");
 }

@@ -42,32 +42,32 @@ const COMMANDS: u64 = 10_000;
 /// The time after which a failed session is reported as short as it has become.
 const SHRINKING_TIME: Duration = Duration::from_secs(30);
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn on_one_node() {
     compare(Topology::OneNode);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn on_three_nodes() {
     compare(Topology::ThreeNodes);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn through_another_group() {
     compare(Topology::TwoGroups);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn while_slots_move() {
     compare(Topology::MovingSlots);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn while_the_far_node_fails() {
     compare(Topology::FailingNode);
 }

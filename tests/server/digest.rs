@@ -17,8 +17,8 @@ fn bytes(random: &mut SmallRng) -> Vec<u8> {
     (0..random.random_range(0..40)).map(|_| random.random()).collect()
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn the_digest_equals_that_of_a_real_server() {
     let redis = Server::redis(&["--enable-debug-command", "yes"]);
     let mut client = redis.connect();

@@ -86,8 +86,8 @@ fn what_is_dumped_and_restored_is_what_it_was() {
     assert_eq!(ours, kept, "where deletions are remembered");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn dump_and_restore_reply_as_in_redis() {
     assert_eq!(session(&Server::headcount(&[])), session(&Server::redis(&[])));
 }
@@ -108,8 +108,8 @@ fn a_key_may_have_been_idle_for_longer_than_the_server_runs() {
     });
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn redis_restores_payloads_of_headcount() {
     let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut ours, mut redis) = (ours.connect(), redis.connect());
@@ -144,8 +144,8 @@ fn redis_restores_payloads_of_headcount() {
 }
 
 /// Headcount accepts payloads of Redis, so MIGRATE works as well.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn payloads_of_redis_are_restored() {
     let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut client, mut theirs) = (ours.connect(), redis.connect());
@@ -197,8 +197,8 @@ fn payloads_of_redis_are_restored() {
 }
 
 /// The groups with their consumers and pending entries, and what is known of deleted entries.
-#[test]
 #[needs("redis-7.0")]
+#[test]
 fn streams_pass_from_one_server_to_the_other_with_their_groups() {
     let (ours, redis) = (Server::headcount(&[]), Server::redis(&[]));
     let (mut ours, mut theirs) = (ours.connect(), redis.connect());

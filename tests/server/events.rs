@@ -71,27 +71,27 @@ fn compare(flags: &[&str], letters: &str) {
     assert!(shown.is_empty(), "{letters}: {} differ\n{}", shown.len(), shown.join("\n"));
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn every_command_has_the_events_of_redis() {
     compare(&["--appendonly", "no"], "KEA");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn new_keys_and_misses_are_told_too() {
     compare(&["--appendonly", "no"], "KEAnm");
 }
 
 /// Keeping tombstones does not change the events.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn with_a_log_the_events_are_the_same() {
     compare(&["--appendonly", "yes"], "KEAnm");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn only_what_was_asked_for_is_told() {
     for letters in ["", "KE", "A", "K$", "Eg", "Ex", "Es$"] {
         let ours = play(&Server::headcount(&["--appendonly", "no"]), letters);

@@ -67,8 +67,8 @@ fn status(port: u16, line: &str, headers: &[&str]) -> u16 {
     request(port, line, headers, "").0
 }
 
-#[test]
 #[needs("curl")]
+#[test]
 fn examples_run_as_printed() {
     let (_server, port) = server(&[]);
     let text = std::fs::read_to_string(Path::new(ROOT).join("docs/http.md")).expect("a document");
@@ -410,8 +410,8 @@ fn the_description_has_all_paths() {
     assert_eq!(paths.iter().map(String::as_str).collect::<BTreeSet<_>>(), routes);
 }
 
-#[test]
 #[needs("curl")]
+#[test]
 fn https_has_a_certificate_of_its_own() {
     let (authority, shown) = (Authority::new(), Authority::new());
     let (port, path) = (free_port().to_string(), |name| shown.path(name));

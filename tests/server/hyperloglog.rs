@@ -33,8 +33,8 @@ fn count(client: &mut Client, keys: &[&str]) -> Reply {
 /// Numbers of elements with which the HyperLogLog is sparse, about to become dense, and dense.
 const SIZES: [u32; 7] = [1, 7, 100, 1_000, 1_500, 2_500, 6_000];
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn without_a_log_every_byte_equals_that_of_redis() {
     let redis = Server::redis(&[]);
     let headcount = Server::headcount(&["--appendonly", "no"]);
@@ -57,8 +57,8 @@ fn without_a_log_every_byte_equals_that_of_redis() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn values_can_be_copied_to_and_from_redis() {
     let redis = Server::redis(&[]);
     for log in ["no", "yes"] {

@@ -51,8 +51,8 @@ fn names(server: &Server) -> Vec<String> {
     names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn fields_are_those_of_redis_and_in_its_order() {
     let redis = Server::redis(&[]);
     let (ours, theirs) = (names(&Server::headcount(&[])), names(&redis));

@@ -97,8 +97,8 @@ impl Drop for End<'_> {
 }
 
 /// Ten clients count in Redis. One after the other changes to Headcount, and then Redis is stopped.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn clients_change_over_while_they_count() {
     const CLIENTS: usize = 10;
     let redis = redis();
@@ -149,8 +149,8 @@ fn clients_change_over_while_they_count() {
     });
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn all_types_arrive_and_later_changes_too() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -234,8 +234,8 @@ fn all_types_arrive_and_later_changes_too() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn keys_are_selected_by_a_pattern_and_get_a_prefix() {
     const OPTIONS: &[&str] = &["--pattern", "page:*", "--prefix", "old:", "--db-map", "0:3"];
     let redis = redis();
@@ -289,8 +289,8 @@ fn keys_are_selected_by_a_pattern_and_get_a_prefix() {
 }
 
 /// Without its stream, Redis sends everything again. What Headcount's clients have counted stays.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_second_full_copy_applies_only_the_difference() {
     let redis = redis_with_file();
     let headcount = Server::headcount(&[]);
@@ -347,8 +347,8 @@ fn a_second_full_copy_applies_only_the_difference() {
 }
 
 /// Nobody can say what has changed since then.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn without_its_copy_it_goes_on_only_if_it_may_replace_everything() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -383,8 +383,8 @@ fn without_its_copy_it_goes_on_only_if_it_may_replace_everything() {
 }
 
 /// They cannot be written together with the position.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn linearizable_keys_are_left_out() {
     let redis = redis();
     let headcount = Server::headcount(&["--appendonly", "yes", "--linearizable-prefix", "exact:"]);
@@ -399,8 +399,8 @@ fn linearizable_keys_are_left_out() {
     assert!(messages(&headcount).contains("Left out: keys that are linearizable in Headcount"));
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn the_memory_of_the_copy_is_limited() {
     let redis = redis_with_file();
     let headcount = Server::headcount(&[]);

@@ -31,8 +31,8 @@ fn sessions_run_as_printed() {
     });
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn sessions_run_in_redis_cli_as_printed() {
     let server = Server::headcount(&["--appendonly", "yes"]);
     for_each_session(&mut server.connect(), |_, command| {

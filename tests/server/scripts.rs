@@ -361,8 +361,8 @@ const RANDOM: &str = "math.randomseed(tonumber(ARGV[1])) \
     return {v, redis.sha1hex(packed), text, cmsgpack.pack(again) == packed, cjson.encode(cjson.decode(text)), \
       {map = {k = v}}, {double = 1.5}}";
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn random_values_come_out_as_redis_has_them() {
     let redis = Server::redis(&[]);
     let server = Server::headcount(&[]);
@@ -396,8 +396,8 @@ const RANDOM_PATTERN: &str = "math.randomseed(tonumber(ARGV[1])) \
     return {pattern, text, {pcall(string.find, text, pattern, math.random(5) - 2)}, {pcall(string.match, text, pattern)}, \
       {pcall(string.gsub, text, pattern, replacement)}, {pcall(all)}}";
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn random_patterns_match_what_they_match_in_redis() {
     let redis = Server::redis(&[]);
     let server = Server::headcount(&[]);

@@ -150,8 +150,8 @@ fn what_is_missing_is_named_at_the_start() {
     }
 }
 
-#[test]
 #[needs("redis-cli")]
+#[test]
 fn redis_cli_and_the_subcommands_connect() {
     let authority = Authority::new();
     let (_server, port) = server(&authority, &["--tls-protocols", "TLSv1.2"]);

@@ -37,8 +37,8 @@ fn with_a_log_it_answers_the_same() {
     replay_all(&Server::headcount(&flags), &of_memory, false);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn redis_answers_as_the_transcripts_say() {
     let update = std::env::var("UPDATE_EXPECT").is_ok_and(|server| server == "redis");
     replay_all(&Server::redis(&[]), &[], update);

@@ -331,8 +331,8 @@ pub fn against_both(flags: &[&str], script: impl Fn(&Server)) {
 }
 
 /// This test shows as ignored where [`against_both`] leaves out redis-server.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn tests_against_both_servers_include_redis() {
     assert!(Server::redis(&[]).info("redis_version").is_some());
 }

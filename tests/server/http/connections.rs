@@ -89,8 +89,8 @@ fn quiet_curl() -> Command {
     curl
 }
 
-#[test]
 #[needs("curl")]
+#[test]
 fn handshakes_that_are_never_finished_do_not_starve_health_checks() {
     let (authority, port) = (Authority::new(), free_port());
     let (shown, flags) = (port.to_string(), authority.flags());
@@ -177,8 +177,8 @@ fn scripts_do_not_hold_up_health_checks() {
 }
 
 /// Browsers allow only six connections to a host, so live counts in many tabs need HTTP/2.
-#[test]
 #[needs("curl")]
+#[test]
 fn http2_has_many_streams_in_one_connection() {
     let (authority, port) = (Authority::new(), free_port());
     let (shown, flags) = (port.to_string(), authority.flags());

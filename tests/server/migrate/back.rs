@@ -44,8 +44,8 @@ const ALL_TYPES: &[&str] = &[
     "SELECT 0",
 ];
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn what_changes_in_headcount_reaches_redis() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -89,8 +89,8 @@ fn what_changes_in_headcount_reaches_redis() {
     assert!(compare(&redis, &headcount).0);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn it_goes_on_after_an_interruption() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -115,8 +115,8 @@ fn it_goes_on_after_an_interruption() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn keys_are_selected_as_in_the_first_move() {
     const OPTIONS: &[&str] = &["--pattern", "page:*", "--prefix", "old:", "--db-map", "0:3"];
     let redis = redis();
@@ -143,8 +143,8 @@ fn keys_are_selected_as_in_the_first_move() {
 }
 
 /// Some providers do not allow RESTORE.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn keys_are_written_without_restore() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -161,8 +161,8 @@ fn keys_are_written_without_restore() {
 }
 
 /// Otherwise the copy in Redis would be lost, too.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn it_stops_if_headcount_has_lost_its_data() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -176,8 +176,8 @@ fn it_stops_if_headcount_has_lost_its_data() {
     assert_eq!(ask(&mut old, "DBSIZE"), "(integer) 3");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn it_stops_if_changes_would_run_in_a_circle() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -227,8 +227,8 @@ fn deadlines_of_members_are_kept_where_the_server_has_them() {
 }
 
 /// Each master of a Redis Cluster gets its own `--back`.
-#[test]
 #[needs("redis-7.0")]
+#[test]
 fn a_node_of_a_cluster_gets_the_keys_of_its_slots() {
     let bus = free_port().to_string();
     let options = ["--cluster-enabled", "yes", "--cluster-port", &bus];

@@ -113,8 +113,8 @@ fn found(client: &mut Client) -> Expected {
     found
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn headcount_has_what_clients_of_both_servers_have_written() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -144,8 +144,8 @@ fn headcount_has_what_clients_of_both_servers_have_written() {
 }
 
 /// Clients of both servers write anything, also values of other types to the same keys.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn headcount_can_merge_whatever_clients_of_both_servers_do() {
     const SESSIONS: u64 = 4;
     let first_seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);

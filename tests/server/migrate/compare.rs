@@ -6,8 +6,8 @@ use headcount_needs::needs;
 use std::process::Command;
 
 /// Redis 7.0 and older write 0.1 with 17 digits.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn scores_are_compared_as_numbers() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -20,8 +20,8 @@ fn scores_are_compared_as_numbers() {
     assert!(!compare(&redis, &headcount).0);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn keys_in_databases_that_the_other_server_lacks_are_listed() {
     let redis = Server::redis(&["--databases", "32"]);
     let headcount = Server::headcount(&["--databases", "20"]);
@@ -42,8 +42,8 @@ fn keys_in_databases_that_the_other_server_lacks_are_listed() {
     assert!(!same && report.ends_with("db 9: 'near' is only in Headcount\n"), "{report}");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn limits_are_mentioned_and_are_no_difference() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -57,8 +57,8 @@ fn limits_are_mentioned_and_are_no_difference() {
     assert!(!same && report.ends_with("db 0: 'user:ann' differs\n"), "{report}");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_user_need_not_be_allowed_to_run_info() {
     let redis = redis();
     let headcount = Server::headcount(&[]);

@@ -32,8 +32,8 @@ const COMMANDS_FOR_ALL: u64 = 50_000;
 /// Number of entries in a node of the source's streams.
 const NODE_ENTRIES: usize = 2;
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn every_way_to_move_reproduces_the_data() {
     let first_seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or(0);
     let count = from_env("HEADCOUNT_DIFFERENTIAL_COMMANDS").unwrap_or(COMMANDS);

@@ -64,8 +64,8 @@ fn a_count_does_not_continue_an_expired_field_that_the_source_has_never_had() {
     assert_eq!(ask(&mut client, "HGET key f"), "\"2\"");
 }
 
-#[test]
 #[needs("redis-7.4")]
+#[test]
 fn a_count_begins_again_after_the_last_field_has_expired() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -87,8 +87,8 @@ fn a_count_begins_again_after_the_last_field_has_expired() {
     }
 }
 
-#[test]
 #[needs("redis-7.4")]
+#[test]
 fn a_second_full_copy_keeps_the_expiry_time_of_a_field_with_a_new_value() {
     let redis = redis();
     let headcount = Server::headcount(&[]);

@@ -18,8 +18,8 @@ fn export(headcount: &Server, file: &Path, options: &[&str]) -> String {
     messages
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn redis_loads_what_is_exported() {
     let old = redis();
     let headcount = Server::headcount(&[]);
@@ -57,8 +57,8 @@ fn redis_loads_what_is_exported() {
     }
 }
 
-#[test]
 #[needs("redis-7.0")]
+#[test]
 fn functions_are_exported() {
     const CODE: &str =
         "#!lua name=lib\nredis.register_function('answer', function() return 42 end)";

@@ -7,8 +7,8 @@ use crate::topology::{Cluster, FAR, NEAR, Topology};
 use headcount_needs::needs;
 
 /// The key `a` is in slot 15495, and `b` in 3300.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn follow_stops_while_slots_are_in_another_group_and_loses_nothing() {
     let redis = redis();
     let cluster = Cluster::start(Topology::TwoGroups);

@@ -22,8 +22,8 @@ const CASES: &[&str] = &[
     "SETBIT @ 20 1; PFADD @2 a; RENAME @2 @",
 ];
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_node_with_a_cluster_port_keeps_nothing_of_a_replaced_value() {
     let redis = redis();
     let headcount = Server::headcount(&["--cluster-port", &free_port().to_string()]);

@@ -19,8 +19,8 @@ fn follow_by_name(redis: &Server, headcount: &Server) -> Running {
     Running(command.spawn().expect("the program"))
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn counts_survive_another_address_and_another_selection() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -53,8 +53,8 @@ fn interrupt(new: &mut Client, position: &str, writer_id: &str) {
 }
 
 /// Only the same external writer can delete what earlier attempts have written.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_first_copy_that_was_interrupted_begins_again_as_the_same_external_writer() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -71,8 +71,8 @@ fn a_first_copy_that_was_interrupted_begins_again_as_the_same_external_writer() 
     assert_eq!(writer_id(&mut new, &position), "5");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn counts_survive_if_the_copy_of_another_selection_is_interrupted() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -92,8 +92,8 @@ fn counts_survive_if_the_copy_of_another_selection_is_interrupted() {
 
 /// A Redis that has started without its data looks like one whose keys were all deleted. `follow`
 /// says how to keep them, and how to delete them.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_redis_that_has_lost_its_data_deletes_nothing() {
     for (options, expected) in [(&[][..], "\"2\""), (&["--again"], "(nil)")] {
         let redis = redis();

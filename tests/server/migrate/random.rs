@@ -101,8 +101,8 @@ fn seed_and_count() -> (u64, u64) {
     (seed, from_env("HEADCOUNT_DIFFERENTIAL_COMMANDS").unwrap_or(COMMANDS))
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn random_commands_have_the_same_effect() {
     let (first_seed, count) = seed_and_count();
     // With a log, Headcount keeps other forms in memory.
@@ -144,8 +144,8 @@ pub fn interrupt(part: usize, redis: &Server, headcount: &Server, following: Run
 
 /// The follower is killed and started again, also during the first copy, and Redis sends all its
 /// data twice.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn nothing_is_lost_or_left_by_restarts_and_full_copies() {
     const PARTS: usize = 5;
     let redis = redis();

@@ -5,8 +5,8 @@ use super::{ask, follow, messages, redis};
 use crate::support::{Server, eventually};
 use headcount_needs::needs;
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_trim_with_a_limit_is_followed_but_refused_to_clients() {
     let redis = redis();
     let headcount = Server::headcount(&[]);

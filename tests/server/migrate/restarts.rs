@@ -27,8 +27,8 @@ fn follow(port: u16, headcount: &DurableServer) -> Running {
 }
 
 /// With `save`, Headcount goes back to its last snapshot; without anything on disk, it is empty.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn what_headcount_has_lost_is_applied_again() {
     const FIRST: &[&str] = &["INCRBY views 5", "RPUSH jobs a b c", "SADD gone a", "SET text a"];
     const LATER: &[&str] =
@@ -63,8 +63,8 @@ fn what_headcount_has_lost_is_applied_again() {
 }
 
 /// The changes are in the folder, and the run that knew their times has ended.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
     let redis = redis();
     let mut headcount = DurableServer::new(&[]);
@@ -129,8 +129,8 @@ fn a_redis_that_still_loads_its_data_is_waited_for() {
 }
 
 /// Clients write to Redis and to another node than the one that merges this.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn all_nodes_of_a_cluster_get_what_is_followed() {
     let redis = redis();
     let seed = from_env("HEADCOUNT_DIFFERENTIAL_SEED").unwrap_or_else(rand::random);

@@ -72,8 +72,8 @@ fn they_stop_the_first_start_every_time() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn follow_counts_them_across_restarts_and_in_its_exit_code() {
     let flags = ["--repl-diskless-sync-delay", "0", "--rename-command", "INCR", "COUNT"];
     let redis = Server::redis(&flags);
@@ -102,8 +102,8 @@ fn follow_counts_them_across_restarts_and_in_its_exit_code() {
     assert!(following.stop().success(), "{}", messages(&headcount));
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn follow_counts_what_headcount_refuses() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -116,8 +116,8 @@ fn follow_counts_what_headcount_refuses() {
     assert_eq!(following.stop().code(), Some(1));
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
@@ -134,8 +134,8 @@ fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
     assert!(following.stop().success(), "{}", messages(&headcount));
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn follow_back_counts_what_redis_refuses() {
     let redis = Server::redis(&["--databases", "4"]);
     let headcount = Server::headcount(&[]);

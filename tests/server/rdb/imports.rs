@@ -87,8 +87,8 @@ pub fn show(client: &mut Client, command: &[&str]) -> String {
 
 const LATE_MS: i64 = 4_000_000_000_000;
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn what_is_of_every_encoding_arrives() {
     let original = Original::with_every_encoding(&[]);
     let read = contents(&fs::read(&original.file).expect("a file")).expect("a good file");
@@ -107,8 +107,8 @@ fn what_is_of_every_encoding_arrives() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn hashes_and_sorted_sets_arrive_where_they_can() {
     let original = Original::with_every_encoding(&[]);
     let other = Server::redis(&[]);
@@ -317,8 +317,8 @@ fn a_full_server_ends_it() {
     assert!(stderr(&output).contains(" and all that follows was refused: OOM "), "{output:?}");
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn refused_keys_are_named_and_the_rest_arrives() {
     let server = Server::redis(&[]);
     let rule = ["ACL", "SETUSER", "ann", "on", ">secret", "~mine:*", "+@all"];

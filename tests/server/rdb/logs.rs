@@ -109,8 +109,8 @@ fn parts(original: &Original, ending: &str) -> Vec<PathBuf> {
     paths
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_folder_with_a_base_and_what_came_after_it() {
     for flags in [&["--aof-timestamp-enabled", "yes"][..], &["--aof-use-rdb-preamble", "no"]] {
         let original = with_log(flags);
@@ -125,8 +125,8 @@ fn a_folder_with_a_base_and_what_came_after_it() {
     }
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn one_file_that_begins_with_an_rdb_file() {
     let original = with_log(&[]);
     // Redis removes the files of earlier rewrites in the background, so there may be several.

@@ -60,8 +60,8 @@ fn left_by_redis(folder: &TempDir, flags: &[&str]) -> String {
     digest
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn only_the_first_start_imports_the_data_of_redis() {
     // Once with snapshots alone, as in Redis's default configuration, and once with a log.
     for flags in [&["--appendonly", "no", "--save", "3600 1"][..], &["--appendonly", "yes"]] {
@@ -87,8 +87,8 @@ fn only_the_first_start_imports_the_data_of_redis() {
 }
 
 /// Like Redis, a server that saves nothing reads dump.rdb again at every start.
-#[test]
 #[needs("redis-server")]
+#[test]
 fn a_server_without_persistence_imports_at_every_start() {
     let folder = TempDir::new().expect("a folder");
     let digest = left_by_redis(&folder, &[]);

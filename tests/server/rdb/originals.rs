@@ -275,14 +275,14 @@ fn is_read_right(flags: &[&str]) {
     assert_eq!(compared, size);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn every_encoding_is_read() {
     is_read_right(&[]);
 }
 
-#[test]
 #[needs("redis-server")]
+#[test]
 fn every_encoding_is_read_uncompressed_and_without_checksum() {
     is_read_right(&["--rdbcompression", "no", "--rdbchecksum", "no"]);
 }
