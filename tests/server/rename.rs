@@ -2,7 +2,7 @@
 //! that they take as many instructions for a large key as for a small one.
 
 use crate::support::Server;
-use headcount_client::{Client, Reply};
+use headcount_client::Reply;
 
 const MEMBERS: usize = 100_000;
 
