@@ -145,7 +145,7 @@ fn a_newcomer_compares_itself_with_a_node_that_answers() {
 fn a_large_state_is_fetched_in_small_portions() {
     let (mut a, mut b) = (elder(KEYS), newcomer(&["node-1:7000"], MET_MS));
     meet(&mut a, &mut b, MET_MS);
-    let mut portions = Vec::new();
+    let mut sizes = Vec::new();
     let mut ms = MET_MS;
     while !is_ready(&b) {
         ms += 5;
@@ -160,13 +160,13 @@ fn a_large_state_is_fetched_in_small_portions() {
                 ..
             })) = message
             {
-                portions.push(positions.len());
+                sizes.push(positions.len());
             }
             deliver(&frame, &mut a, 2, ms);
         }
     }
-    assert_eq!(portions.iter().sum::<usize>(), KEYS);
-    assert!(portions.iter().all(|states| *states <= 1_024), "{portions:?}");
+    assert_eq!(sizes.iter().sum::<usize>(), KEYS);
+    assert!(sizes.iter().all(|states| *states <= 1_024), "{sizes:?}");
 }
 
 /// Otherwise the newcomer would count in an incarnation that has expired elsewhere, and the count

@@ -400,7 +400,7 @@ impl Subject for Key {
 
     fn ops() -> BoxedStrategy<KeyOp> {
         let of_external_writers =
-            guests::ops().prop_map(|(op, age_ms)| KeyOp::External(op, age_ms));
+            external_writers::ops().prop_map(|(op, age_ms)| KeyOp::External(op, age_ms));
         prop_oneof![5 => own_ops(), 1 => of_external_writers].boxed()
     }
 
@@ -455,7 +455,7 @@ impl Subject for Key {
             }
             KeyOp::Pop(end) if kind == Some(Kind::List) => lists::pop_from(self, *end, write),
             KeyOp::Expire(at_ms) if kind.is_some() => self.set_deadline(write, *at_ms),
-            KeyOp::External(op, age_ms) => guests::apply(self, op, *age_ms, write),
+            KeyOp::External(op, age_ms) => external_writers::apply(self, op, *age_ms, write),
             KeyOp::Delete => {
                 self.delete(write);
                 assert_eq!(self.kind(write.now_ms), None);
