@@ -206,9 +206,9 @@ impl World<'_> {
         self.survival.lost(index, self.now_ms);
         let node = &mut self.nodes[index];
         let boot = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
-        node.went_back_at = (run(&node.disk) == run(&node.copy)).then_some(node.copied_at);
+        node.went_back_at = (boot(&node.disk) == boot(&node.copy)).then_some(node.copied_at);
         node.disk = node.copy.as_ref().map(Disk::copy);
-        let copied_from = run(&node.copy).map(|process| self.boots[process].memory);
+        let copied_from = boot(&node.copy).map(|process| self.boots[process].memory);
         self.memories.push(MemoryFate { is_lost: false, copied_from });
         node.memory = self.memories.len();
         Ok(())
