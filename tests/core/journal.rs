@@ -79,7 +79,9 @@ fn check_read_in_parts(
     ms: u64,
 ) {
     let now_ms = at(ms).wall_ms;
-    let keyspace = empty(epoch, ms, expected.history());
+    let history =
+        if expected.has_peers() { ChangeHistory::Replicated } else { ChangeHistory::Logged };
+    let keyspace = empty(epoch, ms, history);
     let (mut replay, mut run) = (JournalReplay::default(), Vec::new());
     let merge_run = |replay: &mut JournalReplay, run: &mut Vec<RecordStates<'_>>| {
         for part in [2, 0, 1].map(|nth| LoadPartition { nth, of: 3 }) {

@@ -51,7 +51,7 @@ impl Keys<'_> {
     /// that retains tombstones, `look` sees what users see.
     pub fn before_expiry<R>(&mut self, look: impl FnOnce(&mut Keys<'_>) -> R) -> R {
         let now_ms = self.now_ms;
-        if !self.keyspace.keeps_history() {
+        if !self.keyspace.history.keeps_invisible_entries() {
             self.now_ms = 0;
         }
         let result = look(self);

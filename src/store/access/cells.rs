@@ -150,7 +150,7 @@ impl Keys<'_> {
 
     /// Whether bits and registers are replicated one by one, because other nodes may have the data.
     pub fn replicates_cells(&self) -> bool {
-        self.keyspace.keeps_history() && !self.keyspace.is_unshared()
+        self.keyspace.history.merges_overlay_cells()
     }
 
     /// Writes cells over the text by `put`. `is_seen` tells whether users will see a change.

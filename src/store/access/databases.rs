@@ -187,7 +187,7 @@ impl Keys<'_> {
         if a == b {
             return;
         }
-        if !self.keyspace.keeps_history() {
+        if !self.keyspace.history.tracks_changes() {
             for (lock_a, lock_b) in self.locks_held(a).into_iter().zip(self.locks_held(b)) {
                 self.purge_watched([lock_a, lock_b]);
                 let from_a = self.shard_by_lock(lock_a).take_all();

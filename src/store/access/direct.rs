@@ -217,7 +217,7 @@ impl DirectKey<'_> {
             return Err(AccessError::NeedsExclusive);
         }
         // An entry may be kept only for its tombstones.
-        if self.group.keyspace.keeps_history() && entry.kind(now_ms).is_none() {
+        if self.group.keyspace.history.keeps_invisible_entries() && entry.kind(now_ms).is_none() {
             return Ok(None);
         }
         self.note_use(entry);

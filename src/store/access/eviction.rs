@@ -5,7 +5,7 @@ use crate::forms::{AccessTime, Entry, NEVER_DUE};
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
 use crate::scope::{Keys, Mode};
-use crate::table::{Candidate, ChangeHistory, Counts, Garbage, Keyspace, Pool, Shard};
+use crate::table::{Candidate, Counts, Garbage, Keyspace, Pool, Shard};
 use headcount_base::Replica;
 use headcount_config::{Config, EventClasses, MaxmemoryPolicy};
 use headcount_crdt::Kind;
@@ -176,7 +176,7 @@ impl Keys<'_> {
     /// Removes a key. If only a log records changes, the whole entry goes at once, without
     /// tombstones.
     fn evict(&mut self, key: KeyRef<'_>) -> bool {
-        if self.keyspace.history() != ChangeHistory::Logged {
+        if !self.keyspace.history.logs_evictions_by_name() {
             return self.delete(key);
         }
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);

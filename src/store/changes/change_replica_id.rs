@@ -54,7 +54,7 @@ impl Keyspace {
             for entry in scope.shard_by_lock(lock).iter_mut() {
                 let key = entry.take_key(before);
                 entry.set_key(key, me, now_ms);
-                if !self.has_peers() {
+                if self.history.chunks_lists() {
                     entry.state.compact_list();
                 }
             }
@@ -64,11 +64,11 @@ impl Keyspace {
     /// Starts to track changes and deletions for the log, because CONFIG SET has switched
     /// persistence on. A snapshot has to save the data that exists already.
     pub fn keep_from_now(&self, now_ms: u64) {
-        if self.keeps_history() {
+        if self.history.tracks_changes() {
             return;
         }
         let _all_locked = self.hold_all(now_ms);
-        self.begin_history();
+        self.history.start_logging();
     }
 
     /// Locks all shards exclusively, and blocks the creation of databases. If a database was

@@ -170,7 +170,10 @@ impl Keyspace {
         now_ms: u64,
     ) -> bool {
         // Watchers have to be notified of changes, which only a merge detects.
-        if !self.keeps_history() || !shard.sealed.is_empty() || shard.watched.is_some() {
+        if !self.history.keeps_invisible_entries()
+            || !shard.sealed.is_empty()
+            || shard.watched.is_some()
+        {
             return false;
         }
         let position = shard.position(key.hash, key.name);

@@ -127,7 +127,7 @@ impl Keyspace {
         let (after, gone) = (Account::of(entry), self.is_gone(entry, now_ms));
         let expired =
             if stable.is_empty() { stable } else { entry.expired_deadlines(self.me(), now_ms) };
-        if self.has_peers() {
+        if self.history.keeps_digests() {
             self.put_fingerprint(db, shard, position, after_merge);
         }
         merged.has_changed = shard.fingerprints.get(position) != fingerprint;
@@ -184,17 +184,18 @@ impl Keyspace {
             key.forget_arrival_order();
         }
         key.purge_expired(now_ms, tombstones);
-        if !self.keeps_history() {
+        if !self.history.keeps_invisible_entries() {
             key.collect_all(now_ms);
         }
         let conflict = key.has_type_conflict(now_ms);
         let revived = !expired.is_empty() && key.has_any_present(&expired, now_ms);
-        let fingerprint = if self.has_peers() { key.fingerprint(&entry.name, now_ms) } else { 0 };
+        let fingerprint =
+            if self.history.keeps_digests() { key.fingerprint(&entry.name, now_ms) } else { 0 };
         match is_new || !self.has_peers() {
             true => entry.set_key(key, me, now_ms),
             false => entry.set_key_in_use(key, me, now_ms),
         }
-        if is_new && !self.has_peers() {
+        if is_new && self.history.chunks_lists() {
             entry.state.compact_list();
         }
         entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });

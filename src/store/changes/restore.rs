@@ -36,7 +36,7 @@ impl Keys<'_> {
         admits: impl FnOnce(GcEpoch) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        if !keyspace.keeps_history() {
+        if !keyspace.history.keeps_invisible_entries() {
             return Err(NotMerged::NoTombstones);
         }
         // Expired incarnations are invisible anyway. Other nodes may have created new ones with the
@@ -70,7 +70,7 @@ impl Keys<'_> {
             self.shard_mut(key).insert(key.hash, entry);
         }
         keyspace.observe(theirs.max_stamp());
-        keyspace.note_merged(now_ms);
+        keyspace.history.note_merged_backup(now_ms);
         let stable = self.shard_mut(key).sealed_of(key.hash);
         self.change(key, |entry, write| {
             keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);

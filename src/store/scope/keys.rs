@@ -239,7 +239,7 @@ impl<'k> Keys<'k> {
         }
         let is_past = entry.is_past(self.now_ms);
         // Expiry has processed this entry, which is kept only for peers.
-        if is_past && self.keyspace.keeps_history() && !entry.flags.has(VISIBLE) {
+        if is_past && self.keyspace.history.keeps_invisible_entries() && !entry.flags.has(VISIBLE) {
             return Ok(None);
         }
         // Expired data has to be purged before it is read, which needs exclusive access.
@@ -263,7 +263,7 @@ impl<'k> Keys<'k> {
 
     fn is_seen(&self, entry: &Entry) -> bool {
         // Without tombstones every entry that is not due is visible.
-        !self.keyspace.keeps_history() || entry.kind(self.now_ms).is_some()
+        !self.keyspace.history.keeps_invisible_entries() || entry.kind(self.now_ms).is_some()
     }
 
     fn note_lookup(&self, key: KeyRef<'_>, found: bool) {
@@ -296,7 +296,7 @@ impl<'k> Keys<'k> {
             (entry, dirty) = shard.find_to_change(key.hash, key.name)?;
         }
         if keyspace.is_unmarked(entry) {
-            if !keyspace.has_peers() {
+            if keyspace.history.drains_patches() {
                 entry.note_parts();
             }
             keyspace.mark(lock, dirty, key.hash, entry);
@@ -332,7 +332,7 @@ impl<'k> Keys<'k> {
 
     /// Whether the writes of this scope have to be drained together.
     pub(crate) fn groups_writes(&self) -> bool {
-        self.multi_key.is_some() || self.is_of_script() && self.keyspace.keeps_history()
+        self.multi_key.is_some() || self.is_of_script() && self.keyspace.history.tracks_changes()
     }
 
     /// Inserts an entry for a key that has none.
@@ -340,7 +340,7 @@ impl<'k> Keys<'k> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let mut entry = keyspace.new_entry(key.name, state);
         entry.write_ends(write, ends);
-        if entry.ends_ms() <= now_ms && !keyspace.keeps_history() {
+        if entry.ends_ms() <= now_ms && !keyspace.history.keeps_invisible_entries() {
             return;
         }
         entry.usage.begin(keyspace.access_clock.time(now_ms));

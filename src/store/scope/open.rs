@@ -5,7 +5,7 @@ use super::guards::Guards;
 use super::keys::{Keys, Mode};
 use crate::key::KeyRef;
 use crate::locks::{ScriptLockGuard, ScriptsBlocked, WaitPolicy};
-use crate::table::{ChangeHistory, Keyspace, Shard};
+use crate::table::{Keyspace, Shard};
 use smallvec::SmallVec;
 
 /// Number of keys of a command that its pipeline has prefetched before.
@@ -208,14 +208,7 @@ impl Keyspace {
                 Some(ScriptLockGuard::Shared { _held })
             }
         };
-        let is_grouped = match self.history() {
-            ChangeHistory::None => false,
-            // Writes have to be drained together.
-            ChangeHistory::Logged => mode == Mode::Exclusive,
-            // Reads must not see a part of what a peer wrote together, either.
-            ChangeHistory::Replicated => true,
-        };
-        let multi_key = match is_grouped {
+        let multi_key = match self.history.takes_multi_key_lock(mode == Mode::Exclusive) {
             true => Some(self.locks.enter_multi_key(wait)?),
             false => None,
         };
@@ -279,7 +272,7 @@ impl Keys<'_> {
     /// Releases the keys of a script, which either `ends` or continues with other keys.
     pub(crate) fn release_script(&mut self, ends: bool) {
         let keyspace = self.keyspace;
-        let _no_drain = keyspace.keeps_history().then(|| keyspace.locks.lock_release());
+        let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
         self.guards.release();
         if ends {
             keyspace.locks.end_script();

@@ -48,7 +48,7 @@ impl LoggedRemovals {
 impl<'k> Keys<'k> {
     /// Whether keys can be removed together with everything that is known of them.
     pub(crate) fn needs_no_tombstones(&self) -> bool {
-        !self.keyspace.keeps_history() || self.keyspace.logs_deletions_by_name(self.now_ms)
+        self.keyspace.history.deletes_without_tombstones(self.now_ms)
     }
 
     /// Takes out an entry, and notes its name for the log if there is one.
@@ -56,7 +56,7 @@ impl<'k> Keys<'k> {
         let (keyspace, lock) = (self.keyspace, self.keyspace.lock_of(key));
         let shard = self.shard_by_lock(lock);
         let entry = shard.remove(key.hash, key.name)?;
-        if keyspace.keeps_history() {
+        if keyspace.history.tracks_changes() {
             keyspace.note_removal(lock, shard, Removal { key: entry.name.clone(), member: None });
         }
         Some(entry)
@@ -87,7 +87,7 @@ impl<'k> Keys<'k> {
     /// Takes out an entry that is deleted or gets another name.
     pub(crate) fn take_deleted(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let entry = self.take_entry(key)?;
-        if self.keyspace.keeps_history() {
+        if self.keyspace.history.tracks_changes() {
             self.note_deletion(self.keyspace.lock_of(key));
         }
         Some(entry)
@@ -126,8 +126,7 @@ impl<'k> Keys<'k> {
     }
 
     pub(crate) fn new_removals(&self) -> LoggedRemovals {
-        let keyspace = self.keyspace;
-        let is_allowed = keyspace.keeps_history() && keyspace.logs_deletions_by_name(self.now_ms);
+        let is_allowed = self.keyspace.history.logs_deletions_by_name(self.now_ms);
         LoggedRemovals { is_allowed, ..LoggedRemovals::default() }
     }
 
@@ -168,7 +167,7 @@ impl<'k> Keys<'k> {
     /// Inserts an entry that was taken from another name, in place of the key of this name.
     pub(crate) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry) {
         self.vacate(to);
-        if self.keyspace.keeps_history() {
+        if self.keyspace.history.tracks_changes() {
             // Even if there was no entry, the log may have a later tombstone of that name.
             self.log_removal(to, None);
         }
@@ -184,7 +183,7 @@ impl<'k> Keys<'k> {
             return;
         }
         let mut flushed = shard.take_all();
-        if !keyspace.keeps_history() {
+        if !keyspace.history.tracks_changes() {
             return self.trash.push(Garbage::Shard(Box::new(flushed)));
         }
         shard.removed = std::mem::take(&mut flushed.removed);

@@ -22,7 +22,7 @@ impl Keyspace {
 
     /// Whether the entry can be removed, because it is invisible and no tombstones are retained.
     pub(crate) fn is_gone(&self, entry: &Entry, now_ms: u64) -> bool {
-        !self.keeps_history() && entry.kind(now_ms).is_none()
+        !self.history.keeps_invisible_entries() && entry.kind(now_ms).is_none()
     }
 
     /// Updates flags and tombstones of an entry after a change at `now_ms`. `before` is what its
@@ -32,7 +32,7 @@ impl Keyspace {
         if db == TOKENS {
             self.note_replies(entry, now_ms);
         }
-        if !self.keeps_history() {
+        if !self.history.keeps_invisible_entries() {
             // An entry that has become invisible is removed (`is_gone`), so only visible ones stay.
             entry.flags.put(VISIBLE, true);
             return;

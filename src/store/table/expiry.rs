@@ -207,7 +207,7 @@ impl Keyspace {
             self.account(key.db, entry, &before, now_ms);
         }
         let after = Account::of(entry);
-        if self.keeps_history() && !entry.flags.has(DIRTY) {
+        if self.history.keeps_digests() && !entry.flags.has(DIRTY) {
             self.refresh_digest(key.db, shard, position, now_ms);
         }
         shard.note_change(key.hash, before, after, now_ms);
@@ -217,7 +217,7 @@ impl Keyspace {
         if expired > 0 || ended {
             self.notify_change(shard, key, 0);
         }
-        if is_spent || gone && !self.keeps_history() {
+        if is_spent || gone && !self.history.keeps_invisible_entries() {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());
         }

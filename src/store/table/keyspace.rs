@@ -3,7 +3,7 @@
 use super::deferred_frees::DeferredFrees;
 use super::eviction_pool::EvictionState;
 use super::expiry::ExpirySweep;
-use super::history::ChangeHistory;
+use super::history::{ChangeHistory, HistoryPolicy};
 use super::large_replies::LargeReplies;
 use super::mark::DirtyShards;
 use super::removals::Removals;
@@ -20,7 +20,7 @@ use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
 use headcount_base::{Name, Replica, Stamp};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Number of shards in a database. Shards are small, so that a growing table, a SCAN or an expiry
@@ -59,8 +59,8 @@ pub struct Keyspace {
     /// Replica id of this node's writes, packed. It changes only with all shards locked
     /// exclusively.
     me: AtomicU64,
-    /// The [`ChangeHistory`]. It changes only with all shards locked exclusively.
-    pub(super) history: AtomicU8,
+    /// What the node remembers of its changes.
+    pub(crate) history: HistoryPolicy,
     /// Whether the data may have writes of a guest.
     pub(crate) has_guests: AtomicBool,
     /// The current GC epoch, in which new tombstones are noted.
@@ -112,7 +112,7 @@ impl Keyspace {
             tokens: OnceLock::new(),
             clock: Clock::default(),
             me: AtomicU64::new(pack(me)),
-            history: AtomicU8::new(history as u8),
+            history: HistoryPolicy::new(history),
             has_guests: AtomicBool::new(false),
             gc_epoch: AtomicU32::new(1),
             removals: Removals::default(),

@@ -116,7 +116,7 @@ impl Keyspace {
     /// Whether an entry has to be marked before it is changed.
     #[inline]
     pub(crate) fn is_unmarked(&self, entry: &Entry) -> bool {
-        self.keeps_history() && !entry.flags.has(DIRTY)
+        self.history.tracks_changes() && !entry.flags.has(DIRTY)
     }
 
     /// Marks an entry that is about to be changed. The caller holds its shard, shared or
@@ -126,7 +126,7 @@ impl Keyspace {
         // Another thread that holds the shard shared may have marked the entry first.
         if !entry.flags.has(DIRTY) {
             let before = || (entry.own(self.me()), self.clock.last());
-            dirty.push(hash, self.has_peers().then(before));
+            dirty.push(hash, self.history.keeps_baselines().then(before));
             self.raise_dirty(lock);
             entry.flags.raise(DIRTY);
         }
@@ -134,9 +134,9 @@ impl Keyspace {
 
     /// Marks an entry that was just inserted. The caller holds its shard exclusively.
     pub(crate) fn mark_new(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
-        if self.keeps_history() {
+        if self.history.tracks_changes() {
             let before = || (LocalContribution::default(), Stamp::NEVER);
-            dirty.lock().push(hash, self.has_peers().then(before));
+            dirty.lock().push(hash, self.history.keeps_baselines().then(before));
             self.raise_dirty(lock);
             entry.flags.raise(DIRTY);
         }

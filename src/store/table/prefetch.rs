@@ -45,7 +45,7 @@ impl Keyspace {
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
             held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).try_read()?, hash))));
             let places = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
-            if self.keeps_history() {
+            if self.history.keeps_invisible_entries() {
                 places.iter().for_each(|entry| entry.load_parts());
             }
         }

@@ -16,10 +16,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// Memory that a removal takes in a list with spare capacity, besides the bytes of its names.
 const REMOVAL_BYTES: u64 = 3 * size_of::<Removal>() as u64 / 2;
 
-/// How long deletions leave tombstones after a state of a backup was merged. Such a state may hold
-/// what is deleted while the rest of the backup is merged.
-pub const MERGING_MS: u64 = 10_000;
-
 /// A removal without a tombstone that a log has to record.
 #[derive(Debug)]
 pub struct Removal {
@@ -38,10 +34,6 @@ impl Removal {
 /// What is known of removals, beside the shards.
 #[derive(Debug, Default)]
 pub struct Removals {
-    /// Whether no other node has any data of this one.
-    is_unshared: AtomicBool,
-    /// When a state of a backup was last merged (Unix ms).
-    merged_ms: AtomicU64,
     /// Whether keys were deleted without tombstones in even and in odd GC epochs, since that was
     /// last asked.
     deleted_in: [AtomicBool; 2],
@@ -66,28 +58,6 @@ impl Removals {
 }
 
 impl Keyspace {
-    /// Records that no other node has any data of this one, so that none needs tombstones.
-    pub fn note_unshared(&self) {
-        self.removals.is_unshared.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether it is known that no other node has any data of this one.
-    pub(crate) fn is_unshared(&self) -> bool {
-        !self.has_peers() && self.removals.is_unshared.load(Ordering::Relaxed)
-    }
-
-    /// Records that a state of a backup is merged.
-    pub(crate) fn note_merged(&self, now_ms: u64) {
-        self.removals.merged_ms.store(now_ms, Ordering::Relaxed);
-    }
-
-    /// Whether deletions need no tombstones, though a log has to record them.
-    pub(crate) fn logs_deletions_by_name(&self, now_ms: u64) -> bool {
-        let merged_ms = self.removals.merged_ms.load(Ordering::Relaxed);
-        let is_merging = merged_ms > 0 && now_ms < merged_ms.saturating_add(MERGING_MS);
-        self.is_unshared() && !is_merging
-    }
-
     /// Whether keys were deleted without tombstones in this GC epoch, or in the one before the
     /// last, and that was not reported yet.
     pub fn take_deleted_in(&self, gc_epoch: GcEpoch) -> bool {

@@ -122,7 +122,7 @@ impl SlotDigests {
 impl Keyspace {
     /// Updates the fingerprint of the entry at a position in its shard, and its slot's digest.
     pub(crate) fn refresh_digest(&self, db: u16, shard: &mut Shard, position: usize, now_ms: u64) {
-        if self.has_peers()
+        if self.history.keeps_digests()
             && let Some(entry) = shard.at_mut(position)
         {
             let fingerprint = entry.fingerprint_now(self.me(), now_ms);
