@@ -2,8 +2,8 @@
 
 use super::Key;
 use crate::{
-    Collection, Field, Hash, ListElement, MemberDeadline, StreamPart, StringParts, Value, Visible,
-    Write, packed_field,
+    Collection, Field, Hash, ListElement, MemberDeadline, StringParts, Value, Visible, Write,
+    packed_field,
 };
 use either::{Left, Right};
 use headcount_base::decimal::Decimal;
@@ -14,14 +14,6 @@ impl Key {
         let incarnations = self.incarnations.iter_mut();
         let collections = incarnations.flat_map(|incarnation| incarnation.collections.each_mut());
         collections.for_each(|members| members.drop_member(name));
-    }
-
-    /// Discards the order of arrival of the key's stream, as if its entries had arrived in the
-    /// order of their ids.
-    pub fn forget_arrival_order(&mut self) {
-        let incarnations = self.incarnations.iter_mut();
-        let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
-        streams.for_each(Collection::forget_arrival_order);
     }
 
     /// Removes a member from every incarnation that has not expired. Returns true if it existed.

@@ -41,7 +41,7 @@ pub enum Deadline {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Key {
     /// The incarnations, ordered by id.
-    incarnations: SmallVec<[Incarnation; 1]>,
+    pub(crate) incarnations: SmallVec<[Incarnation; 1]>,
 }
 
 impl Key {

@@ -1,7 +1,7 @@
 //! Cancels commands that a client has retried on another node, in all incarnations of a key.
 
 use super::Key;
-use crate::{Cancel, RepeatedCounts, StreamPart, Tombstones, Write};
+use crate::{Cancel, RepeatedCounts, Write};
 
 impl Key {
     /// Cancels the repeated increments of a counter. Returns false if they were cancelled already.
@@ -30,20 +30,5 @@ impl Key {
                 None => {}
             }
         }
-    }
-
-    /// Removes the entries of a stream that were added twice under one of the idempotency tokens in
-    /// the state that was just `merged`. Returns whether there were any.
-    pub fn remove_repeated_entries(&mut self, merged: &Key, tombstones: Tombstones) -> bool {
-        let mut has_removed = false;
-        for theirs in &merged.incarnations {
-            if let Some(merged) = theirs.members::<StreamPart>()
-                && let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id)
-                && let Some(stream) = mine.collections.get_mut::<StreamPart>()
-            {
-                has_removed |= stream.remove_repeated_entries(merged, tombstones);
-            }
-        }
-        has_removed
     }
 }

@@ -20,6 +20,7 @@
 mod arrivals;
 mod bodies;
 mod entries;
+mod key;
 mod ledger;
 mod name;
 mod order;

@@ -1,0 +1,29 @@
+//! What a merge does to the streams in all incarnations of a key.
+
+use super::StreamPart;
+use crate::{Collection, Key, Tombstones};
+
+impl Key {
+    /// Discards the order of arrival of the key's stream, as if its entries had arrived in the
+    /// order of their ids.
+    pub fn forget_arrival_order(&mut self) {
+        let incarnations = self.incarnations.iter_mut();
+        let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
+        streams.for_each(Collection::forget_arrival_order);
+    }
+
+    /// Removes the entries of a stream that were added twice under one of the idempotency tokens in
+    /// the state that was just `merged`. Returns whether there were any.
+    pub fn remove_repeated_entries(&mut self, merged: &Key, tombstones: Tombstones) -> bool {
+        let mut has_removed = false;
+        for theirs in &merged.incarnations {
+            if let Some(merged) = theirs.members::<StreamPart>()
+                && let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id)
+                && let Some(stream) = mine.collections.get_mut::<StreamPart>()
+            {
+                has_removed |= stream.remove_repeated_entries(merged, tombstones);
+            }
+        }
+        has_removed
+    }
+}
