@@ -3,7 +3,7 @@
 use super::collection::Value;
 use super::members::FullMembers;
 use super::wire::Decoder;
-use super::{Collection, DeliveredWrites, Kind, Members, Tombstones};
+use super::{Collection, DeliveredWrites, Kind, Members, Tombstones, Write};
 use crate::for_collection_types;
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
@@ -91,6 +91,30 @@ macro_rules! collections {
             ) -> bool {
                 let each = [$($(#[$only])* is_behind::<$value>(mine, me, other),)*];
                 each.contains(&true)
+            }
+
+            /// Whether a writer other than `node` has added a live member of any collection.
+            pub(super) fn has_other_writers(&self, node: u32) -> bool {
+                let each = [$($(#[$only])* {
+                    self.$field.as_ref().is_some_and(|it| it.has_other_writers(node))
+                },)*];
+                each.contains(&true)
+            }
+
+            /// Whether the external writer `node` has written a live member of any collection.
+            pub(super) fn has_guest(&self, node: u32) -> bool {
+                let each = [$($(#[$only])* {
+                    <$value>::RULES.takes_external_writes
+                        && self.$field.as_ref().is_some_and(|it| it.has_guest(node))
+                },)*];
+                each.contains(&true)
+            }
+
+            /// Removes from each collection what the external writer of `write` has written.
+            pub(super) fn reset_external(&mut self, write: &Write, me: Replica) {
+                $($(#[$only])* if <$value>::RULES.takes_external_writes {
+                    self.$field.iter_mut().for_each(|it| it.reset_external(write, me));
+                })*
             }
 
             /// Drops the collections that hold nothing, not even tombstones.

@@ -81,7 +81,7 @@ pub use stream::{
 pub use string_patch::TextPatch;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
-pub use types::Kind;
+pub use types::{Kind, TypeRules};
 
 use headcount_base::{Replica, Stamp, Tag};
 

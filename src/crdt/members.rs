@@ -220,7 +220,7 @@ pub(super) fn fingerprint_alone(
 ) -> u64 {
     let mut form = CanonicalForm::new();
     if !members.is_empty() && !deadline.is_past(now_ms) {
-        let created = (members.kind() != Kind::Limit).then(|| members.created());
+        let created = members.kind().rules().has_creation_stamp.then(|| members.created());
         form.incarnation(Tag::NEVER, deadline, created);
         form.collection(members.kind(), members.created(), members.digest());
     }

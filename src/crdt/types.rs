@@ -25,6 +25,34 @@ macro_rules! for_collection_types {
     };
 }
 
+/// How the rest of the server treats the keys of a type. A type states its rules in
+/// [`Value::RULES`](super::Value::RULES), so that no other code has to test for the type.
+#[derive(Clone, Copy, Debug)]
+pub struct TypeRules {
+    /// Whether a key may be evicted when `maxmemory` is reached.
+    pub is_evictable: bool,
+    /// Whether EXPIRE and PERSIST apply to a key.
+    pub takes_deadline: bool,
+    /// Whether the expiry of members causes keyspace events. If not, a key that loses its last
+    /// member causes `expired` instead of `del`.
+    pub announces_expired_members: bool,
+    /// Whether nodes agree on when a key became this type, so that fingerprints include that stamp.
+    pub has_creation_stamp: bool,
+    /// Whether an external writer can have written a part of a key.
+    pub takes_external_writes: bool,
+}
+
+impl TypeRules {
+    /// The rules of the types that Redis has.
+    pub const USUAL: TypeRules = TypeRules {
+        is_evictable: true,
+        takes_deadline: true,
+        announces_expired_members: true,
+        has_creation_stamp: true,
+        takes_external_writes: true,
+    };
+}
+
 macro_rules! kind {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
         /// The type of a key, as users see it.
@@ -45,6 +73,14 @@ macro_rules! kind {
                 match self {
                     Kind::String => "string",
                     $($(#[$only])* Kind::$kind => $name,)*
+                }
+            }
+
+            /// How the rest of the server treats the keys of this type.
+            pub const fn rules(self) -> TypeRules {
+                match self {
+                    Kind::String => TypeRules::USUAL,
+                    $($(#[$only])* Kind::$kind => <$value as $crate::Value>::RULES,)*
                 }
             }
         }

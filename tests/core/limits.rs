@@ -183,7 +183,7 @@ fn ask(node: &Keyspace, name: u64, max: u64, seconds: u64, amount: u64) -> Answe
 
 fn ends_ms(node: &Keyspace, now_ms: u64) -> Option<u64> {
     let key = KeyRef::new(0, b"limit");
-    node.open(key, Mode::Exclusive, now_ms).limit_ends_ms(key).expect("no expired data")
+    node.open(key, Mode::Exclusive, now_ms).implied_deadline_ms(key).expect("no expired data")
 }
 
 /// A node with a limit of which each name holds 1 for a period of its own.

@@ -60,6 +60,14 @@ fn a_type_is_merged_logged_copied_and_expires() {
         }
     }
     assert_eq!(one.slot_digests(0), other.slot_digests(0));
+    let digest = |keyspace: &Keyspace| {
+        let key = KeyRef::new(0, NAME);
+        keyspace.open(key, Mode::Exclusive, NOW_MS).digest_value(key)
+    };
+    let before = digest(&other);
+    assert_eq!(digest(&one), before);
+    report(&one, b"jump", 9, MemberDeadline::Keep);
+    assert_ne!(digest(&one), before);
 }
 
 /// What is left of a deleted key for its peers must not become a second key of the same name.

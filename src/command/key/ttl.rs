@@ -87,7 +87,7 @@ fn reply_deadline(
     let key = call.key(1);
     let answer = match call.keys.deadline(key)? {
         None => NO_KEY,
-        Some(None) => call.keys.limit_ends_ms(key)?.map_or(NO_DEADLINE, shown),
+        Some(None) => call.keys.implied_deadline_ms(key)?.map_or(NO_DEADLINE, shown),
         Some(Some(at_ms)) => shown(at_ms),
     };
     call.reply.integer(answer);

@@ -13,7 +13,7 @@ use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, Value};
 use crate::wire::Encoder;
-use crate::{DeliveredWrites, GcEpoch, Kind, LocalContribution, MissingWrites};
+use crate::{DeliveredWrites, GcEpoch, LocalContribution, MissingWrites};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica, Tag};
 use std::borrow::Cow;
@@ -167,7 +167,7 @@ impl<V: Value> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their causal context, the entries of a stream would appear to follow a causal
             // gap.
-            true if V::KIND == Kind::Stream => {
+            true if V::TRACKS_GAPS => {
                 let mut context = DeltaTracking::default();
                 context.seen = self.tracking.as_ref().map(|it| it.seen.clone()).unwrap_or_default();
                 self.with_context(context, self.known())
@@ -224,7 +224,7 @@ impl<V: Value> Collection<V> {
                 part.put(&name, kept);
             }
         }
-        if V::KIND == Kind::Stream && delivered.missing == MissingWrites::Deleted {
+        if V::TRACKS_GAPS && delivered.missing == MissingWrites::Deleted {
             part.close_gap_after(theirs, delivered.writer);
         }
         part

@@ -3,7 +3,7 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, MemberDeadline, Value};
-use crate::{GuestWrite, Kind, Tombstones, Write};
+use crate::{GuestWrite, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
@@ -106,7 +106,7 @@ impl<V: Value> Collection<V> {
 
     /// Removes an external writer's writes to a member.
     pub fn remove_as_guest(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        if V::KIND == Kind::Stream {
+        if V::REMOVES_WHOLE_MEMBERS {
             // A part of a stream has a single value, whichever node wrote it, so it is removed as a
             // whole.
             if self.is_of_guest(name, write.replica().node) {

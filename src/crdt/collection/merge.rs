@@ -4,7 +4,7 @@ use super::dots::Dot;
 use super::member::Member;
 use super::series::MemberLocation;
 use super::{Collection, Index, Value};
-use crate::{GcEpoch, Kind, Tombstones};
+use crate::{GcEpoch, Tombstones};
 use headcount_base::Name;
 
 impl<V: Value> Collection<V> {
@@ -36,7 +36,7 @@ impl<V: Value> Collection<V> {
             mine.merge_seen(&other.reset_vector);
             is_contiguous = mine.merge_context(theirs);
         }
-        if V::KIND == Kind::Stream {
+        if V::TRACKS_GAPS {
             self.note_gaps(other, gc_epoch);
         }
         is_contiguous

@@ -4,7 +4,7 @@ use super::packed::MEMBERS_MAX;
 use super::series::Series;
 use super::{Collection, MemberDeadline, Packer, Unpacker};
 use crate::wire::{Decoder, Encoder};
-use crate::{DeliveredWrites, InCollections, Key, LocalContribution, Write};
+use crate::{DeliveredWrites, InCollections, Key, LocalContribution, TypeRules, Write};
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -20,6 +20,9 @@ use std::fmt::Debug;
 pub trait Value:
     InCollections + Clone + Debug + Default + PartialEq + Eq + Sized + Send + Sync + 'static
 {
+    /// How the rest of the server treats the keys of this type.
+    const RULES: TypeRules = TypeRules::USUAL;
+
     /// Whether replicas increment the value, so that it can be partly reset. DEL then resets the
     /// collection member by member. A reset vector would only remove the dots, and leave the
     /// increments that their writers had made before.
@@ -44,6 +47,14 @@ pub trait Value:
     /// Whether members are mostly removed in the order in which they were added, so that a bound
     /// can replace their tombstones (`bound.rs`).
     const IS_QUEUE: bool = false;
+
+    /// Whether a collection records the causal gaps that merges leave, because readers must not
+    /// pass over members that have not arrived yet.
+    const TRACKS_GAPS: bool = false;
+
+    /// Whether a member has a single value, whichever replica wrote it. A removal by an external
+    /// writer then removes the whole member, not just that writer's part.
+    const REMOVES_WHOLE_MEMBERS: bool = false;
 
     /// The maximum number of members in a packed collection. A write to a full one unpacks it.
     const PACKED_MAX: usize = MEMBERS_MAX;

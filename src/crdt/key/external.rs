@@ -16,10 +16,7 @@
 //! external DEL leaves all of it.
 
 use super::Key;
-use crate::{
-    Collection, Counter, DeadlineRegister, Field, HeldAmounts, Incarnation, ListElement, Score,
-    StreamPart, Tombstones, Value, Write,
-};
+use crate::{Collection, Counter, DeadlineRegister, Field, Incarnation, Tombstones, Value, Write};
 use headcount_base::{Replica, Stamp, Tag};
 
 #[derive(Clone, Copy, Debug)]
@@ -169,33 +166,16 @@ impl Incarnation {
     fn has_other_writers(&self, node: u32) -> bool {
         self.counter.has_other_writers(node)
             || self.counter.has_cells_of_others(node)
-            || self.members::<()>().is_some_and(|set| set.has_other_writers(node))
-            || self.members::<Field>().is_some_and(|hash| hash.has_other_writers(node))
-            || self.members::<Score>().is_some_and(|set| set.has_other_writers(node))
-            || self.members::<ListElement>().is_some_and(|list| list.has_other_writers(node))
-            || self.members::<StreamPart>().is_some_and(|stream| stream.has_other_writers(node))
-            || self.members::<HeldAmounts>().is_some_and(|limit| limit.has_other_writers(node))
+            || self.collections.has_other_writers(node)
     }
 
     fn has_guest(&self, node: u32) -> bool {
-        fn has<V: Value>(incarnation: &Incarnation, node: u32) -> bool {
-            incarnation.members::<V>().is_some_and(|members| members.has_guest(node))
-        }
         self.counter.written_by(node).has_value()
             || self.counter.has_cells_of(node)
-            || has::<()>(self, node)
-            || has::<Field>(self, node)
-            || has::<Score>(self, node)
-            || has::<ListElement>(self, node)
-            || has::<StreamPart>(self, node)
+            || self.collections.has_guest(node)
     }
 
     fn reset_external(&mut self, write: &Write, me: Replica) {
-        fn reset<V: Value>(incarnation: &mut Incarnation, write: &Write, me: Replica) {
-            if let Some(members) = incarnation.collections.get_mut::<V>() {
-                members.reset_external(write, me);
-            }
-        }
         let node = write.replica().node;
         if !self.counter.has_cells_of_others(node) {
             let mut part = self.counter.written_by(node);
@@ -203,11 +183,7 @@ impl Incarnation {
             merge_part(&mut self.counter, &part, write);
             self.counter.reset_overlays(write.tombstones);
         }
-        reset::<()>(self, write, me);
-        reset::<Field>(self, write, me);
-        reset::<Score>(self, write, me);
-        reset::<ListElement>(self, write, me);
-        reset::<StreamPart>(self, write, me);
+        self.collections.reset_external(write, me);
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::Key;
 use crate::canonical::CanonicalForm;
-use crate::{CounterCell, DeadlineRegister, Kind};
+use crate::{CounterCell, DeadlineRegister};
 use headcount_base::{Replica, Stamp, Tag};
 
 impl Key {
@@ -16,7 +16,8 @@ impl Key {
         let mut form = CanonicalForm::new();
         for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
             let set = incarnation.counter.base().get().map(|(tag, _)| tag.stamp);
-            let stamped = incarnation.live_types().filter(|(_, kind)| *kind != Kind::Limit);
+            let stamped =
+                incarnation.live_types().filter(|(_, kind)| kind.rules().has_creation_stamp);
             let created = stamped.map(|(created, _)| created).chain(set).max();
             form.incarnation(incarnation.id, &incarnation.deadline, created);
             if incarnation.counter.has_value() {

@@ -5,7 +5,9 @@ use super::bucket::{BucketReader, BucketWriter, LimitBucket, put_buckets};
 use super::holder::Taker;
 use super::index::LimitIndex;
 use crate::wire::{Decoder, Encoder};
-use crate::{DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, Unpacker, Value, Write};
+use crate::{
+    DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write,
+};
 use headcount_base::codec::Malformed;
 use headcount_base::limit::Portion;
 use headcount_base::{Stamp, Tag};
@@ -136,6 +138,18 @@ fn join_earliest(buckets: &[u8]) -> Vec<u8> {
 }
 
 impl Value for HeldAmounts {
+    const RULES: TypeRules = TypeRules {
+        // A limit that lost its reservations would let too many requests pass.
+        is_evictable: false,
+        // Each reservation expires by itself, and the key with the last of them.
+        takes_deadline: false,
+        // Users do not see the holders as members.
+        announces_expired_members: false,
+        // Each node drops a limit, with its stamp, as soon as all of it has expired there.
+        has_creation_stamp: false,
+        // Redis has no limits.
+        takes_external_writes: false,
+    };
     const COUNTS: bool = true;
     const LEAVES_TOMBSTONES: bool = false;
     // The window of a busy limit has 65 buckets of four bytes or more.

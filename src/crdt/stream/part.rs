@@ -80,6 +80,8 @@ const WITH_TAG: u8 = 1;
 impl Value for StreamPart {
     const LOGS_REMOVALS: bool = true;
     const IS_QUEUE: bool = true;
+    const TRACKS_GAPS: bool = true;
+    const REMOVES_WHOLE_MEMBERS: bool = true;
 
     /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
     /// From this size on, that form takes little more memory.

@@ -3,26 +3,16 @@
 //! The construction is that of Redis (debug.c, computeDatasetDigest), so that a test can compare a
 //! data set with that of a real Redis server.
 
+use super::data_type::{DataType, with_data_type};
+use super::members::View;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_base::double::format_f64_long;
-use headcount_base::limit::Portion;
-use headcount_crdt::{EntryId, Field, HeldAmounts, Limit, Score, StreamPart, Taker};
+use headcount_crdt::Value;
 use sha1::{Digest as _, Sha1};
 
 /// A SHA-1 digest, which DEBUG DIGEST prints in hex.
 pub type Digest = [u8; 20];
-
-/// Type numbers as in Redis.
-const TYPE_STRING: u32 = 0;
-const TYPE_LIST: u32 = 1;
-const TYPE_SET: u32 = 2;
-const TYPE_SORTED_SET: u32 = 3;
-const TYPE_HASH: u32 = 4;
-const TYPE_STREAM: u32 = 6;
-/// Redis has no limits.
-const TYPE_LIMIT: u32 = 64;
 
 impl Keys<'_> {
     /// The digest of all databases. The scope must hold the whole keyspace.
@@ -62,80 +52,31 @@ impl Keys<'_> {
         match entry.due_ms() > self.now_ms {
             true => mix_purged(digest, entry, self.now_ms),
             false => {
-                mix_purged(digest, &entry.purged(self.keyspace.me(), self.now_ms), self.now_ms);
+                mix_purged(digest, &entry.purged(self.keyspace.me(), self.now_ms), self.now_ms)
             }
-        }
+        };
     }
 }
 
-fn mix_purged(digest: &mut Digest, entry: &Entry, now_ms: u64) {
+fn mix_purged(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
     if let Ok(Some(text)) = entry.text(now_ms) {
-        mix(digest, &TYPE_STRING.to_be_bytes());
+        mix_type(digest, 0);
         mix(digest, &text);
-    } else if let Ok(Some(list)) = entry.list(now_ms) {
-        mix(digest, &TYPE_LIST.to_be_bytes());
-        list.iter().for_each(|text| mix(digest, text));
-    } else if let Ok(Some(set)) = entry.members::<()>(now_ms) {
-        mix(digest, &TYPE_SET.to_be_bytes());
-        for member in set.iter() {
-            xor(digest, member);
-            if set.deadline(member).flatten().is_some() {
-                xor(digest, &[member, EXPIRES].concat());
-            }
-        }
-    } else if let Ok(Some(hash)) = entry.members::<Field>(now_ms) {
-        mix(digest, &TYPE_HASH.to_be_bytes());
-        for (name, text) in hash.fields() {
-            let mut field = Digest::default();
-            mix(&mut field, name);
-            mix(&mut field, &text);
-            xor(digest, &field);
-            if hash.deadline(name).flatten().is_some() {
-                xor(digest, &[name, EXPIRES].concat());
-            }
-        }
-    } else if let Ok(Some(set)) = entry.members::<Score>(now_ms) {
-        mix(digest, &TYPE_SORTED_SET.to_be_bytes());
-        for (member, score) in set.scores() {
-            let mut scored = Digest::default();
-            mix(&mut scored, member);
-            mix(&mut scored, &format_f64_long(score));
-            xor(digest, &scored);
-            if set.deadline(member).flatten().is_some() {
-                xor(digest, &[member, EXPIRES].concat());
-            }
-        }
-    } else if let Ok(Some(stream)) = entry.members::<StreamPart>(now_ms) {
-        mix(digest, &TYPE_STREAM.to_be_bytes());
-        // As in Redis, groups do not count.
-        for entry in stream.all().entries_in(EntryId::MIN..=EntryId::MAX) {
-            let EntryId { ms, seq } = entry.id();
-            mix(digest, format!("{ms}.{seq}").as_bytes());
-            entry.strings().for_each(|text| mix(digest, text));
-        }
-    } else if let Ok(Some(limit)) = entry.members::<HeldAmounts>(now_ms) {
-        mix(digest, &TYPE_LIMIT.to_be_bytes());
-        mix_limit(digest, limit.all(), now_ms);
     } else {
-        return;
+        with_data_type!(entry.kind(now_ms)?, T => T::mix_into(digest, entry, now_ms))??;
     }
-    if entry.deadline_ms(now_ms).is_some() {
-        xor(digest, EXPIRES);
-    }
+    entry.deadline_ms(now_ms).map(|_| xor(digest, EXPIRES))
 }
 
-/// Mixes in what is in use, and what each name holds of it.
-fn mix_limit(digest: &mut Digest, limit: &Limit, now_ms: u64) {
-    let mut portion = |of: &[u8], portion: Portion| {
-        if portion.is_live(now_ms) {
-            let (ends_ms, amount) = (portion.ends_ms.to_be_bytes(), portion.amount.to_be_bytes());
-            xor(digest, &[of, &ends_ms, &amount].concat());
-        }
-    };
-    limit.index().for_each_sum(|sum| portion(b"", sum));
-    for name in limit.iter().filter(|name| matches!(Taker::of(name), Some(Taker::Name(_)))) {
-        let held = limit.get(name).unwrap_or_default();
-        held.portions().for_each(|held| portion(name, held));
+/// Mixes in the number of a type. Redis's types have Redis's numbers, and ours begin at 64.
+pub(super) fn mix_type(digest: &mut Digest, number: u32) {
+    mix(digest, &number.to_be_bytes());
+}
+
+/// Mixes in that a member has a deadline, if it has one.
+pub(super) fn xor_deadline<V: Value>(digest: &mut Digest, members: &View<'_, V>, name: &[u8]) {
+    if members.deadline(name).flatten().is_some() {
+        xor(digest, &[name, EXPIRES].concat());
     }
 }
 
@@ -143,14 +84,22 @@ fn mix_limit(digest: &mut Digest, limit: &Limit, now_ms: u64) {
 const EXPIRES: &[u8] = b"!!expire!!";
 
 /// Mixes in `bytes` independently of their order among others.
-fn xor(digest: &mut Digest, bytes: &[u8]) {
+pub(super) fn xor(digest: &mut Digest, bytes: &[u8]) {
     for (mine, theirs) in digest.iter_mut().zip(Sha1::digest(bytes)) {
         *mine ^= theirs;
     }
 }
 
 /// Mixes in `bytes` so that their order among others matters.
-fn mix(digest: &mut Digest, bytes: &[u8]) {
+pub(super) fn mix(digest: &mut Digest, bytes: &[u8]) {
     xor(digest, bytes);
     *digest = Sha1::digest(*digest).into();
+}
+
+/// Mixes in a name and its value, independently of their order among other pairs.
+pub(super) fn xor_pair(digest: &mut Digest, name: &[u8], value: &[u8]) {
+    let mut pair = Digest::default();
+    mix(&mut pair, name);
+    mix(&mut pair, value);
+    xor(digest, &pair);
 }

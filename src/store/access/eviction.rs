@@ -8,7 +8,6 @@ use crate::scope::{Keys, Mode};
 use crate::table::{Candidate, Counts, Garbage, Keyspace, Pool, Shard};
 use headcount_base::Replica;
 use headcount_config::{Config, EventClasses, MaxmemoryPolicy};
-use headcount_crdt::Kind;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::sync::atomic::Ordering;
@@ -208,8 +207,7 @@ impl Choice {
 
     fn may_go(&self, entry: &Entry) -> bool {
         (!only_volatile(self.policy) || entry.ends_ms() != NEVER_DUE)
-            // Without what was taken from it, a limit would let too much pass.
-            && entry.seen(self.me, self.now_ms).is_some_and(|kind| kind != Kind::Limit)
+            && entry.seen(self.me, self.now_ms).is_some_and(|kind| kind.rules().is_evictable)
     }
 
     fn rank(&self, entry: &Entry) -> u64 {

@@ -1,7 +1,8 @@
 //! What a guest does to members that it only names: it removes them, or changes their deadlines.
 
+use super::data_type::with_data_type;
 use headcount_base::Replica;
-use headcount_crdt::{Field, Key, Kind, MemberDeadline, Score, StreamPart, Write};
+use headcount_crdt::{Key, Kind, MemberDeadline, Write};
 
 #[derive(Clone, Copy)]
 pub(super) enum NameEdit {
@@ -39,11 +40,5 @@ pub(super) fn edit_names(
             }
         });
     }
-    match kind {
-        Kind::Set => each::<()>(key, write, me, names, edit),
-        Kind::Hash => each::<Field>(key, write, me, names, edit),
-        Kind::SortedSet => each::<Score>(key, write, me, names, edit),
-        Kind::Stream => each::<StreamPart>(key, write, me, names, edit),
-        _ => {}
-    }
+    with_data_type!(kind, T => each::<T>(key, write, me, names, edit));
 }

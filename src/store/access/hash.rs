@@ -1,10 +1,14 @@
 //! Access to hashes.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
 use super::members::{Edit, Missing, Target, View};
+use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry, Text};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Either, Left, Right};
+use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Field, MemberDeadline, PackedValue, StringParts, Visible};
@@ -149,5 +153,25 @@ impl HashEdit<'_> {
             Target::Whole(key) => key.move_field_to(write, name, &number, to.as_bytes()),
         };
         moved.then_some(()).ok_or(AccessError::NotFloat)
+    }
+}
+
+impl DataType for Field {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let hash = entry.members::<Field>(now_ms).ok()??;
+        mix_type(digest, 4);
+        for (name, text) in hash.fields() {
+            xor_pair(digest, name, &text);
+            xor_deadline(digest, &hash, name);
+        }
+        Some(())
+    }
+
+    fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
+        let hash = entry.members::<Field>(now_ms).ok()??;
+        let deadline = deadlines(&hash);
+        let fields =
+            hash.fields().map(|(name, text)| (name.to_vec(), text.to_vec(), deadline(name)));
+        Some(Value::Hash(fields.collect()))
     }
 }

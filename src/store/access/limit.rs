@@ -1,7 +1,9 @@
 //! Access to limits.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix_type, xor};
 use super::members::{Edit, Missing, Target, View};
-use crate::forms::AccessError;
+use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Left, Right};
@@ -73,18 +75,6 @@ impl Keys<'_> {
             None => limit.add(portion),
         })?;
         Ok(usage.granted(request, now_ms))
-    }
-
-    /// When everything that was taken from a limit has ended; `None` if the key is no limit.
-    pub fn limit_ends_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
-        let entry = self.entry(key)?;
-        let limit =
-            entry.and_then(|entry| entry.members::<HeldAmounts>(self.now_ms).ok().flatten());
-        let ends_ms = |limit: &LimitView<'_>| match limit.either() {
-            Left(packed) => packed.iter().filter_map(|name| packed.deadline_ms(name)?).max(),
-            Right(full) => full.index().last_deadline_ms(),
-        };
-        Ok(limit.as_ref().and_then(ends_ms))
     }
 
     /// What the nodes and names have taken from a limit; `None` if there is no such key.
@@ -182,5 +172,35 @@ impl LimitEdit<'_> {
         self.change(&name, MemberDeadline::Set(ends_ms), |taken: &mut HeldAmounts| {
             *taken = HeldAmounts::by_name(tag, portion);
         });
+    }
+}
+
+impl DataType for HeldAmounts {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let limit = entry.members::<HeldAmounts>(now_ms).ok()??;
+        mix_type(digest, 64);
+        let limit = limit.all();
+        let mut portion = |of: &[u8], portion: Portion| {
+            if portion.is_live(now_ms) {
+                let (ends_ms, amount) =
+                    (portion.ends_ms.to_be_bytes(), portion.amount.to_be_bytes());
+                xor(digest, &[of, &ends_ms, &amount].concat());
+            }
+        };
+        limit.index().for_each_sum(|sum| portion(b"", sum));
+        for name in limit.iter().filter(|name| matches!(Taker::of(name), Some(Taker::Name(_)))) {
+            let held = limit.get(name).unwrap_or_default();
+            held.portions().for_each(|held| portion(name, held));
+        }
+        Some(())
+    }
+
+    /// A limit expires with its last reservation.
+    fn implied_deadline_ms(entry: &Entry, now_ms: u64) -> Option<u64> {
+        let limit = entry.members::<HeldAmounts>(now_ms).ok()??;
+        match limit.either() {
+            Left(packed) => packed.iter().filter_map(|name| packed.deadline_ms(name)?).max(),
+            Right(full) => full.index().last_deadline_ms(),
+        }
     }
 }

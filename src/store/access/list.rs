@@ -1,7 +1,10 @@
 //! Access to lists.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix, mix_type};
 use super::list_view::{ListView, view};
 use super::members::Missing;
+use super::value_snapshot::Value;
 use crate::forms::{AccessError, Entry, State};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
@@ -264,5 +267,19 @@ fn sequence(state: &mut State) -> Option<&mut dyn Sequence> {
         State::List(Compact::Packed(packed)) => Some(packed),
         State::LongList(list) => Some(&mut **list),
         _ => None,
+    }
+}
+
+impl DataType for ListElement {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let list = entry.list(now_ms).ok()??;
+        mix_type(digest, 1);
+        list.iter().for_each(|text| mix(digest, text));
+        Some(())
+    }
+
+    fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
+        let list = entry.list(now_ms).ok()??;
+        Some(Value::List(list.iter().map(<[u8]>::to_vec).collect()))
     }
 }

@@ -5,6 +5,7 @@
 mod age;
 mod cells;
 mod count_note;
+mod data_type;
 mod databases;
 mod digest;
 mod direct;
@@ -28,6 +29,8 @@ mod sorted_set;
 mod stream;
 mod stream_value;
 mod text;
+#[cfg(feature = "trial")]
+mod trial;
 mod value_snapshot;
 
 pub use count_note::Amount;

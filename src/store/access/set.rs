@@ -1,9 +1,13 @@
 //! Access to sets.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix_type, xor, xor_deadline};
 use super::members::{Edit, Missing, Target, View};
-use crate::forms::AccessError;
+use super::value_snapshot::{Value, deadlines};
+use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
 
 /// A set as a reader sees it.
@@ -67,5 +71,23 @@ impl SetEdit<'_> {
         };
         self.changed |= is_new || matches!(deadline, MemberDeadline::Set(_));
         is_new
+    }
+}
+
+impl DataType for () {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let set = entry.members::<()>(now_ms).ok()??;
+        mix_type(digest, 2);
+        for member in set.iter() {
+            xor(digest, member);
+            xor_deadline(digest, &set, member);
+        }
+        Some(())
+    }
+
+    fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
+        let set = entry.members::<()>(now_ms).ok()??;
+        let deadline = deadlines(&set);
+        Some(Value::Set(set.iter().map(|name| (name.to_vec(), deadline(name))).collect()))
     }
 }

@@ -1,11 +1,16 @@
 //! Access to sorted sets.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
 use super::members::{Edit, Missing, Target, View};
 use super::set::SetView;
+use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Left, Right};
+use headcount_base::Replica;
+use headcount_base::double::format_f64_long;
 use headcount_crdt::{Kind, MemberDeadline, Score};
 use std::ops::Range;
 
@@ -192,5 +197,24 @@ impl SortedEdit<'_> {
             }
             Target::Whole(key) => key.count_score_to(write, member, to),
         }
+    }
+}
+
+impl DataType for Score {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let set = entry.members::<Score>(now_ms).ok()??;
+        mix_type(digest, 3);
+        for (member, score) in set.scores() {
+            xor_pair(digest, member, &format_f64_long(score));
+            xor_deadline(digest, &set, member);
+        }
+        Some(())
+    }
+
+    fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
+        let set = entry.members::<Score>(now_ms).ok()??;
+        let (deadline, members) = (deadlines(&set), set.range(0..set.len()));
+        let members = members.map(|(name, score)| (name.to_vec(), score, deadline(name)));
+        Some(Value::Sorted(members.collect()))
     }
 }

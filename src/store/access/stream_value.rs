@@ -1,8 +1,11 @@
 //! Streams as values: their plain parts, which are copied, and the elements of Redis's files.
 
+use super::data_type::DataType;
+use super::digest::{Digest, mix, mix_type};
 use super::members::Missing;
 use super::stream::StreamEdit;
 use super::value_snapshot::Value;
+use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::{Name, Replica};
@@ -131,4 +134,23 @@ pub fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElemen
             PartName::Progress { .. } => return None,
         })
     })
+}
+
+impl DataType for StreamPart {
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
+        let stream = entry.members::<StreamPart>(now_ms).ok()??;
+        mix_type(digest, 6);
+        // As in Redis, consumer groups do not count.
+        for entry in stream.all().entries_in(EntryId::MIN..=EntryId::MAX) {
+            let EntryId { ms, seq } = entry.id();
+            mix(digest, format!("{ms}.{seq}").as_bytes());
+            entry.strings().for_each(|text| mix(digest, text));
+        }
+        Some(())
+    }
+
+    fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
+        let stream = entry.members::<StreamPart>(now_ms).ok()??;
+        Some(Value::Stream(stream.all().plain_parts()))
+    }
 }

@@ -1,15 +1,12 @@
 //! Copies of visible values that are written elsewhere: COPY, RENAME, MOVE, SWAPDB, RESTORE.
 
-use super::hash::HashView;
-use super::list_view::ListView;
+use super::data_type::{DataType, with_data_type};
 use super::members::View;
-use super::set::SetView;
-use super::sorted_set::SortedView;
 use crate::forms::{Entry, State, TextForm};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
-use headcount_crdt::{Deadline, Field, Key, PlainPart, Score, StreamPart, Tombstones};
+use headcount_crdt::{Deadline, Key, PlainPart, Tombstones};
 
 /// A visible value and its deadline.
 pub struct ValueSnapshot {
@@ -197,50 +194,12 @@ impl Value {
         if let Ok(text) = entry.text(now_ms) {
             return text.map(|text| Value::Text(text.to_vec()));
         }
-        if let Ok(list) = entry.list(now_ms) {
-            return list.as_ref().map(Value::elements);
-        }
-        if let Ok(set) = entry.members::<()>(now_ms) {
-            return set.as_ref().map(Value::members);
-        }
-        if let Ok(hash) = entry.members::<Field>(now_ms) {
-            return hash.as_ref().map(Value::fields);
-        }
-        if let Ok(set) = entry.members::<Score>(now_ms) {
-            return set.as_ref().map(Value::sorted);
-        }
-        if let Ok(stream) = entry.members::<StreamPart>(now_ms) {
-            return stream.map(|stream| Value::Stream(stream.all().plain_parts()));
-        }
-        Some(Value::Members(Box::new(entry.to_key(me))))
-    }
-
-    fn elements(list: &ListView<'_>) -> Value {
-        Value::List(list.iter().map(<[u8]>::to_vec).collect())
-    }
-
-    fn members(set: &SetView<'_>) -> Value {
-        let deadline = deadlines(set);
-        Value::Set(set.iter().map(|name| (name.to_vec(), deadline(name))).collect())
-    }
-
-    fn sorted(set: &SortedView<'_>) -> Value {
-        let deadline = deadlines(set);
-        let members = set.range(0..set.len());
-        let members = members.map(|(name, score)| (name.to_vec(), score, deadline(name)));
-        Value::Sorted(members.collect())
-    }
-
-    fn fields(hash: &HashView<'_>) -> Value {
-        let deadline = deadlines(hash);
-        let fields = hash.fields();
-        let fields = fields.map(|(name, text)| (name.to_vec(), text.to_vec(), deadline(name)));
-        Value::Hash(fields.collect())
+        with_data_type!(entry.kind(now_ms)?, T => T::to_value(entry, me, now_ms))?
     }
 }
 
 /// Returns a function that finds the deadline of a member, at no cost if there are no deadlines.
-fn deadlines<'v, V: headcount_crdt::Value>(
+pub(super) fn deadlines<'v, V: headcount_crdt::Value>(
     view: &'v View<'_, V>,
 ) -> impl Fn(&[u8]) -> Option<u64> + 'v {
     let has_deadlines = view.has_deadlines();

@@ -153,7 +153,7 @@ impl<'k> Keys<'k> {
         let me = self.keyspace.me();
         let visible = self.change(key, |entry, write| {
             let kind = entry.kind(write.now_ms);
-            let visible = kind.is_some_and(|kind| kind != Kind::Limit);
+            let visible = kind.is_some_and(|kind| kind.rules().takes_deadline);
             if visible && entry.is_compact() {
                 entry.writer = None;
                 entry.set_ends(write.stamp(), at_ms);

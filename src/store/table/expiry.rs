@@ -228,15 +228,16 @@ impl Keyspace {
     /// Publishes the events of an expiry. `members` is the type of a key of which members have
     /// expired; `ended` means that the key is no longer visible.
     fn notify_expired(&self, key: KeyRef<'_>, members: Option<Kind>, ended: bool) {
+        let members = members.filter(|kind| kind.rules().announces_expired_members);
         match members {
             Some(Kind::Hash) => self.observed.event(EventClasses::HASH, "hexpired", key),
             Some(Kind::SortedSet) => {
                 self.observed.event(EventClasses::SORTED_SET, "zexpired", key);
             }
-            Some(Kind::Limit) | None => {}
             Some(_) => self.observed.event(EventClasses::SET, "sexpired", key),
+            None => {}
         }
-        match (ended, members.filter(|kind| *kind != Kind::Limit)) {
+        match (ended, members) {
             (true, Some(_)) => self.observed.event(EventClasses::GENERIC, "del", key),
             (true, None) => self.observed.event(EventClasses::EXPIRED, "expired", key),
             (false, _) => {}

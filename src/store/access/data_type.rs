@@ -1,0 +1,59 @@
+//! What the store needs from each collection type beyond its CRDT. A type implements [`DataType`]
+//! in its own file, and code that works on keys of any type reaches it by `with_data_type!`.
+
+use super::digest::Digest;
+use super::value_snapshot::Value;
+use crate::forms::{AccessError, Entry, Stored};
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_base::Replica;
+use headcount_crdt::for_collection_types;
+
+/// The operations that differ between collection types. Each gets an entry of its own type, whose
+/// expired data has been purged.
+pub(super) trait DataType: Stored {
+    /// Mixes the type's number and the visible value into a DEBUG DIGEST. Returns `None` if the
+    /// entry has no such value.
+    fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()>;
+
+    /// Copies the visible value. The default suits the types that Redis does not have.
+    fn to_value(entry: &Entry, me: Replica, _now_ms: u64) -> Option<Value> {
+        Some(Value::Members(Box::new(entry.to_key(me))))
+    }
+
+    /// The expiry time that TTL shows for a key without a deadline, if the type has one.
+    fn implied_deadline_ms(_entry: &Entry, _now_ms: u64) -> Option<u64> {
+        None
+    }
+}
+
+macro_rules! dispatch {
+    ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
+        /// Evaluates an expression with `$type` as the [`DataType`] of a kind. The result is `None`
+        /// for strings.
+        macro_rules! with_data_type {
+            ($of:expr, $type:ident => $result:expr) => {
+                match $of {
+                    headcount_crdt::Kind::String => None,
+                    $($(#[$only])* headcount_crdt::Kind::$kind => {
+                        type $type = $value;
+                        Some($result)
+                    })*
+                }
+            };
+        }
+        pub(super) use with_data_type;
+    };
+}
+for_collection_types!(dispatch);
+
+impl Keys<'_> {
+    /// The expiry time that TTL shows for a key without a deadline; `None` for most types.
+    pub fn implied_deadline_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
+        let of_entry = |entry: &Entry| {
+            let kind = entry.kind(self.now_ms)?;
+            with_data_type!(kind, T => T::implied_deadline_ms(entry, self.now_ms))?
+        };
+        Ok(self.entry(key)?.and_then(of_entry))
+    }
+}
