@@ -18,9 +18,9 @@ mod name;
 pub mod name_table;
 pub mod number;
 mod one_line;
-mod places;
 #[cfg(debug_assertions)]
 pub mod planted;
+mod position_index;
 pub mod replica;
 pub mod replica_index;
 mod slim;

@@ -5,7 +5,7 @@
 
 use super::chunks::Chunks;
 use super::hash::hash_name;
-use super::places::Places;
+use super::position_index::Places;
 use hashbrown::HashTable;
 use std::iter::Flatten;
 use std::slice;

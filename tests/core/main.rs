@@ -52,7 +52,7 @@ mod store_queues;
 mod store_replication;
 mod store_space;
 mod store_steps;
-mod store_texts;
+mod store_strings;
 mod stream_indexes;
 mod stream_readers;
 mod stress;

@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin};
-use super::text::Text;
+use super::string_value::Text;
 use super::whole::Whole;
 use headcount_base::Replica;
 use headcount_crdt::{Key, Kind, LocalContribution, Visible};

@@ -6,7 +6,7 @@ use super::extras::StateAndExtras;
 use super::flags::{Flags, PAST};
 use super::form::Form;
 use super::state::{State, with_form};
-use super::text::Text;
+use super::string_value::Text;
 use super::usage::Usage;
 use headcount_base::name_table::Named;
 use headcount_base::{Name, Replica, ReplicaIndex};

@@ -2,7 +2,7 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{
     Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot,

@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin, own_of};
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
 use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainSlot, Register};

@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, Origin, own_of, plain};
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, LocalContribution, Plain, PlainSlot};
 use std::hint::black_box;

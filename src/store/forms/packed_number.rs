@@ -7,7 +7,7 @@ use super::access_error::AccessError;
 use super::entry::Entry;
 use super::form::{Form, Origin};
 use super::state::State;
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, SlimBytes, Stamp};

@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::{SHARED_STEP_MAX, SHARED_SUM_MAX, SharedCounter};
 use super::form::{Form, Origin, own_of, plain};
-use super::text::Text;
+use super::string_value::Text;
 use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainSlot};

@@ -6,12 +6,12 @@ use super::deleted::{DeletedCount, DeletedString, DeletedText};
 use super::emptied::EmptiedMembers;
 use super::entry::NEVER_DUE;
 use super::form::Form;
-use super::growing_text::GrowingText;
+use super::growing_string::GrowingText;
 use super::merged_count::MergedCount;
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
-use super::stamped_text::StampedText;
+use super::stamped_string::StampedText;
 use super::whole::Whole;
 use headcount_base::{ShortStamp, Stamp};
 use headcount_crdt::{

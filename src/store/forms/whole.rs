@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::cached_cardinality::CachedCardinality;
 use super::form::{Form, Origin};
-use super::text::Text;
+use super::string_value::Text;
 use headcount_crdt::{Key, Kind, LocalContribution};
 use std::hint::black_box;
 

@@ -2,7 +2,7 @@
 
 use super::entry::{Entry, TextForm};
 use super::flags::ENDS_WITH_TEXT;
-use super::growing_text::Change;
+use super::growing_string::Change;
 use super::state::State;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::TextPatch;

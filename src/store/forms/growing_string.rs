@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::changed_parts::ChangedParts;
 use super::form::{Form, Origin, plain};
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Counter, Plain, TextPatch};
 use std::hint::black_box;

@@ -1,8 +1,8 @@
 //! Writes of guests: servers outside of the cluster, such as the Redis that `headcount follow`
 //! follows. `crdt/key/external.rs` has the rule by which they merge.
 
-use super::guest_lists::{pop, put_element, splice};
-use super::guest_names::{NameEdit, edit_names};
+use super::external_lists::{pop, put_element, splice};
+use super::external_names::{NameEdit, edit_names};
 use super::stream_value::write_parts_as_guest;
 use super::value_snapshot::Value;
 use crate::forms::{AccessError, State, Stored, TextForm, named_writer};

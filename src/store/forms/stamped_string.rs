@@ -2,7 +2,7 @@
 
 use super::access_error::AccessError;
 use super::form::{Form, Origin, plain};
-use super::text::Text;
+use super::string_value::Text;
 use headcount_base::{SlimBytes, Stamp, Tag};
 use headcount_crdt::{Counter, Plain};
 use std::hint::black_box;
