@@ -72,7 +72,7 @@ impl MedianClock {
 
 /// Time for which the median must lag behind its expected value before the node accepts it. Late
 /// messages, and a suspension of this machine, make other clocks appear slow for a moment.
-const BEHIND_MS: u64 = 5_000;
+const LAG_MS: u64 = 5_000;
 
 /// A clock that equals the node's wall clock while that is close to the median of the cluster's
 /// clocks, and the median otherwise. So keys expire on time even if the clock of one node is wrong.
@@ -88,7 +88,7 @@ pub struct CheckedClock {
     /// `u64::MAX` while no median is known, so that any wall clock is accepted.
     slack_ms: AtomicU64,
     /// The `elapsed_ms` at which the median began to lag behind; `u64::MAX` if it does not lag.
-    behind_since_ms: AtomicU64,
+    lags_since_ms: AtomicU64,
 }
 
 impl Default for CheckedClock {
@@ -97,7 +97,7 @@ impl Default for CheckedClock {
             low_ms: AtomicU64::new(0),
             high_ms: AtomicU64::new(0),
             slack_ms: AtomicU64::new(u64::MAX),
-            behind_since_ms: AtomicU64::new(u64::MAX),
+            lags_since_ms: AtomicU64::new(u64::MAX),
         }
     }
 }
@@ -113,12 +113,12 @@ impl CheckedClock {
         let is_behind = median.low_ms.saturating_add(slack_ms) < known.low_ms
             || median.high_ms.saturating_add(slack_ms) < known.high_ms;
         if is_behind && self.slack_ms.load(Ordering::Relaxed) != u64::MAX {
-            let since_ms = self.behind_since_ms.fetch_min(elapsed_ms, Ordering::Relaxed);
-            if elapsed_ms.saturating_sub(since_ms) < BEHIND_MS {
+            let since_ms = self.lags_since_ms.fetch_min(elapsed_ms, Ordering::Relaxed);
+            if elapsed_ms.saturating_sub(since_ms) < LAG_MS {
                 return;
             }
         }
-        self.behind_since_ms.store(u64::MAX, Ordering::Relaxed);
+        self.lags_since_ms.store(u64::MAX, Ordering::Relaxed);
         self.low_ms.store(median.low_ms.saturating_sub(elapsed_ms), Ordering::Relaxed);
         self.high_ms.store(median.high_ms.saturating_sub(elapsed_ms), Ordering::Relaxed);
         self.slack_ms.store(slack_ms, Ordering::Relaxed);

@@ -19,10 +19,10 @@ pub fn matches(pattern: &[u8], text: &[u8], ignore_case: bool) -> bool {
         // else has matched.
         return pattern.is_empty();
     }
-    Matcher { pattern, text, ignore_case, stars: 0, retry: None }.run()
+    GlobMatcher { pattern, text, ignore_case, stars: 0, retry: None }.run()
 }
 
-struct Matcher<'a> {
+struct GlobMatcher<'a> {
     pattern: &'a [u8],
     text: &'a [u8],
     ignore_case: bool,
@@ -31,7 +31,7 @@ struct Matcher<'a> {
     retry: Option<(&'a [u8], &'a [u8])>,
 }
 
-impl<'a> Matcher<'a> {
+impl<'a> GlobMatcher<'a> {
     fn run(mut self) -> bool {
         loop {
             let Some((byte, after_byte)) = self.text.split_first() else {

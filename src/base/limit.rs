@@ -34,7 +34,7 @@ pub struct LimitRequest {
 
 /// What is in use when a request arrives.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Usage {
+pub struct LimitUsage {
     /// What others have taken.
     pub others: u128,
     /// When the last of that ends; 0 if there is none.
@@ -45,7 +45,7 @@ pub struct Usage {
 
 /// The reply to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct LimitAnswer {
     /// What was taken, or what the name holds now; 0 if the request was refused.
     pub taken: u64,
     /// What others can still take.
@@ -56,7 +56,7 @@ pub struct Answer {
     pub free_ms: u64,
 }
 
-impl Answer {
+impl LimitAnswer {
     /// The reply of LIMIT.
     pub fn numbers(&self) -> [i64; 4] {
         let integer = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
@@ -73,43 +73,52 @@ impl LimitRequest {
     }
 
     /// Whether the request may pass. A name can always renew or lower what it holds.
-    pub fn passes(&self, usage: &Usage) -> bool {
+    pub fn passes(&self, usage: &LimitUsage) -> bool {
         self.is_forced
             || self.amount <= usage.own.amount
             || usage.others + u128::from(self.amount) <= u128::from(self.max)
     }
 }
 
-impl Usage {
+impl LimitUsage {
     /// Adds up portions at `now_ms`. `own`, which is among them, is left out.
-    pub fn of(portions: impl Iterator<Item = Portion>, own: Portion, now_ms: u64) -> Usage {
+    pub fn of(
+        reservations: impl Iterator<Item = Portion>,
+        own: Portion,
+        now_ms: u64,
+    ) -> LimitUsage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
-        let mut usage = Usage { own, ..Usage::default() };
+        let mut usage = LimitUsage { own, ..LimitUsage::default() };
         // `for_each` compiles nested iterators to nested loops, which a `for` loop does not.
-        others(portions, own, now_ms).for_each(|portion| {
-            usage.others += u128::from(portion.amount);
-            usage.others_end_ms = usage.others_end_ms.max(portion.ends_ms);
+        others(reservations, own, now_ms).for_each(|reservation| {
+            usage.others += u128::from(reservation.amount);
+            usage.others_end_ms = usage.others_end_ms.max(reservation.ends_ms);
         });
         usage
     }
 
     /// The reply to a request that has taken what it asked for.
-    pub fn granted(&self, request: &LimitRequest, now_ms: u64) -> Answer {
+    pub fn granted(&self, request: &LimitRequest, now_ms: u64) -> LimitAnswer {
         let own = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
-        let after = Usage { own, ..*self };
+        let after = LimitUsage { own, ..*self };
         after.answer(request, now_ms, Some(0))
     }
 
-    /// The reply to a request that has changed nothing. `retry_ms` is as in [`Answer`].
-    pub fn refused(&self, request: &LimitRequest, now_ms: u64, retry_ms: Option<u64>) -> Answer {
-        Answer { taken: 0, ..self.answer(request, now_ms, retry_ms) }
+    /// The reply to a request that has changed nothing. `retry_ms` is as in [`LimitAnswer`].
+    pub fn refused(
+        &self,
+        request: &LimitRequest,
+        now_ms: u64,
+        retry_ms: Option<u64>,
+    ) -> LimitAnswer {
+        LimitAnswer { taken: 0, ..self.answer(request, now_ms, retry_ms) }
     }
 
-    fn answer(&self, request: &LimitRequest, now_ms: u64, retry_ms: Option<u64>) -> Answer {
+    fn answer(&self, request: &LimitRequest, now_ms: u64, retry_ms: Option<u64>) -> LimitAnswer {
         let in_use = self.others + u128::from(self.own.amount);
         let left = u128::from(request.max).saturating_sub(in_use);
         let own_end_ms = if self.own.amount > 0 { self.own.ends_ms } else { 0 };
-        Answer {
+        LimitAnswer {
             taken: self.own.amount,
             left: u64::try_from(left).unwrap_or(u64::MAX),
             retry_ms,
@@ -118,10 +127,10 @@ impl Usage {
     }
 
     /// Milliseconds until `amount` can be taken, if nobody else takes anything; `None` if that is
-    /// more than the limit ever allows. `portions` are those of which the usage was made.
+    /// more than the limit ever allows. `reservations` are those of which the usage was made.
     pub fn wait_ms(
         &self,
-        portions: impl Iterator<Item = Portion>,
+        reservations: impl Iterator<Item = Portion>,
         amount: u64,
         max: u64,
         now_ms: u64,
@@ -130,33 +139,34 @@ impl Usage {
         if self.others <= most_before {
             return Some(0);
         }
-        let mut portions: Vec<Portion> = others(portions, self.own, now_ms).collect();
-        portions.sort_unstable_by_key(|portion| portion.ends_ms);
+        let mut reservations: Vec<Portion> = others(reservations, self.own, now_ms).collect();
+        reservations.sort_unstable_by_key(|reservation| reservation.ends_ms);
         let mut left = self.others;
-        let enough = portions.iter().find(|portion| {
-            left = left.saturating_sub(portion.amount.into());
+        let enough = reservations.iter().find(|reservation| {
+            left = left.saturating_sub(reservation.amount.into());
             left <= most_before
         });
-        enough.map(|portion| portion.ends_ms.saturating_sub(now_ms))
+        enough.map(|reservation| reservation.ends_ms.saturating_sub(now_ms))
     }
 }
 
 /// The live portions without `own`, which may be part of a larger one.
 fn others(
-    portions: impl Iterator<Item = Portion>,
+    reservations: impl Iterator<Item = Portion>,
     own: Portion,
     now_ms: u64,
 ) -> impl Iterator<Item = Portion> {
     let mut own = Some(own).filter(|own| own.amount > 0);
-    let without_own = portions.map(move |mut portion| {
-        let is_own =
-            |own: &mut Portion| own.ends_ms == portion.ends_ms && own.amount <= portion.amount;
+    let without_own = reservations.map(move |mut reservation| {
+        let is_own = |own: &mut Portion| {
+            own.ends_ms == reservation.ends_ms && own.amount <= reservation.amount
+        };
         if let Some(own) = own.take_if(is_own) {
-            portion.amount -= own.amount;
+            reservation.amount -= own.amount;
         }
-        portion
+        reservation
     });
-    without_own.filter(move |portion| portion.is_live(now_ms))
+    without_own.filter(move |reservation| reservation.is_live(now_ms))
 }
 
 #[cfg(test)]
@@ -169,24 +179,24 @@ mod tests {
         LimitRequest { max, period_ms: 10_000, amount, is_forced: false }
     }
 
-    fn portions(of: &[(u64, u64)]) -> Vec<Portion> {
-        let portion =
+    fn reservations(of: &[(u64, u64)]) -> Vec<Portion> {
+        let reservation =
             |(in_ms, amount): &(u64, u64)| Portion { ends_ms: NOW_MS + in_ms, amount: *amount };
-        of.iter().map(portion).collect()
+        of.iter().map(reservation).collect()
     }
 
     #[test]
     fn what_has_ended_does_not_count() {
-        let portions = portions(&[(0, 5), (1, 2), (30, 1)]);
-        let usage = Usage::of(portions.into_iter(), Portion::default(), NOW_MS);
+        let reservations = reservations(&[(0, 5), (1, 2), (30, 1)]);
+        let usage = LimitUsage::of(reservations.into_iter(), Portion::default(), NOW_MS);
         assert_eq!((usage.others, usage.others_end_ms), (3, NOW_MS + 30));
     }
 
     #[test]
     fn a_refused_request_is_told_when_enough_has_ended() {
-        let portions = portions(&[(500, 1), (20, 2), (300, 1)]);
-        let usage = Usage::of(portions.iter().copied(), Portion::default(), NOW_MS);
-        let wait_ms = |amount| usage.wait_ms(portions.iter().copied(), amount, 4, NOW_MS);
+        let reservations = reservations(&[(500, 1), (20, 2), (300, 1)]);
+        let usage = LimitUsage::of(reservations.iter().copied(), Portion::default(), NOW_MS);
+        let wait_ms = |amount| usage.wait_ms(reservations.iter().copied(), amount, 4, NOW_MS);
         assert_eq!(
             [0, 1, 2, 3, 4, 5].map(wait_ms),
             [Some(0), Some(20), Some(20), Some(300), Some(500), None]
@@ -197,17 +207,17 @@ mod tests {
     #[test]
     fn a_name_replaces_what_it_holds() {
         // The second portion is the sum of the own one and another one.
-        let portions = portions(&[(10, 1), (20, 7)]);
+        let reservations = reservations(&[(10, 1), (20, 7)]);
         let own = Portion { ends_ms: NOW_MS + 20, amount: 5 };
-        let usage = Usage::of(portions.into_iter(), own, NOW_MS);
+        let usage = LimitUsage::of(reservations.into_iter(), own, NOW_MS);
         assert_eq!((usage.others, usage.own.amount), (3, 5));
         // Others have taken so much that the name could not take it anew.
         assert!([0, 1, 5].iter().all(|amount| request(4, *amount).passes(&usage)));
         assert!(!request(4, 6).passes(&usage) && request(9, 6).passes(&usage));
         let lowered = usage.granted(&request(4, 1), NOW_MS);
-        assert_eq!(lowered, Answer { taken: 1, left: 0, retry_ms: Some(0), free_ms: 10_000 });
+        assert_eq!(lowered, LimitAnswer { taken: 1, left: 0, retry_ms: Some(0), free_ms: 10_000 });
         let returned = usage.granted(&request(4, 0), NOW_MS);
-        assert_eq!(returned, Answer { taken: 0, left: 1, retry_ms: Some(0), free_ms: 20 });
+        assert_eq!(returned, LimitAnswer { taken: 0, left: 1, retry_ms: Some(0), free_ms: 20 });
     }
 
     #[test]

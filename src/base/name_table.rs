@@ -5,7 +5,7 @@
 
 use super::chunks::Chunks;
 use super::hash::hash_name;
-use super::position_index::Places;
+use super::position_index::PositionIndex;
 use hashbrown::HashTable;
 use std::iter::Flatten;
 use std::slice;
@@ -19,13 +19,16 @@ pub trait Named {
 /// Entries with different names.
 #[derive(Clone, Debug)]
 pub struct NameTable<T> {
-    places: Places,
+    position_index: PositionIndex,
     entries: Chunks<T>,
 }
 
 impl<T> Default for NameTable<T> {
     fn default() -> Self {
-        NameTable { places: Places::Few(HashTable::new()), entries: Chunks::default() }
+        NameTable {
+            position_index: PositionIndex::Few(HashTable::new()),
+            entries: Chunks::default(),
+        }
     }
 }
 
@@ -52,7 +55,7 @@ impl<T: Named> NameTable<T> {
     /// Positions change with every removal.
     pub fn position(&self, hash: u64, is_it: impl Fn(&T) -> bool) -> Option<usize> {
         let is_it = |position| self.at(position).is_some_and(&is_it);
-        self.places.find(hash, is_it)
+        self.position_index.find(hash, is_it)
     }
 
     /// The entry at a position below `len`.
@@ -67,19 +70,19 @@ impl<T: Named> NameTable<T> {
 
     /// The entries whose hashes may be `hash`: nearly always just the right one.
     pub fn iter_hash(&self, hash: u64) -> impl Iterator<Item = &T> {
-        self.places.iter_hash(hash).filter_map(|position| self.at(position))
+        self.position_index.iter_hash(hash).filter_map(|position| self.at(position))
     }
 
     /// Reads the bucket where the search for an entry begins. The entry's place is nearly always
     /// there or close to it, so that a later search finds it in the processor's cache. Unlike a
     /// search, this does not wait for the memory.
     pub fn load_bucket(&self, hash: u64) {
-        self.places.load_bucket(hash);
+        self.position_index.load_bucket(hash);
     }
 
     /// All entries, in the order of their positions.
-    pub fn iter(&self) -> Entries<'_, T> {
-        Entries { entries: self.entries.iter(), left: self.len() }
+    pub fn iter(&self) -> NamedEntries<'_, T> {
+        NamedEntries { entries: self.entries.iter(), left: self.len() }
     }
 
     /// All entries, to be changed.
@@ -91,11 +94,11 @@ impl<T: Named> NameTable<T> {
     /// `hash`.
     pub fn insert(&mut self, hash: u64, entry: T) {
         let position = self.len();
-        if !self.places.has_room() {
-            self.places = Places::of(&self.entries, position * 2);
+        if !self.position_index.has_room() {
+            self.position_index = PositionIndex::of(&self.entries, position * 2);
         }
         self.entries.push(entry);
-        self.places.insert(hash, position, &self.entries);
+        self.position_index.insert(hash, position, &self.entries);
     }
 
     /// Removes and returns the entry with this name, whose hash is `hash`.
@@ -108,12 +111,12 @@ impl<T: Named> NameTable<T> {
     pub fn take(&mut self, hash: u64, position: usize) -> Option<T> {
         let last = self.len().checked_sub(1)?;
         let last_hash = hash_name(self.at(last)?.name());
-        if !self.places.remove(hash, position) {
+        if !self.position_index.remove(hash, position) {
             return None;
         }
         if position != last {
             // The last entry takes the position.
-            self.places.replace(last_hash, last, position);
+            self.position_index.replace(last_hash, last, position);
         }
         let entry = self.entries.pop()?;
         match self.entries.get_mut(position) {
@@ -124,22 +127,22 @@ impl<T: Named> NameTable<T> {
 
     /// Makes room for so many entries in total.
     pub fn reserve(&mut self, entries: usize) {
-        if !self.places.has_room_for(entries) {
-            self.places = Places::of(&self.entries, entries);
+        if !self.position_index.has_room_for(entries) {
+            self.position_index = PositionIndex::of(&self.entries, entries);
         }
     }
 
     /// Gives memory back after many removals, in steps that keep the amortised cost of a removal
     /// constant.
     pub fn shrink_if_sparse(&mut self) {
-        if self.places.shrink_if_sparse(&self.entries) {
+        if self.position_index.shrink_if_sparse(&self.entries) {
             self.entries.shrink_to_fit();
         }
     }
 
     /// Heap bytes of the table, without what its entries hold.
     pub fn heap_bytes(&self) -> usize {
-        self.entries.heap_bytes() + self.places.heap_bytes()
+        self.entries.heap_bytes() + self.position_index.heap_bytes()
     }
 }
 
@@ -151,18 +154,18 @@ impl<T: Named> Chunks<T> {
 
 /// The entries of a [`NameTable`], in the order of their positions.
 #[derive(Debug)]
-pub struct Entries<'a, T> {
+pub struct NamedEntries<'a, T> {
     entries: Flatten<slice::Iter<'a, Vec<T>>>,
     left: usize,
 }
 
-impl<T> Clone for Entries<'_, T> {
+impl<T> Clone for NamedEntries<'_, T> {
     fn clone(&self) -> Self {
-        Entries { entries: self.entries.clone(), left: self.left }
+        NamedEntries { entries: self.entries.clone(), left: self.left }
     }
 }
 
-impl<'a, T> Iterator for Entries<'a, T> {
+impl<'a, T> Iterator for NamedEntries<'a, T> {
     type Item = &'a T;
 
     fn next(&mut self) -> Option<&'a T> {
@@ -179,7 +182,7 @@ impl<'a, T> Iterator for Entries<'a, T> {
     }
 }
 
-impl<T> ExactSizeIterator for Entries<'_, T> {}
+impl<T> ExactSizeIterator for NamedEntries<'_, T> {}
 
 #[cfg(test)]
 mod tests {
@@ -250,11 +253,11 @@ mod tests {
         }
         assert_holds(&table, &(4_990..5_000).map(|at| (name(at), u32::from(at))).collect());
         assert!(table.entries.heap_bytes() < full_bytes / 20);
-        assert!(!table.places.has_room_for(64));
+        assert!(!table.position_index.has_room_for(64));
     }
 
     #[test]
-    fn a_table_grows_beyond_short_places_and_shrinks_again() {
+    fn a_table_grows_beyond_short_positions_and_shrinks_again() {
         let mut table = NameTable::<(Vec<u8>, u32)>::default();
         let name = |number: u32| number.to_le_bytes().to_vec();
         let insert = |table: &mut NameTable<_>, numbers: Range<u32>| {
@@ -263,23 +266,23 @@ mod tests {
             });
         };
         insert(&mut table, 0..50_000);
-        assert!(matches!(table.places, Places::Few(_)));
+        assert!(matches!(table.position_index, PositionIndex::Few(_)));
         insert(&mut table, 50_000..70_000);
-        assert!(matches!(table.places, Places::Many(_)));
+        assert!(matches!(table.position_index, PositionIndex::Many(_)));
         assert_holds(&table, &(0..70_000).map(|at| (name(at), at)).collect());
         for number in 1_000..70_000 {
             let removed = table.remove(hash_name(&name(number)), &name(number));
             assert_eq!(removed.map(|entry| entry.1), Some(number));
             table.shrink_if_sparse();
         }
-        assert!(matches!(table.places, Places::Few(_)));
+        assert!(matches!(table.position_index, PositionIndex::Few(_)));
         assert_holds(&table, &(0..1_000).map(|at| (name(at), at)).collect());
     }
 
     /// An entry that counts how often its name is read, which a table does to move its position.
-    struct Counted<'c>(Vec<u8>, &'c Cell<usize>);
+    struct ReadCounting<'c>(Vec<u8>, &'c Cell<usize>);
 
-    impl Named for Counted<'_> {
+    impl Named for ReadCounting<'_> {
         fn name(&self) -> &[u8] {
             self.1.set(self.1.get() + 1);
             &self.0
@@ -293,7 +296,7 @@ mod tests {
         for number in 0..300_000_u32 {
             let name = number.to_le_bytes().to_vec();
             reads.set(0);
-            table.insert(hash_name(&name), Counted(name, &reads));
+            table.insert(hash_name(&name), ReadCounting(name, &reads));
             if number > 1 << 16 {
                 most = most.max(reads.get());
             }

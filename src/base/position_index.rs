@@ -12,7 +12,7 @@ use std::hint::black_box;
 /// tables, in 4 bytes each. These grow one at a time, so an insertion never has to move millions of
 /// positions.
 #[derive(Clone, Debug)]
-pub(super) enum Places {
+pub(super) enum PositionIndex {
     Few(HashTable<u16>),
     Many(Vec<HashTable<u32>>),
 }
@@ -37,62 +37,66 @@ fn long(position: usize) -> u32 {
     u32::try_from(position).expect("the memory is full before that")
 }
 
-impl Places {
+impl PositionIndex {
     /// The positions of all entries, with room for `capacity` in total.
-    pub fn of<T: Named>(entries: &Chunks<T>, capacity: usize) -> Places {
+    pub fn of<T: Named>(entries: &Chunks<T>, capacity: usize) -> PositionIndex {
         let capacity = capacity.max(entries.len());
         let hashes = entries.iter().map(|entry| hash_name(entry.name())).enumerate();
         if capacity <= FEW_MAX {
-            let mut places = HashTable::with_capacity(capacity);
+            let mut position_index = HashTable::with_capacity(capacity);
             // The names are read as they stand in memory. A table that grows by itself reads them
             // in the order of their hashes.
             for (position, hash) in hashes {
-                places.insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
+                position_index
+                    .insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
             }
-            return Places::Few(places);
+            return PositionIndex::Few(position_index);
         }
         let each = capacity / TABLES + capacity / TABLES / 8;
         let tables = (0..TABLES).map(|_| HashTable::with_capacity(each)).collect();
-        let mut places = Places::Many(tables);
-        hashes.for_each(|(position, hash)| places.insert(hash, position, entries));
-        places
+        let mut position_index = PositionIndex::Many(tables);
+        hashes.for_each(|(position, hash)| position_index.insert(hash, position, entries));
+        position_index
     }
 
     /// Whether there is room for another position without building the table anew.
     pub fn has_room(&self) -> bool {
         match self {
-            Places::Few(places) => places.len() < places.capacity().min(FEW_MAX),
-            Places::Many(_) => true,
+            PositionIndex::Few(position_index) => {
+                position_index.len() < position_index.capacity().min(FEW_MAX)
+            }
+            PositionIndex::Many(_) => true,
         }
     }
 
     /// Whether there is room for so many positions in total.
     pub fn has_room_for(&self, entries: usize) -> bool {
         match self {
-            Places::Few(places) => entries <= places.capacity().min(FEW_MAX),
-            Places::Many(_) => true,
+            PositionIndex::Few(position_index) => entries <= position_index.capacity().min(FEW_MAX),
+            PositionIndex::Many(_) => true,
         }
     }
 
-    /// Adds a position. The caller has checked [`Places::has_room`].
+    /// Adds a position. The caller has checked [`PositionIndex::has_room`].
     pub fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &Chunks<T>) {
         match self {
-            Places::Few(places) => {
-                places.insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
+            PositionIndex::Few(position_index) => {
+                position_index
+                    .insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
             }
-            Places::Many(tables) => {
-                let places = &mut tables[table_of(hash)];
-                places.insert_unique(hash, long(position), |at| entries.hash(*at as usize));
+            PositionIndex::Many(tables) => {
+                let position_index = &mut tables[table_of(hash)];
+                position_index.insert_unique(hash, long(position), |at| entries.hash(*at as usize));
             }
         }
     }
 
     pub fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         match self {
-            Places::Few(places) => {
-                places.find(hash, |at| is_it(usize::from(*at))).copied().map(usize::from)
+            PositionIndex::Few(position_index) => {
+                position_index.find(hash, |at| is_it(usize::from(*at))).copied().map(usize::from)
             }
-            Places::Many(tables) => {
+            PositionIndex::Many(tables) => {
                 let found = tables[table_of(hash)].find(hash, |at| is_it(*at as usize));
                 found.map(|at| *at as usize)
             }
@@ -101,31 +105,33 @@ impl Places {
 
     /// All positions whose hashes may be `hash`.
     pub fn iter_hash(&self, hash: u64) -> impl Iterator<Item = usize> {
-        let places: Either<_, _> = match self {
-            Places::Few(places) => Left(places.iter_hash(hash).copied().map(usize::from)),
-            Places::Many(tables) => {
+        let position_index: Either<_, _> = match self {
+            PositionIndex::Few(position_index) => {
+                Left(position_index.iter_hash(hash).copied().map(usize::from))
+            }
+            PositionIndex::Many(tables) => {
                 Right(tables[table_of(hash)].iter_hash(hash).map(|at| *at as usize))
             }
         };
-        places
+        position_index
     }
 
     /// Reads the bucket where the search for a position begins.
     pub fn load_bucket(&self, hash: u64) {
         match self {
-            Places::Few(places) => load(places, hash),
-            Places::Many(tables) => load(&tables[table_of(hash)], hash),
+            PositionIndex::Few(position_index) => load(position_index, hash),
+            PositionIndex::Many(tables) => load(&tables[table_of(hash)], hash),
         }
     }
 
     /// Removes a position; returns whether it was there.
     pub fn remove(&mut self, hash: u64, position: usize) -> bool {
         match self {
-            Places::Few(places) => {
-                let found = places.find_entry(hash, |at| usize::from(*at) == position);
+            PositionIndex::Few(position_index) => {
+                let found = position_index.find_entry(hash, |at| usize::from(*at) == position);
                 found.map(|entry| entry.remove()).is_ok()
             }
-            Places::Many(tables) => {
+            PositionIndex::Many(tables) => {
                 let found = tables[table_of(hash)].find_entry(hash, |at| *at as usize == position);
                 found.map(|entry| entry.remove()).is_ok()
             }
@@ -135,11 +141,11 @@ impl Places {
     /// Replaces a position by another one.
     pub fn replace(&mut self, hash: u64, from: usize, to: usize) {
         match self {
-            Places::Few(places) => {
-                let known = places.find_mut(hash, |at| usize::from(*at) == from);
+            PositionIndex::Few(position_index) => {
+                let known = position_index.find_mut(hash, |at| usize::from(*at) == from);
                 known.into_iter().for_each(|at| *at = short(to));
             }
-            Places::Many(tables) => {
+            PositionIndex::Many(tables) => {
                 let known = tables[table_of(hash)].find_mut(hash, |at| *at as usize == from);
                 known.into_iter().for_each(|at| *at = long(to));
             }
@@ -151,27 +157,33 @@ impl Places {
     pub fn shrink_if_sparse<T: Named>(&mut self, entries: &Chunks<T>) -> bool {
         let len = entries.len();
         match self {
-            Places::Few(places) if places.capacity() > SMALL && len < places.capacity() / 8 => {
-                *self = Places::of(entries, len * 2);
+            PositionIndex::Few(position_index)
+                if position_index.capacity() > SMALL && len < position_index.capacity() / 8 =>
+            {
+                *self = PositionIndex::of(entries, len * 2);
             }
-            Places::Many(_) if len < FEW_MAX / 4 => *self = Places::of(entries, len * 2),
-            Places::Many(tables) => {
+            PositionIndex::Many(_) if len < FEW_MAX / 4 => {
+                *self = PositionIndex::of(entries, len * 2)
+            }
+            PositionIndex::Many(tables) => {
                 // Each removal looks at another table.
-                let places = &mut tables[len % TABLES];
-                if places.capacity() <= SMALL || places.len() >= places.capacity() / 8 {
+                let position_index = &mut tables[len % TABLES];
+                if position_index.capacity() <= SMALL
+                    || position_index.len() >= position_index.capacity() / 8
+                {
                     return false;
                 }
-                places.shrink_to(places.len() * 2, |at| entries.hash(*at as usize));
+                position_index.shrink_to(position_index.len() * 2, |at| entries.hash(*at as usize));
             }
-            Places::Few(_) => return false,
+            PositionIndex::Few(_) => return false,
         }
         true
     }
 
     pub fn heap_bytes(&self) -> usize {
         match self {
-            Places::Few(places) => places.allocation_size(),
-            Places::Many(tables) => {
+            PositionIndex::Few(position_index) => position_index.allocation_size(),
+            PositionIndex::Many(tables) => {
                 let tables: usize = tables.iter().map(HashTable::allocation_size).sum();
                 tables + TABLES * size_of::<HashTable<u32>>()
             }
@@ -179,7 +191,7 @@ impl Places {
     }
 }
 
-fn load<P: Copy>(places: &HashTable<P>, hash: u64) {
-    let bucket = hash as usize & (places.num_buckets() - 1);
-    black_box(places.get_bucket(bucket).copied());
+fn load<P: Copy>(position_index: &HashTable<P>, hash: u64) {
+    let bucket = hash as usize & (position_index.num_buckets() - 1);
+    black_box(position_index.get_bucket(bucket).copied());
 }

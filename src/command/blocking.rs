@@ -18,7 +18,8 @@ use headcount_node::{ClientHandle, Node, clock};
 use headcount_replication::Sender;
 use headcount_resp::{Protocol, ReplyWriter, Words};
 use headcount_store::{
-    BlockedOperation, KeyRef, Keys, Kind, Mode, Requester, ScriptsBlocked, Served, Stage, Waiter,
+    BlockedOperation, KeyRef, Keys, Kind, Mode, Requester, ScriptsBlocked, Served, WaitState,
+    Waiter,
 };
 
 const NOT_FLOAT: CommandError = CommandError::fixed("ERR timeout is not a float or out of range");
@@ -133,14 +134,14 @@ fn try_to_serve(
         return Err(Paused);
     }
     let mut stage = waiter.stage();
-    let Stage::Waits(waker) = &mut *stage else {
+    let WaitState::Waits(waker) = &mut *stage else {
         keys.stop_waiting(key, waiter);
         return Ok(Try::Done);
     };
     let client = node.clients.get(waiter.requester.client);
     if client.as_ref().is_some_and(|client| has_moved(node, client, &waiter.requester)) {
         let waker = waker.take();
-        *stage = Stage::Over;
+        *stage = WaitState::Over;
         keys.stop_waiting(key, waiter);
         waker.into_iter().for_each(|waker| waker.wake());
         return Ok(Try::Done);
@@ -164,7 +165,7 @@ fn try_to_serve(
     keys.stop_waiting(key, waiter);
     drop(keys);
     let wrote = node.progress().map_or(0, |progress| progress.ticket());
-    *stage = Stage::Served(Served { reply, wrote });
+    *stage = WaitState::Served(Served { reply, wrote });
     drop(stage);
     waker.into_iter().for_each(|waker| waker.wake());
     Ok(Try::Done)

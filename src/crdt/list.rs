@@ -5,7 +5,7 @@ use super::collection::{Index, Packer, Unpacker, Value};
 use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
-use crate::rank_tree::{RankTree, Ranks};
+use crate::rank_tree::{RankIter, RankTree};
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp, Tag};
@@ -168,7 +168,7 @@ impl List {
 #[derive(Clone, Debug)]
 pub struct ListElements<'l> {
     list: &'l List,
-    positions: Ranks<'l, Name>,
+    positions: RankIter<'l, Name>,
 }
 
 impl<'l> ListElements<'l> {

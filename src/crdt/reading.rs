@@ -150,7 +150,7 @@ impl<'a> StringParts<'a> {
     pub fn rank(&self, register: u16) -> Option<u8> {
         let below = match self.base {
             None => 0,
-            Some((_, string)) if hll::form(string) == Ok(hll::Form::Dense) => {
+            Some((_, string)) if hll::form(string) == Ok(hll::HllEncoding::Dense) => {
                 hll::rank(string, register).ok()?
             }
             Some(_) => return None,
@@ -203,7 +203,7 @@ impl<'a> StringParts<'a> {
     /// registers, or if the base is not a HyperLogLog.
     fn hll(&self, base: Option<&[u8]>) -> Option<Visible<'a>> {
         let ranks = self.ranks()?;
-        let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::Form::Dense));
+        let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::HllEncoding::Dense));
         let sparse_max_bytes = if is_dense { 0 } else { SPARSE_MAX_BYTES };
         let mut made = hll::of_ranks(&ranks, sparse_max_bytes);
         hll::keep_unused(&mut made, base.unwrap_or_default());

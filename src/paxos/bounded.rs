@@ -24,14 +24,14 @@ pub trait Amount: Copy + PartialOrd {
 
 /// The lowest and the highest allowed value, inclusive.
 #[derive(Clone, Copy, Debug)]
-pub struct Bounds<A> {
+pub struct SumBounds<A> {
     pub lower: A,
     pub upper: A,
 }
 
 /// The result of [`add_within`].
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Step<A> {
+pub enum BoundedSum<A> {
     /// The new value, and the increment that was applied to reach it.
     To { value: A, applied: A },
     /// The sum is out of bounds, and saturation was not requested.
@@ -46,21 +46,21 @@ pub enum Step<A> {
 pub fn add_within<A: Amount>(
     current: A,
     by: A,
-    bounds: Bounds<A>,
+    bounds: SumBounds<A>,
     saturate: bool,
-) -> Option<Step<A>> {
+) -> Option<BoundedSum<A>> {
     let sum = current.checked_add(by);
     let value = match sum {
         Some(sum) if sum > bounds.upper => bounds.upper,
         Some(sum) if sum < bounds.lower => bounds.lower,
-        Some(sum) => return Some(Step::To { value: sum, applied: by }),
+        Some(sum) => return Some(BoundedSum::To { value: sum, applied: by }),
         None if by > A::from_integer(0) => bounds.upper,
         None => bounds.lower,
     };
     if !saturate {
-        return Some(Step::Refused);
+        return Some(BoundedSum::Refused);
     }
-    value.checked_sub(current).map(|applied| Step::To { value, applied })
+    value.checked_sub(current).map(|applied| BoundedSum::To { value, applied })
 }
 
 impl Amount for i64 {
@@ -126,9 +126,9 @@ mod tests {
     /// The result of `INCREX k BYINT by LBOUND lower UBOUND upper SATURATE`, as (value, applied
     /// increment).
     fn saturating(current: i64, by: i64, lower: i64, upper: i64) -> Option<(i64, i64)> {
-        match add_within(current, by, Bounds { lower, upper }, true)? {
-            Step::To { value, applied } => Some((value, applied)),
-            Step::Refused => unreachable!("saturating never refuses"),
+        match add_within(current, by, SumBounds { lower, upper }, true)? {
+            BoundedSum::To { value, applied } => Some((value, applied)),
+            BoundedSum::Refused => unreachable!("saturating never refuses"),
         }
     }
 
@@ -148,8 +148,8 @@ mod tests {
     #[test]
     fn refuses_what_is_out_of_bounds() {
         for (current, by, lower, upper) in [(98, 5, 0, 100), (2, -3, 0, 100), (MAX, 1, MIN, MAX)] {
-            let step = add_within(current, by, Bounds { lower, upper }, false);
-            assert_eq!(step, Some(Step::Refused), "{current} {by}");
+            let step = add_within(current, by, SumBounds { lower, upper }, false);
+            assert_eq!(step, Some(BoundedSum::Refused), "{current} {by}");
         }
     }
 
@@ -160,12 +160,12 @@ mod tests {
         saturate: bool,
     ) -> Option<Option<(String, String)>> {
         let parse = |text: &str| LongDouble::parse(text.as_bytes()).expect("a number");
-        let bounds = Bounds { lower: parse(lower), upper: parse(upper) };
+        let bounds = SumBounds { lower: parse(lower), upper: parse(upper) };
         match add_within(parse(current), parse(by), bounds, saturate)? {
-            Step::To { value, applied } => {
+            BoundedSum::To { value, applied } => {
                 Some(Some((value.to_redis_string(), applied.to_redis_string())))
             }
-            Step::Refused => Some(None),
+            BoundedSum::Refused => Some(None),
         }
     }
 
@@ -196,12 +196,12 @@ mod tests {
             let wide = i128::from(current) + i128::from(by);
             let value = wide.clamp(lower.into(), upper.into());
             let expected = if value != wide && !saturate {
-                Some(Step::Refused)
+                Some(BoundedSum::Refused)
             } else {
                 let applied = i64::try_from(value - i128::from(current)).ok();
-                applied.map(|applied| Step::To { value: value as i64, applied })
+                applied.map(|applied| BoundedSum::To { value: value as i64, applied })
             };
-            prop_assert_eq!(add_within(current, by, Bounds { lower, upper }, saturate), expected);
+            prop_assert_eq!(add_within(current, by, SumBounds { lower, upper }, saturate), expected);
         }
     }
 }

@@ -7,9 +7,9 @@
 use super::apply::{delete, write};
 use super::operation::{DeadlineChange, OperationError, Reply};
 use super::register::{State, VALUE_BYTES_MAX, Value};
-use crate::throttle::{Bucket, ThrottleRequest};
+use crate::throttle::{ThrottleBucket, ThrottleRequest};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
-use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
+use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Portion};
 use headcount_base::number::parse_i64;
 
 /// The prefix of an encoded limit. It is not valid UTF-8, so ordinary strings do not begin with it.
@@ -56,7 +56,7 @@ pub(super) fn reserve(
     let stored = state.value.clone();
     run(stored.as_deref(), now_ms, |mut limit| {
         let usage = limit.usage(name.map(|name| &**name));
-        let reply = |answer: Answer, ends_ms: u64| {
+        let reply = |answer: LimitAnswer, ends_ms: u64| {
             integers(answer.numbers().into_iter().chain([ends_ms.cast_signed()]))
         };
         if !request.passes(&usage) {
@@ -102,7 +102,7 @@ pub(super) fn throttle(request: &ThrottleRequest, state: &mut State, now_ms: u64
     let Some(verdict) = request.judge(known, now_ms) else {
         return Reply::Error(OperationError::Overflow);
     };
-    if let Some(Bucket { full_at_ns, ends_ms, .. }) = verdict.bucket {
+    if let Some(ThrottleBucket { full_at_ns, ends_ms, .. }) = verdict.bucket {
         write(
             state,
             full_at_ns.to_string().into_bytes().into(),
@@ -131,9 +131,9 @@ impl<'v> RegisterLimit<'v> {
         self.held.iter().map(|held| held.reservation)
     }
 
-    fn usage(&self, name: Option<&[u8]>) -> Usage {
+    fn usage(&self, name: Option<&[u8]>) -> LimitUsage {
         let own = self.held.iter().find(|held| name.is_some() && held.name == name);
-        Usage::of(
+        LimitUsage::of(
             self.portions(),
             own.map(|held| held.reservation).unwrap_or_default(),
             self.now_ms,
@@ -141,7 +141,7 @@ impl<'v> RegisterLimit<'v> {
     }
 
     /// The reply to a request that takes nothing. It says when `amount` can be taken.
-    fn refuse(&self, request: &LimitRequest, usage: &Usage, amount: u64) -> Answer {
+    fn refuse(&self, request: &LimitRequest, usage: &LimitUsage, amount: u64) -> LimitAnswer {
         let wait_ms = usage.wait_ms(self.portions(), amount, request.max, self.now_ms);
         usage.refused(request, self.now_ms, wait_ms)
     }

@@ -74,7 +74,7 @@ pub enum Operation {
     /// INCREX BYFLOAT. Replies as [`AddWithin`](Operation::AddWithin) does; numbers are given as
     /// the bits of a [`LongDouble`](headcount_base::long_double::LongDouble).
     AddFloatWithin(AddWithin<u128>),
-    /// LIMIT. Replies with the four numbers of an [`Answer`](headcount_base::limit::Answer),
+    /// LIMIT. Replies with the four numbers of an [`LimitAnswer`](headcount_base::limit::LimitAnswer),
     /// separated by spaces.
     Take {
         request: LimitRequest,

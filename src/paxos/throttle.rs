@@ -19,16 +19,16 @@ pub struct ThrottleRequest {
 
 /// What becomes of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct ThrottleVerdict {
     /// The reply of CL.THROTTLE.
     pub numbers: [i64; 5],
     /// What has to be stored, if the request has taken or given back anything.
-    pub bucket: Option<Bucket>,
+    pub bucket: Option<ThrottleBucket>,
 }
 
 /// A bucket that a request has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bucket {
+pub struct ThrottleBucket {
     /// When the bucket is full, in Unix nanoseconds.
     pub full_at_ns: i64,
     /// Whether it was full before the request.
@@ -47,7 +47,7 @@ impl ThrottleRequest {
 
     /// `full_at_ns` is the stored time. Returns `None` if a time that has to be stored is out of
     /// range.
-    pub fn judge(&self, full_at_ns: Option<i64>, now_ms: u64) -> Option<Verdict> {
+    pub fn judge(&self, full_at_ns: Option<i64>, now_ms: u64) -> Option<ThrottleVerdict> {
         let now_ns = i128::from(now_ms) * NS_PER_MS;
         let interval_ns = i128::from(self.interval_ns.max(1));
         let [bucket_ns, needed_ns] =
@@ -57,7 +57,7 @@ impl ThrottleRequest {
         let passes = late_ns <= 0;
         let full_in_ns = if passes { (before_ns + needed_ns).max(0) } else { before_ns };
         let bucket = match full_in_ns != before_ns {
-            true => Some(Bucket {
+            true => Some(ThrottleBucket {
                 full_at_ns: (now_ns + full_in_ns).try_into().ok()?,
                 was_full: before_ns == 0,
                 ends_ms: i64::try_from((now_ns + bucket_ns.max(0)) / NS_PER_MS + 1)
@@ -71,7 +71,7 @@ impl ThrottleRequest {
         let left = integer(((bucket_ns - full_in_ns) / interval_ns).max(0));
         let retry_s = if passes || needed_ns > bucket_ns { -1 } else { seconds(late_ns) };
         let numbers = [i64::from(!passes), self.burst, left, retry_s, seconds(full_in_ns)];
-        Some(Verdict { numbers, bucket })
+        Some(ThrottleVerdict { numbers, bucket })
     }
 }
 
@@ -92,7 +92,10 @@ mod tests {
             assert_eq!(verdict.numbers, [0, 16, left, -1, 2 * (16 - left)]);
             full_at = verdict.bucket.map(|bucket| bucket.full_at_ns);
         }
-        assert_eq!(judge(full_at, NOW_MS), Verdict { numbers: [1, 16, 0, 2, 32], bucket: None });
+        assert_eq!(
+            judge(full_at, NOW_MS),
+            ThrottleVerdict { numbers: [1, 16, 0, 2, 32], bucket: None }
+        );
         assert!(judge(full_at, NOW_MS + 1_999).bucket.is_none());
         assert!(judge(full_at, NOW_MS + 2_000).bucket.is_some());
     }
@@ -115,7 +118,7 @@ mod tests {
     #[test]
     fn more_than_a_burst_never_passes() {
         let verdict = ThrottleRequest::new(3, 1, 1, 4).and_then(|it| it.judge(None, NOW_MS));
-        assert_eq!(verdict, Some(Verdict { numbers: [1, 3, 3, -1, 0], bucket: None }));
+        assert_eq!(verdict, Some(ThrottleVerdict { numbers: [1, 3, 3, -1, 0], bucket: None }));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::apply::{move_deadline, text, write};
 use super::operation::{AddWithin, DeadlineChange, OperationError, Reply};
 use super::register::{State, Value};
-use crate::bounded::{Amount, Bounds, Step, add_within};
+use crate::bounded::{Amount, BoundedSum, SumBounds, add_within};
 use headcount_base::long_double::LongDouble;
 
 /// A number type that INCREX supports.
@@ -24,15 +24,15 @@ pub(super) fn run<A: IncrexNumber>(add: &AddWithin<A>, state: &mut State, now_ms
         Ok(current) => current,
         Err(error) => return Reply::Error(error),
     };
-    match add_within(current, by, Bounds { lower, upper }, saturates) {
-        Some(Step::To { value, applied }) => {
+    match add_within(current, by, SumBounds { lower, upper }, saturates) {
+        Some(BoundedSum::To { value, applied }) => {
             write(state, value.text(), DeadlineChange::Keep, now_ms);
             if !only_without_deadline || state.deadline_ms.is_none() {
                 move_deadline(state, deadline, now_ms);
             }
             A::reply(value, applied)
         }
-        Some(Step::Refused) => A::reply(current, A::from_integer(0)),
+        Some(BoundedSum::Refused) => A::reply(current, A::from_integer(0)),
         None => Reply::Error(A::APPLIED_OVERFLOW),
     }
 }

@@ -18,12 +18,12 @@ static PEAK: AtomicI64 = AtomicI64::new(0);
 
 thread_local! {
     // A constant without a destructor, so that it may be used while memory is being allocated.
-    static UNTOLD: Cell<i64> = const { Cell::new(0) };
+    static UNFLUSHED: Cell<i64> = const { Cell::new(0) };
 }
 
 /// Bytes that are allocated now.
 pub fn used_bytes() -> u64 {
-    UNTOLD.with(|untold| tell(untold.take()));
+    UNFLUSHED.with(|unflushed| flush(unflushed.take()));
     u64::try_from(USED.load(Ordering::Relaxed)).unwrap_or(0)
 }
 
@@ -49,19 +49,19 @@ pub fn purge() {
 }
 
 fn count(bytes: i64) {
-    UNTOLD.with(|untold| {
-        let sum = untold.get() + bytes;
+    UNFLUSHED.with(|unflushed| {
+        let sum = unflushed.get() + bytes;
         if sum.abs() < FLUSH_BYTES {
-            untold.set(sum);
+            unflushed.set(sum);
         } else {
-            untold.set(0);
-            tell(sum);
+            unflushed.set(0);
+            flush(sum);
         }
     });
 }
 
 /// Adds to the global total.
-fn tell(bytes: i64) {
+fn flush(bytes: i64) {
     let used = USED.fetch_add(bytes, Ordering::Relaxed) + bytes;
     PEAK.fetch_max(used, Ordering::Relaxed);
 }

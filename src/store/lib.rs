@@ -11,10 +11,11 @@ mod table;
 mod watchers;
 
 pub use access::{
-    Amount, AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, Guest, GuestChange,
-    HashEdit, HashView, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEnd, Missing,
-    Retries, Room, ScanPage, SetEdit, SetView, SortedEdit, SortedView, StreamBuilder, StreamEdit,
-    StreamView, Value, View, Written, once_tokens, stream_elements,
+    AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalWriter,
+    GuestChange, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView, MemberDeadlines,
+    MemberEnd, MembersView, Missing, Retries, Room, ScanPage, SetEdit, SetView, SortedEdit,
+    SortedView, StreamBuilder, StreamEdit, StreamView, StringWriters, Value, once_tokens,
+    stream_elements,
 };
 pub use changes::{
     Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
@@ -22,7 +23,7 @@ pub use changes::{
 };
 #[cfg(feature = "model")]
 pub use forms::AtomicCounter;
-pub use forms::{AccessClock, AccessError, Text, TextForm};
+pub use forms::{AccessClock, AccessError, StringValue, TextForm};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{LockManager, Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
@@ -31,8 +32,8 @@ pub use table::{
     KeyspaceStats, LargeReplies, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, Removals, SlotSet,
 };
 pub use watchers::{
-    BlockedOperation, BlockedRead, Edge, Observed, Observer, Reader, Requester, Served, Stage,
-    Waiter, Wakeups, Watch, WatchedKey,
+    BlockedConsumer, BlockedOperation, BlockedRead, Observed, Observer, Requester, ScoreEnd,
+    Served, WaitState, Waiter, Wakeups, Watch, WatchedKey,
 };
 
 pub use headcount_config::EventClasses;

@@ -24,7 +24,7 @@ fn add(node: &Node, name: &[u8], element: &[u8], ms: u64) {
 }
 
 fn text(node: &Node, name: &[u8], ms: u64) -> Option<Vec<u8>> {
-    on(node, name, ms, |keys, key| keys.text(key).expect("a text").map(|text| text.to_vec()))
+    on(node, name, ms, |keys, key| keys.string(key).expect("a text").map(|text| text.to_vec()))
 }
 
 fn mesh() -> Mesh {

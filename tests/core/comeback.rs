@@ -56,7 +56,7 @@ fn count(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) {
 fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
     let key = KeyRef::new(db, name);
     let scope = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-    let text = scope.text(key).expect("it is a counter");
+    let text = scope.string(key).expect("it is a counter");
     text.map_or(0, |text| String::from_utf8_lossy(&text).parse().expect("a number"))
 }
 
@@ -207,7 +207,7 @@ fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() 
     let state = keyspace.state(0, b"a").expect("the bit stays");
     theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms);
     let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms);
-    let text = keys.text(key).expect("it is a text").map(|text| text.to_vec());
+    let text = keys.string(key).expect("it is a text").map(|text| text.to_vec());
     assert_eq!(text.as_deref(), Some(&b"\xe1bc"[..]));
 }
 

@@ -206,7 +206,9 @@ impl Node {
     fn change_text(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(1, NAMES[dice as usize % 4]);
         let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        let Ok(len) = keys.text(key).map(|text| text.map_or(0, |text| text.len())) else { return };
+        let Ok(len) = keys.string(key).map(|text| text.map_or(0, |text| text.len())) else {
+            return;
+        };
         let text = [b'a' + (dice / 4 % 26) as u8; 3];
         match dice / 104 {
             0 => keys.set_text(key, &text.repeat(200), Deadline::Keep),
@@ -245,7 +247,7 @@ fn shown(node: &Node, ms: u64) -> (Vec<Option<String>>, u64, Digest) {
     let values = NAMES.map(|name| {
         let key = KeyRef::new(0, name);
         let keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        let text = keys.text(key).expect("a text")?;
+        let text = keys.string(key).expect("a text")?;
         Some(String::from_utf8_lossy(&text).into_owned())
     });
     (values.to_vec(), node.root(), all)

@@ -4,7 +4,7 @@ use crate::cpu_time::cpu_ns;
 use crate::drains::Drains;
 use crate::random::Random;
 use crate::seeds::seeds;
-use headcount_base::limit::{Answer, LimitRequest};
+use headcount_base::limit::{LimitAnswer, LimitRequest};
 use headcount_base::{Name, Replica};
 use headcount_crdt::{HeldAmounts, Key};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -169,7 +169,7 @@ fn a_busy_limit_stays_small() {
 }
 
 /// Lets a name ask for an amount, as LIMIT does.
-fn ask(node: &Keyspace, name: u64, max: u64, seconds: u64, amount: u64) -> Answer {
+fn ask(node: &Keyspace, name: u64, max: u64, seconds: u64, amount: u64) -> LimitAnswer {
     let (key, name) = (KeyRef::new(0, b"limit"), name.to_le_bytes());
     let request = LimitRequest { max, period_ms: seconds * 1_000, amount, is_forced: false };
     let mut keys = node.open(key, Mode::Exclusive, START_MS);

@@ -137,8 +137,8 @@ impl<L: Held> Lists<L> {
             Op::Replace(at) if len > 0 => {
                 let (at, mut writer) = (at.index(len), ListWriter::new(self.write()));
                 let name = writer.replaced(&self.full, at).expect("an element");
-                let is_behind = self.full.position(at).is_some_and(|old| name > *old);
-                self.put_as(writer.write(), at + usize::from(is_behind), &name);
+                let needs_purge = self.full.position(at).is_some_and(|old| name > *old);
+                self.put_as(writer.write(), at + usize::from(needs_purge), &name);
             }
             Op::Remove(at, count) if len > 0 => {
                 let at = at.index(len);

@@ -75,7 +75,7 @@ fn open_in_steps(keyspace: &Keyspace) -> (usize, usize) {
     let mut before = expired_members(keyspace);
     for steps in 0.. {
         let keys = keyspace.try_open_once(key(), Mode::Exclusive, DUE_MS).expect("no script runs");
-        if !keys.is_behind() {
+        if !keys.needs_purge() {
             return (steps, keys.set(key()).expect("a set").map_or(0, |set| set.len()));
         }
         drop(keys);

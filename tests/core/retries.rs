@@ -3,7 +3,7 @@
 
 use crate::store_replication::mesh::Mesh;
 use headcount_base::Name;
-use headcount_store::{Amount, KeyRef, Keys, Missing, Mode, Retries, Scope, TOKENS};
+use headcount_store::{Increment, KeyRef, Keys, Missing, Mode, Retries, Scope, TOKENS};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -48,18 +48,18 @@ fn key() -> KeyRef<'static> {
 }
 
 impl Counted {
-    fn add(self, keys: &mut Keys<'_>, by: i64) -> Amount {
+    fn add(self, keys: &mut Keys<'_>, by: i64) -> Increment {
         let name = Name::from_slice(b"m");
         match self {
-            Counted::String => keys.add(key(), by).map(|_| Amount::Text(by)),
+            Counted::String => keys.add(key(), by).map(|_| Increment::String(by)),
             Counted::Field => keys
                 .edit_hash(key(), Missing::Create, |hash| hash.add(b"m", by))
-                .map(|_| Amount::Field(name, by)),
+                .map(|_| Increment::Field(name, by)),
             Counted::Score => keys
                 .edit_sorted(key(), Missing::Create, |set| {
                     set.count_to(b"m", set.score(b"m").unwrap_or(0.0) + by as f64);
                 })
-                .map(|_| Amount::Score(name, by as f64)),
+                .map(|_| Increment::Score(name, by as f64)),
         }
         .expect("a count")
     }
@@ -67,7 +67,7 @@ impl Counted {
     fn read(self, keys: &Keys<'_>) -> i64 {
         let number = |text: &[u8]| String::from_utf8_lossy(text).parse().expect("a number");
         match self {
-            Counted::String => keys.text(key()).expect("a string").map(|text| number(&text)),
+            Counted::String => keys.string(key()).expect("a string").map(|text| number(&text)),
             Counted::Field => {
                 keys.hash(key()).expect("a hash").and_then(|it| it.get(b"m").map(|it| number(&it)))
             }

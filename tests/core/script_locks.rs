@@ -35,7 +35,7 @@ fn transfer(keyspace: &Keyspace, from: usize, to: usize) {
 fn sum(keyspace: &Keyspace) -> i64 {
     let all: [_; NAMES.len()] = std::array::from_fn(key);
     let keys = keyspace.open(&all, Mode::Exclusive, START_MS);
-    let read = |at: usize| keys.text(key(at)).ok().flatten().map(|text| text.to_vec());
+    let read = |at: usize| keys.string(key(at)).ok().flatten().map(|text| text.to_vec());
     let values = (0..NAMES.len()).filter_map(read);
     values.map(|text| String::from_utf8_lossy(&text).parse::<i64>().expect("a number")).sum()
 }
@@ -169,7 +169,7 @@ fn drains_beside_a_script_tell_all_but_what_it_holds() {
     let text = |name: &[u8]| {
         let key = KeyRef::new(0, name);
         let keys = peer.open(key, Mode::Exclusive, START_MS);
-        keys.text(key).ok().flatten().map(|text| text.to_vec())
+        keys.string(key).ok().flatten().map(|text| text.to_vec())
     };
     let ends = AtomicBool::new(false);
     let mut told_beside = 0;
@@ -220,8 +220,11 @@ fn drains_beside_a_script_tell_all_but_what_it_holds() {
         peer.merge_delta(drained.db, drained.name, drained.state, START_MS);
     });
     let key = KeyRef::new(0, b"single");
-    let counted =
-        node.open(key, Mode::Exclusive, START_MS).text(key).expect("a text").map(|it| it.to_vec());
+    let counted = node
+        .open(key, Mode::Exclusive, START_MS)
+        .string(key)
+        .expect("a string")
+        .map(|it| it.to_vec());
     assert_eq!(text(b"single"), counted);
 }
 

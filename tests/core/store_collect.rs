@@ -46,7 +46,7 @@ fn edit(keyspace: &Keyspace, name: &[u8], add: &[&[u8]], remove: &[&[u8]], ends:
 
 fn text(keyspace: &Keyspace, name: &[u8], now_ms: u64) -> Option<String> {
     let keys = keyspace.open(key(name), Mode::Exclusive, now_ms);
-    let text = keys.text(key(name)).expect("a string");
+    let text = keys.string(key(name)).expect("a string");
     text.map(|text| String::from_utf8_lossy(&text).into_owned())
 }
 

@@ -181,7 +181,7 @@ fn a_text_replaces_a_large_set_whatever_its_size() {
         assert!(drain() < 100);
         for node in [&keyspace, &replayed] {
             let keys = node.open(key, Mode::Shared, NOW_MS);
-            assert_eq!(keys.text(key).expect("a text").as_deref(), Some(&b"text"[..]));
+            assert_eq!(keys.string(key).expect("a text").as_deref(), Some(&b"text"[..]));
             assert_eq!(keys.deadline(key), Ok(Some(left)));
         }
     }

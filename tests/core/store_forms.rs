@@ -244,7 +244,7 @@ fn apply(keys: &mut Keys<'_>, key: KeyRef<'_>, op: &Op) -> Result<Reply, AccessE
     match op {
         Op::Add { by, .. } => keys.add(key, *by).map(Reply::Integer),
         Op::AddFloat(by) => {
-            let text = keys.text(key)?.map_or(b"0".to_vec(), |text| text.to_vec());
+            let text = keys.string(key)?.map_or(b"0".to_vec(), |text| text.to_vec());
             let text = String::from_utf8_lossy(&text).into_owned();
             let Some(to) = float_sum(&text, by) else { return Ok(Reply::Done) };
             keys.move_number_to(key, &to).map(|()| Reply::Done)
@@ -299,7 +299,7 @@ fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<View, AccessError> {
     match keys.kind(key)? {
         None => Ok(View::Nothing),
         Some(Kind::String) => {
-            let text = keys.text(key)?.map(|text| text.iter().map(|b| char::from(*b)).collect());
+            let text = keys.string(key)?.map(|text| text.iter().map(|b| char::from(*b)).collect());
             Ok(View::Text(text.unwrap_or("(nil)".into()), ends_ms))
         }
         Some(Kind::Set) => {

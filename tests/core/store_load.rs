@@ -419,7 +419,7 @@ fn removed_keys_leave_nothing_in_the_digests() {
     let node = keyspace(1);
     let has_digests = || !node.slot_digests(0).is_empty();
     let load = |delta| node.load(&[LoadedState { key, delta }], START_MS);
-    for remove in [&|| _ = load(KeyDelta::Removed), &|| node.forget(0, b"a")] as [&dyn Fn(); 2] {
+    for remove in [&|| _ = load(KeyDelta::Removed), &|| node.drop_key(0, b"a")] as [&dyn Fn(); 2] {
         load(KeyDelta::Key(Box::new(state.clone())));
         assert!(has_digests());
         remove();

@@ -358,7 +358,7 @@ fn seen(keys: &Keys<'_>) -> Model {
         keys.for_each_name(db, &mut |name| {
             let key = KeyRef::new(db, name);
             let ends = keys.deadline(key).expect("all is settled").expect("it is there");
-            let value = match keys.text(key) {
+            let value = match keys.string(key) {
                 Ok(Some(text)) => Value::Text(text[0]),
                 _ => {
                     let set = keys.set(key).expect("a set").expect("it is there");

@@ -124,8 +124,8 @@ fn a_snapshot_has_a_large_set_in_several_states() {
         log.delta(delta);
         let log = log.finish();
         let delta = Decoder::new(&log).and_then(|mut log| log.delta()).expect("a delta");
-        let is_behind = loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
-        assert!(!is_behind, "the snapshot does not say up to where it goes");
+        let needs_purge = loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
+        assert!(!needs_purge, "the snapshot does not say up to where it goes");
     });
     assert_eq!(members(&loaded), members(&keyspace));
 }

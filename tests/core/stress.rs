@@ -37,7 +37,7 @@ fn add(keyspace: &Keyspace, key: KeyRef<'_>, by: i64) -> Result<i64, AccessError
 
 fn read(keyspace: &Keyspace, key: KeyRef<'_>) -> i64 {
     let keys = keyspace.open(key, Mode::Exclusive, START_MS);
-    let text = keys.text(key).expect("a string").expect("it is there").to_vec();
+    let text = keys.string(key).expect("a string").expect("it is there").to_vec();
     String::from_utf8_lossy(&text).parse().expect("an integer")
 }
 
@@ -133,7 +133,7 @@ fn nobody_sees_half_of_a_write_to_two_keys() {
             }
             // Keys that are named in another order are locked in the same order.
             let keys = keyspace.open(&[pair[1], pair[0]], Mode::Shared, START_MS);
-            let text = |key| keys.text(key).expect("a string").expect("it is there").to_vec();
+            let text = |key| keys.string(key).expect("a string").expect("it is there").to_vec();
             assert_eq!(text(pair[0]), text(pair[1]));
         }
     });
@@ -174,7 +174,7 @@ fn a_merge_does_not_tear_a_reader() {
         _ => {
             while !done.load(Ordering::Acquire) {
                 let keys = keyspace.open(key, Mode::Shared, START_MS);
-                let text = keys.text(key).expect("a string").expect("it is there").to_vec();
+                let text = keys.string(key).expect("a string").expect("it is there").to_vec();
                 check(String::from_utf8_lossy(&text).parse().expect("an integer"));
             }
         }
@@ -195,7 +195,7 @@ fn drains_tell_everything_and_no_half_of_a_command() {
             peer.merge_delta(drained.db, drained.name, drained.state, START_MS);
         });
         let keys = peer.open(&pair, Mode::Shared, START_MS);
-        let texts = pair.map(|key| keys.text(key).expect("a string").map(|text| text.to_vec()));
+        let texts = pair.map(|key| keys.string(key).expect("a string").map(|text| text.to_vec()));
         assert_eq!(texts[0], texts[1]);
     };
     const EACH: i64 = 10_000;

@@ -79,7 +79,7 @@ impl Node {
     pub fn value(&self, name: &[u8], ms: u64) -> String {
         let key = KeyRef::new(0, name);
         let keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        let text = keys.text(key).expect("a string");
+        let text = keys.string(key).expect("a string");
         text.map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default()
     }
 

@@ -61,7 +61,7 @@ pub fn is_a_state(keyspace: &Keyspace) {
     for (db, name) in &names {
         let key = KeyRef::new(*db, name);
         let keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
-        let _ = (keys.exists(key), keys.text(key));
+        let _ = (keys.exists(key), keys.string(key));
     }
     keyspace.expire(NOW_MS, usize::MAX);
     keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});

@@ -5,9 +5,9 @@
 //! bit. The instructions are those that every processor has.
 
 /// Words that the compiler adds at once.
-type Words = [u64; 4];
+type Lanes = [u64; 4];
 
-const BLOCK_BYTES: usize = 16 * size_of::<Words>();
+const BLOCK_BYTES: usize = 16 * size_of::<Lanes>();
 
 /// The number of bits that are 1.
 pub fn count_ones(bytes: &[u8]) -> u64 {
@@ -15,7 +15,7 @@ pub fn count_ones(bytes: &[u8]) -> u64 {
     let (mut ones, mut twos, mut fours, mut eights) = ([0; 4], [0; 4], [0; 4], [0; 4]);
     let mut sixteens = 0;
     for block in blocks {
-        let (words, _) = block.as_chunks::<{ size_of::<Words>() }>();
+        let (words, _) = block.as_chunks::<{ size_of::<Lanes>() }>();
         let mut four = |at: usize| {
             let low = add(&mut ones, load(&words[at]), load(&words[at + 1]));
             let high = add(&mut ones, load(&words[at + 2]), load(&words[at + 3]));
@@ -33,13 +33,13 @@ pub fn count_ones(bytes: &[u8]) -> u64 {
     16 * sixteens + left + words.chain(bytes).sum::<u64>()
 }
 
-fn load(bytes: &[u8; size_of::<Words>()]) -> Words {
+fn load(bytes: &[u8; size_of::<Lanes>()]) -> Lanes {
     let (words, _) = bytes.as_chunks::<8>();
     std::array::from_fn(|at| u64::from_ne_bytes(words[at]))
 }
 
 /// Adds two bits to each bit of `sum`, and returns what is carried.
-fn add(sum: &mut Words, one: Words, other: Words) -> Words {
+fn add(sum: &mut Lanes, one: Lanes, other: Lanes) -> Lanes {
     std::array::from_fn(|at| {
         let (a, b, c) = (one[at], other[at], sum[at]);
         sum[at] = a ^ b ^ c;
@@ -47,7 +47,7 @@ fn add(sum: &mut Words, one: Words, other: Words) -> Words {
     })
 }
 
-fn count_each(words: &Words) -> u64 {
+fn count_each(words: &Lanes) -> u64 {
     words.iter().map(|word| u64::from(word.count_ones())).sum()
 }
 

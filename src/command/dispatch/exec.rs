@@ -160,7 +160,7 @@ impl<'b> Batch<'b, '_> {
             // its keys.
             let opened = || open(&self.node.keyspace, queue, stretch, &[], self.now_ms);
             let mut tries = std::iter::from_fn(|| Some(opened())).flatten();
-            let open = || tries.find(|keys| !keys.is_behind());
+            let open = || tries.find(|keys| !keys.needs_purge());
             let mut keys = held.take().or_else(|| holds_keys(stretch).then(open).flatten());
             for request in stretch {
                 self.run_queued(request, queue.args(request), session, keys.as_mut(), out);
@@ -187,7 +187,7 @@ impl<'b> Batch<'b, '_> {
         let opened = loop {
             let opened = open(keyspace, queue, requests, &watched, self.now_ms);
             let is_here = || self.has_keys_of(queue, &watched, session);
-            let opened = opened.filter(|keys| !keys.is_behind() && is_here());
+            let opened = opened.filter(|keys| !keys.needs_purge() && is_here());
             if opened.is_some() || session.can_repeat() || keyspace.locks.is_held_up() {
                 break opened;
             }

@@ -334,7 +334,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                     locking::open(keyspace, request, db, how, self.now_ms)
                 }
             };
-            let Some(mut keys) = keys.filter(|keys| !keys.is_behind()) else {
+            let Some(mut keys) = keys.filter(|keys| !keys.needs_purge()) else {
                 return Err(match can_repeat && !keyspace.locks.is_held_up() {
                     true => CommandError::Contended,
                     false => CommandError::fixed(busy(self.node)),

@@ -2,7 +2,7 @@
 
 use crate::shared::hll_registers::{merge, raise, ranks};
 use crate::{Call, CommandError};
-use headcount_crdt::hll::{self, Form, Ranks};
+use headcount_crdt::hll::{self, HllEncoding, Ranks};
 use headcount_store::EventClasses;
 
 pub(super) fn pfadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -23,7 +23,7 @@ pub(super) fn pfmerge(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     for index in 1..call.args.len() {
         if let Some((ranks, form)) = ranks(call, call.key(index))? {
             join(&mut all, &ranks);
-            is_dense |= form == Form::Dense;
+            is_dense |= form == HllEncoding::Dense;
         }
     }
     call.keys.notify_missed(true);

@@ -1,7 +1,7 @@
 //! PFDEBUG and PFSELFTEST.
 
 use crate::{Call, CommandError};
-use headcount_crdt::hll::{self, Form};
+use headcount_crdt::hll::{self, HllEncoding};
 
 const NO_KEY: CommandError = CommandError::fixed("ERR The specified key does not exist");
 const NOT_SPARSE: CommandError = CommandError::fixed("ERR HLL encoding is not sparse");
@@ -10,7 +10,7 @@ const TRIED: u32 = 2_000;
 
 pub(super) fn pfdebug(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(2);
-    let string = call.keys.text(key)?.ok_or(NO_KEY)?.to_vec();
+    let string = call.keys.string(key)?.ok_or(NO_KEY)?.to_vec();
     let form = hll::form(&string)?;
     match call.args[1].to_ascii_lowercase().as_slice() {
         b"getreg" => {
@@ -19,14 +19,14 @@ pub(super) fn pfdebug(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.reply.array(ranks.len());
             ranks.iter().for_each(|rank| call.reply.integer((*rank).into()));
         }
-        b"decode" if form == Form::Dense => return Err(NOT_SPARSE),
+        b"decode" if form == HllEncoding::Dense => return Err(NOT_SPARSE),
         b"decode" => call.reply.bulk(hll::decode_sparse(&string)?.as_bytes()),
         b"encoding" => {
-            call.reply.simple(if form == Form::Dense { "dense" } else { "sparse" });
+            call.reply.simple(if form == HllEncoding::Dense { "dense" } else { "sparse" });
         }
         b"todense" => {
             make_dense(call, form)?;
-            call.reply.integer((form == Form::Sparse).into());
+            call.reply.integer((form == HllEncoding::Sparse).into());
         }
         _ => {
             let name = String::from_utf8_lossy(&call.args[1]);
@@ -36,8 +36,8 @@ pub(super) fn pfdebug(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn make_dense(call: &mut Call<'_, '_>, form: Form) -> Result<(), CommandError> {
-    if form == Form::Sparse {
+fn make_dense(call: &mut Call<'_, '_>, form: HllEncoding) -> Result<(), CommandError> {
+    if form == HllEncoding::Sparse {
         call.keys.make_dense(call.key(2))??;
     }
     Ok(())

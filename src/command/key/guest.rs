@@ -9,9 +9,11 @@ use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
 use headcount_base::number::{parse_i64, parse_u64};
-use headcount_crdt::hll::{self, Form};
+use headcount_crdt::hll::{self, HllEncoding};
 use headcount_resp::{ReplyWriter, Words};
-use headcount_store::{End, EventClasses, Guest, GuestChange, KeyRef, Kind, Written};
+use headcount_store::{
+    End, EventClasses, ExternalWriter, GuestChange, KeyRef, Kind, StringWriters,
+};
 
 pub const GUEST: Command = Command {
     name: "guest",
@@ -35,7 +37,7 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let node = parse_u64(&call.args[2]).and_then(|node| u32::try_from(node).ok());
     let node = node.filter(|node| *node > 0).ok_or(CommandError::NOT_INTEGER)?;
     let age_ms = parse_u64(&call.args[3]).ok_or(CommandError::NOT_INTEGER)?;
-    let guest = Guest { node, age_ms, ends_ms: deadline(&call.args[4])? };
+    let guest = ExternalWriter { node, age_ms, expires_at_ms: deadline(&call.args[4])? };
     let (name, args) = (call.args[5].to_ascii_lowercase(), call.args.from(6));
     let key = call.key(1);
     match &name[..] {
@@ -64,7 +66,7 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn revive(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
-    guest: Guest,
+    guest: ExternalWriter,
     payload: &[u8],
 ) -> Result<(), CommandError> {
     if call.keys.has_guest(key, guest.node) {
@@ -83,7 +85,7 @@ fn revive(
 fn run_in_place(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
-    guest: Guest,
+    guest: ExternalWriter,
     name: &[u8],
 ) -> Result<(), CommandError> {
     let words = Words::new([name, key.name].into_iter().chain(call.args.from(6).iter()));
@@ -93,11 +95,11 @@ fn run_in_place(
     let is_new = call.keys.kind(key)?.is_none();
     if is_new {
         let text = if name == b"pfadd" { hll::empty() } else { Vec::new() };
-        if !call.keys.merge_guest(key, guest, &GuestChange::Write { text: &text }) {
+        if !call.keys.merge_guest(key, guest, &GuestChange::Write { value: &text }) {
             return Ok(());
         }
     }
-    let is_own = call.keys.written(key, guest.node)? == Written::ByGuest;
+    let is_own = call.keys.written(key, guest.node)? == StringWriters::ByGuest;
     call.keys.write_cells_as(is_own.then_some(guest));
     let mut reply = Vec::new();
     let mut nested = Call {
@@ -118,7 +120,7 @@ fn run_in_place(
         }
         return Err(error);
     }
-    if is_own && call.keys.written(key, guest.node)? != Written::ByGuest {
+    if is_own && call.keys.written(key, guest.node)? != StringWriters::ByGuest {
         call.keys.give_text_to_guest(key, guest);
     }
     Ok(())
@@ -129,13 +131,15 @@ fn run_in_place(
 fn amend(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
-    guest: Guest,
+    guest: ExternalWriter,
     from: &[u8],
     to: &[u8],
 ) -> Result<(), CommandError> {
     match (call.keys.written(key, guest.node)?, hll::ranks(to), hll::form(to)) {
-        (Written::InPlace, Ok(ranks), Ok(form)) => merge(call, key, &ranks, form == Form::Dense)?,
-        (Written::InPlace, ..) => {
+        (StringWriters::InPlace, Ok(ranks), Ok(form)) => {
+            merge(call, key, &ranks, form == HllEncoding::Dense)?
+        }
+        (StringWriters::InPlace, ..) => {
             let bytes = |text: &[u8], at: usize| text.get(at).copied().unwrap_or_default();
             let bits = (0..from.len().max(to.len())).flat_map(|at| {
                 let (before, after) = (bytes(from, at), bytes(to, at));
@@ -149,7 +153,7 @@ fn amend(
             call.keys.put_bits(key, bits.iter().copied())?;
         }
         _ => {
-            call.keys.merge_guest(key, guest, &GuestChange::Write { text: to });
+            call.keys.merge_guest(key, guest, &GuestChange::Write { value: to });
         }
     }
     call.keys.notify(EventClasses::STRING, "set", key);
@@ -179,7 +183,7 @@ fn parse<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
         }
         b"set" => {
             let text = first.ok_or(CommandError::SYNTAX)?;
-            Ok((GuestChange::Write { text }, EventClasses::STRING, "set"))
+            Ok((GuestChange::Write { value: text }, EventClasses::STRING, "set"))
         }
         b"incrby" => {
             let by = integer(first)?;
@@ -225,10 +229,10 @@ fn parse<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
 fn parse_list<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
     let texts = some(args)?;
     let (change, event) = match name {
-        b"lpush" => (GuestChange::Push { end: End::Left, texts }, "lpush"),
-        b"rpush" => (GuestChange::Push { end: End::Right, texts }, "rpush"),
-        b"lpop" => (GuestChange::Pop { end: End::Left, texts }, "lpop"),
-        b"rpop" => (GuestChange::Pop { end: End::Right, texts }, "rpop"),
+        b"lpush" => (GuestChange::Push { end: End::Left, values: texts }, "lpush"),
+        b"rpush" => (GuestChange::Push { end: End::Right, values: texts }, "rpush"),
+        b"lpop" => (GuestChange::Pop { end: End::Left, values: texts }, "lpop"),
+        b"rpop" => (GuestChange::Pop { end: End::Right, values: texts }, "rpop"),
         _ => {
             let count = |at| {
                 let number = args.get(at).and_then(parse_u64);

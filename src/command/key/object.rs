@@ -120,7 +120,7 @@ fn holds_small_integer(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Option<bool>,
     Ok(match keys.kind(key)? {
         None => None,
         Some(Kind::String) => keys
-            .text(key)?
+            .string(key)?
             .map(|text| parse_i64(&text).is_some_and(|integer| SMALL.contains(&integer))),
         Some(_) => Some(false),
     })

@@ -8,7 +8,7 @@ use crate::shared::linearizable_command::{
 };
 use crate::{Call, CommandError};
 use headcount_base::Name;
-use headcount_base::limit::{Answer, LimitRequest, Usage};
+use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage};
 use headcount_paxos::operation::Operation;
 use headcount_resp::ReplyWriter;
 use headcount_store::{EventClasses, KeyRef, Kind};
@@ -47,13 +47,13 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 /// Implements `MLIMIT numkeys key maximum seconds amount … [ID name] [FORCE]`.
 pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (options, requests) = parse_limits(call.args)?;
-    let mut limits: SmallVec<[(KeyRef<'_>, LimitRequest, Usage); 4]> = SmallVec::new();
+    let mut limits: SmallVec<[(KeyRef<'_>, LimitRequest, LimitUsage); 4]> = SmallVec::new();
     for (at, request) in requests {
         let key = call.key(at);
         limits.push((key, request, call.keys.limit_usage(key, options.name)?));
     }
     let pass = limits.iter().all(|(_, request, usage)| request.passes(usage));
-    let mut answers: SmallVec<[Answer; 4]> = SmallVec::new();
+    let mut answers: SmallVec<[LimitAnswer; 4]> = SmallVec::new();
     let takes_any = limits.iter().any(|(_, request, _)| request.amount > 0);
     if pass {
         check(call, takes_any)?;
@@ -96,8 +96,8 @@ fn take(
     key: KeyRef<'_>,
     request: &LimitRequest,
     name: Option<&[u8]>,
-    usage: &Usage,
-) -> Result<Answer, CommandError> {
+    usage: &LimitUsage,
+) -> Result<LimitAnswer, CommandError> {
     check(call, request.amount > 0)?;
     let answer = call.keys.take_from_limit(key, request, name, usage)?;
     call.keys.notify(EventClasses::MODULE, "limit", key);
@@ -115,7 +115,7 @@ fn check(call: &Call<'_, '_>, takes_any: bool) -> Result<(), CommandError> {
     check_type(node, Kind::Limit)
 }
 
-fn write(reply: &mut ReplyWriter<'_>, answer: &Answer) {
+fn write(reply: &mut ReplyWriter<'_>, answer: &LimitAnswer) {
     let numbers = answer.numbers();
     reply.array(numbers.len());
     numbers.iter().for_each(|number| reply.integer(*number));

@@ -11,13 +11,13 @@ use crate::shared::linearizable_command::{
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_paxos::operation::Operation;
-use headcount_paxos::throttle::{Bucket, ThrottleRequest};
+use headcount_paxos::throttle::{ThrottleBucket, ThrottleRequest};
 use headcount_store::{Deadline, EventClasses};
 
 /// Implements `CL.THROTTLE key max-burst count period [quantity]`.
 pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let request = parse(call.args)?;
-    let known = match call.keys.text(call.key(1))? {
+    let known = match call.keys.string(call.key(1))? {
         Some(text) => Some(parse_i64(&text).ok_or(CommandError::NOT_INTEGER)?),
         None => None,
     };
@@ -45,9 +45,13 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 }
 
 /// Stores the time at which the bucket is full. `known` is the time that the key holds now.
-fn store(call: &mut Call<'_, '_>, known: Option<i64>, bucket: Bucket) -> Result<(), CommandError> {
+fn store(
+    call: &mut Call<'_, '_>,
+    known: Option<i64>,
+    bucket: ThrottleBucket,
+) -> Result<(), CommandError> {
     let key = call.key(1);
-    let Bucket { full_at_ns, was_full, ends_ms } = bucket;
+    let ThrottleBucket { full_at_ns, was_full, ends_ms } = bucket;
     match known.filter(|_| !was_full) {
         Some(known) => {
             call.keys.add(key, full_at_ns - known)?;

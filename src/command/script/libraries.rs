@@ -23,7 +23,8 @@ pub fn libraries(node: &Node, keys: &mut Keys<'_>) -> Result<Arc<Libraries>, Com
     }
     let mut libraries = Libraries::default();
     for name in names(node, keys) {
-        let Some(text) = keys.text(KeyRef::new(FUNCTIONS, &name))?.map(|text| text.to_vec()) else {
+        let Some(text) = keys.string(KeyRef::new(FUNCTIONS, &name))?.map(|text| text.to_vec())
+        else {
             continue;
         };
         let as_before = std::str::from_utf8(&name).ok().and_then(|name| known.libraries.get(name));

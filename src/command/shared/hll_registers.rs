@@ -1,7 +1,7 @@
 //! Reading and raising the registers of a HyperLogLog, for PFADD and its like, and for GUEST.
 
 use crate::{Call, CommandError};
-use headcount_crdt::hll::{self, Form, HllError, Ranks};
+use headcount_crdt::hll::{self, HllEncoding, HllError, Ranks};
 use headcount_store::KeyRef;
 
 const CORRUPTED: CommandError = CommandError::fixed("INVALIDOBJ Corrupted HLL object detected");
@@ -40,7 +40,7 @@ fn raise_string(
     key: KeyRef<'_>,
     mut raised: Vec<(u16, u8)>,
 ) -> Result<bool, CommandError> {
-    if let Some(string) = call.keys.text(key)? {
+    if let Some(string) = call.keys.string(key)? {
         hll::form(&string)?;
         let mut rising = Vec::with_capacity(raised.len());
         for (register, rank) in raised {
@@ -113,11 +113,11 @@ pub fn merge(
 pub fn ranks(
     call: &Call<'_, '_>,
     key: KeyRef<'_>,
-) -> Result<Option<(Box<Ranks>, Form)>, CommandError> {
+) -> Result<Option<(Box<Ranks>, HllEncoding)>, CommandError> {
     if let Some(ranks) = call.keys.held_ranks(key)? {
-        return Ok(Some((ranks, Form::Sparse)));
+        return Ok(Some((ranks, HllEncoding::Sparse)));
     }
-    match call.keys.text(key)? {
+    match call.keys.string(key)? {
         None => Ok(None),
         Some(string) => Ok(Some((hll::ranks(&string)?, hll::form(&string)?))),
     }

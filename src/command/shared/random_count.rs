@@ -3,7 +3,7 @@
 use crate::{After, Call, CommandError, Session};
 use headcount_crdt::Value;
 use headcount_resp::ReplyWriter;
-use headcount_store::View;
+use headcount_store::MembersView;
 use rand::RngExt;
 use rand::seq::IteratorRandom;
 use std::collections::HashSet;
@@ -82,7 +82,7 @@ pub fn parse(
 }
 
 /// A random member; `None` if there are none.
-pub fn draw<'v, V: Value<Series = ()>>(members: &'v View<'_, V>) -> Option<&'v [u8]> {
+pub fn draw<'v, V: Value<Series = ()>>(members: &'v MembersView<'_, V>) -> Option<&'v [u8]> {
     let numbers = (!members.is_empty()).then(|| members.numbers())?;
     let mut random = rand::rng();
     // The member numbers have gaps, so a draw may have to be repeated.
@@ -91,7 +91,7 @@ pub fn draw<'v, V: Value<Series = ()>>(members: &'v View<'_, V>) -> Option<&'v [
 
 /// Up to `count` distinct random members. Every selection is equally likely.
 pub fn draw_distinct<'v, V: Value<Series = ()>>(
-    members: &'v View<'_, V>,
+    members: &'v MembersView<'_, V>,
     count: usize,
 ) -> Vec<&'v [u8]> {
     if count >= members.len() {

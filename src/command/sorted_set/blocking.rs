@@ -3,9 +3,9 @@
 use super::pop::{parse_zmpop, pop, pop_first, reply_one_popped};
 use crate::blocking::{timeout_ms, wait};
 use crate::{Call, CommandError};
-use headcount_store::{BlockedOperation, Edge, KeyRef};
+use headcount_store::{BlockedOperation, KeyRef, ScoreEnd};
 
-pub(super) fn pop_one(call: &mut Call<'_, '_>, edge: Edge) -> Result<(), CommandError> {
+pub(super) fn pop_one(call: &mut Call<'_, '_>, edge: ScoreEnd) -> Result<(), CommandError> {
     let args = call.args;
     let (last, db) = (args.len() - 1, call.session.db);
     let timeout_ms = timeout_ms(&args[last], call.now_ms())?;

@@ -14,7 +14,7 @@ mod reply;
 mod scan;
 
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
-use headcount_store::Edge;
+use headcount_store::ScoreEnd;
 
 const READ: Flags = Flags::READONLY;
 const READ_FAST: Flags = READ.or(Flags::FAST);
@@ -188,7 +188,7 @@ pub const ROWS: &[Command] = &[
                   member.",
         complexity: "O(M*log(N)) to take M of N members",
         syntax: "key [count]",
-        run: |call| pop::pop_from_one(call, Edge::Min),
+        run: |call| pop::pop_from_one(call, ScoreEnd::Min),
         ..BASE
     },
     Command {
@@ -201,7 +201,7 @@ pub const ROWS: &[Command] = &[
                   last member.",
         complexity: "O(M*log(N)) to take M of N members",
         syntax: "key [count]",
-        run: |call| pop::pop_from_one(call, Edge::Max),
+        run: |call| pop::pop_from_one(call, ScoreEnd::Max),
         ..BASE
     },
     Command {
@@ -226,7 +226,7 @@ pub const ROWS: &[Command] = &[
                   waits if all are empty.",
         complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key [key ...] timeout",
-        run: |call| blocking::pop_one(call, Edge::Min),
+        run: |call| blocking::pop_one(call, ScoreEnd::Min),
         ..BASE
     },
     Command {
@@ -239,7 +239,7 @@ pub const ROWS: &[Command] = &[
                   waits if all are empty.",
         complexity: "O(log(N)) for N members in the sorted set",
         syntax: "key [key ...] timeout",
-        run: |call| blocking::pop_one(call, Edge::Max),
+        run: |call| blocking::pop_one(call, ScoreEnd::Max),
         ..BASE
     },
     Command {

@@ -5,14 +5,14 @@ use crate::call::MANY;
 use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
 use headcount_resp::ReplyWriter;
-use headcount_store::{AccessError, Edge, EventClasses, KeyRef, Keys, Missing, SortedEdit};
+use headcount_store::{AccessError, EventClasses, KeyRef, Keys, Missing, ScoreEnd, SortedEdit};
 
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");
 
 pub type Popped = Vec<(Vec<u8>, f64)>;
 
-pub(super) fn pop_from_one(call: &mut Call<'_, '_>, edge: Edge) -> Result<(), CommandError> {
+pub(super) fn pop_from_one(call: &mut Call<'_, '_>, edge: ScoreEnd) -> Result<(), CommandError> {
     if call.args.len() > 3 {
         return Err(CommandError::SYNTAX);
     }
@@ -54,7 +54,7 @@ pub(super) fn zmpop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn pop_first(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
-    edge: Edge,
+    edge: ScoreEnd,
     count: usize,
 ) -> Result<bool, CommandError> {
     for name in names.iter() {
@@ -90,12 +90,12 @@ pub fn reply_one_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Poppe
 }
 
 /// Parses the names of the keys, the end to pop from, and the number of members.
-pub(super) fn parse_zmpop(args: Args<'_>) -> Result<(Args<'_>, Edge, usize), CommandError> {
+pub(super) fn parse_zmpop(args: Args<'_>) -> Result<(Args<'_>, ScoreEnd, usize), CommandError> {
     let numkeys = args.get(1).and_then(parse_i64).filter(|count| *count > 0).ok_or(BAD_NUMKEYS)?;
     let (rest, numkeys) = (args.from(2), usize::try_from(numkeys).unwrap_or(usize::MAX));
     let edge = match rest.get(numkeys) {
-        Some(word) if word.eq_ignore_ascii_case(b"min") => Edge::Min,
-        Some(word) if word.eq_ignore_ascii_case(b"max") => Edge::Max,
+        Some(word) if word.eq_ignore_ascii_case(b"min") => ScoreEnd::Min,
+        Some(word) if word.eq_ignore_ascii_case(b"max") => ScoreEnd::Max,
         _ => return Err(CommandError::SYNTAX),
     };
     let count = match rest.from(numkeys + 1).iter().collect::<Vec<_>>()[..] {
@@ -116,24 +116,24 @@ pub(super) fn parse_zmpop(args: Args<'_>) -> Result<(Args<'_>, Edge, usize), Com
 pub fn pop(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
-    edge: Edge,
+    edge: ScoreEnd,
     count: usize,
 ) -> Result<Option<Popped>, AccessError> {
     let popped = keys.edit_sorted(key, Missing::Skip, |set| take(set, edge, count))?;
     if popped.as_ref().is_some_and(|popped| !popped.is_empty()) {
-        let event = if edge == Edge::Min { "zpopmin" } else { "zpopmax" };
+        let event = if edge == ScoreEnd::Min { "zpopmin" } else { "zpopmax" };
         member_deadline::removed(keys, EventClasses::SORTED_SET, event, key)?;
     }
     Ok(popped)
 }
 
-fn take(set: &mut SortedEdit<'_>, edge: Edge, count: usize) -> Popped {
+fn take(set: &mut SortedEdit<'_>, edge: ScoreEnd, count: usize) -> Popped {
     let view = set.view();
     let (len, count) = (view.len(), count.min(view.len()));
     let owned = |(member, score): (&[u8], f64)| (member.to_vec(), score);
     let popped: Popped = match edge {
-        Edge::Min => view.range(0..count).map(owned).collect(),
-        Edge::Max => view.range(len - count..len).rev().map(owned).collect(),
+        ScoreEnd::Min => view.range(0..count).map(owned).collect(),
+        ScoreEnd::Max => view.range(len - count..len).rev().map(owned).collect(),
     };
     drop(view);
     for (member, _) in &popped {

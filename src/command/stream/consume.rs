@@ -7,7 +7,7 @@ use headcount_crdt::{
     ConsumerActivity, ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
 };
 use headcount_resp::ReplyWriter;
-use headcount_store::{EntryId, KeyRef, Keys, Missing, Reader, StreamEdit};
+use headcount_store::{BlockedConsumer, EntryId, KeyRef, Keys, Missing, StreamEdit};
 
 /// Returns the error for a consumer group that does not exist. `context` follows its name.
 pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError {
@@ -34,7 +34,7 @@ pub(super) struct Consumed {
 pub(super) fn consume(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
-    reader: &Reader,
+    reader: &BlockedConsumer,
     wanted: Wanted,
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
@@ -83,7 +83,7 @@ pub(super) fn touch(
 /// Delivers the oldest entries that the consumer can claim, and then new ones.
 fn deliver(
     stream: &mut StreamEdit<'_>,
-    reader: &Reader,
+    reader: &BlockedConsumer,
     count: usize,
     now_ms: u64,
     reply: &mut ReplyWriter<'_>,
@@ -142,7 +142,7 @@ fn deliver(
 fn find_idle<'s>(
     stream: &'s Stream,
     group: &ConsumerGroup<'_>,
-    reader: &Reader,
+    reader: &BlockedConsumer,
     count: usize,
     now_ms: u64,
 ) -> Vec<(StreamEntry<'s>, PendingEntry)> {
@@ -161,7 +161,7 @@ pub(super) fn put_progress(stream: &mut StreamEdit<'_>, group: &[u8], progress: 
 
 fn redeliver(
     stream: &mut StreamEdit<'_>,
-    reader: &Reader,
+    reader: &BlockedConsumer,
     after: EntryId,
     count: usize,
     now_ms: u64,

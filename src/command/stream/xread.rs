@@ -9,7 +9,9 @@ use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
 use headcount_resp::{Protocol, ReplyWriter};
-use headcount_store::{BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Reader, Waiter};
+use headcount_store::{
+    BlockedConsumer, BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Waiter,
+};
 use std::sync::atomic::Ordering;
 
 const IN_XREADGROUP: &str = " in XREADGROUP with GROUP option";
@@ -42,7 +44,7 @@ enum Start {
 struct Options<'a> {
     count: Option<usize>,
     timeout_ms: Option<u64>,
-    reader: Option<Reader>,
+    reader: Option<BlockedConsumer>,
     keys: Args<'a>,
     ids: Args<'a>,
 }
@@ -293,7 +295,7 @@ impl<'a> Options<'a> {
                     if by_group && group.is_none() {
                         return Err(NO_GROUP_OPTION);
                     }
-                    let reader = group.map(|(group, consumer)| Reader {
+                    let reader = group.map(|(group, consumer)| BlockedConsumer {
                         group,
                         consumer,
                         acknowledges,

@@ -55,7 +55,7 @@ fn delete_if(call: &mut Call<'_, '_>, holds: bool) {
 
 /// Replies with the digest of the value, or null if the key is missing.
 pub(super) fn reply_digest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    match call.keys.text(call.key(1))? {
+    match call.keys.string(call.key(1))? {
         Some(string) => call.reply.bulk(digest(&string).as_bytes()),
         None => call.reply.null(),
     }

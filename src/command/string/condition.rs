@@ -79,7 +79,7 @@ impl<'a> SetCondition<'a> {
             SetCondition::IfMissing => Ok(!keys.exists(key)?),
             SetCondition::IfPresent => Ok(keys.exists(key)?),
             SetCondition::IfValue(comparison) if keys.exists(key)? => {
-                let string = keys.text(key)?;
+                let string = keys.string(key)?;
                 Ok(checked(comparison)?.holds(string.as_deref()))
             }
             SetCondition::IfValue(comparison) => Ok(comparison.holds(None)),

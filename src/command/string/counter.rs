@@ -29,7 +29,7 @@ pub(super) fn add(call: &mut Call<'_, '_>, by: i64) -> Result<(), CommandError> 
 /// Checks the key before the increment, as Redis does.
 pub(super) fn incrbyfloat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    let value = match call.keys.text(key)? {
+    let value = match call.keys.string(key)? {
         Some(string) => LongDouble::parse(&string).ok_or(CommandError::NOT_FLOAT)?,
         None => LongDouble::from_i64(0),
     };

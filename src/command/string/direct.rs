@@ -34,7 +34,7 @@ fn parameter(call: &DirectCall<'_, '_>) -> Result<i64, AccessError> {
 }
 
 pub fn get(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
-    let string = call.key.text()?;
+    let string = call.key.string()?;
     match &string {
         Some(string) => call.reply.bulk(string),
         None => call.reply.null(),

@@ -14,7 +14,7 @@ const TOO_FEW_PAIRS: CommandError = CommandError::fixed("ERR wrong number of key
 pub(super) fn mget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(call.args.len() - 1);
     for index in 1..call.args.len() {
-        match call.keys.text(call.key(index)) {
+        match call.keys.string(call.key(index)) {
             Ok(Some(string)) => call.reply.bulk(&string),
             Ok(None) | Err(AccessError::WrongType) => call.reply.null(),
             Err(error) => return Err(error.into()),

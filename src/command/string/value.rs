@@ -10,7 +10,7 @@ use headcount_store::{Deadline, EventClasses, KeyRef};
 /// # Errors
 /// The key has another type. Nothing has been written to the reply then.
 pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
-    let string = call.keys.text(key)?;
+    let string = call.keys.string(key)?;
     match &string {
         Some(string) => call.reply.bulk(string),
         None => call.reply.null(),

@@ -47,7 +47,7 @@ pub type Ranks = [u8; REGISTERS];
 
 /// The encoding of a HyperLogLog string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum HllEncoding {
     Dense,
     Sparse,
 }
@@ -63,13 +63,13 @@ pub fn empty() -> Vec<u8> {
 ///
 /// # Errors
 /// The string is not a HyperLogLog.
-pub fn form(text: &[u8]) -> Result<Form, HllError> {
+pub fn form(text: &[u8]) -> Result<HllEncoding, HllError> {
     if text.len() < HEADER || !text.starts_with(MAGIC) {
         return Err(HllError::NotOne);
     }
     match text[MAGIC.len()] {
-        DENSE if text.len() == DENSE_BYTES => Ok(Form::Dense),
-        SPARSE => Ok(Form::Sparse),
+        DENSE if text.len() == DENSE_BYTES => Ok(HllEncoding::Dense),
+        SPARSE => Ok(HllEncoding::Sparse),
         _ => Err(HllError::NotOne),
     }
 }
@@ -95,7 +95,7 @@ pub fn raise(
     rank: u8,
     sparse_max_bytes: usize,
 ) -> Result<bool, HllError> {
-    if form(text)? == Form::Sparse {
+    if form(text)? == HllEncoding::Sparse {
         match sparse::raise(text, usize::from(register), rank, sparse_max_bytes) {
             Ok(raised) => return Ok(raised),
             Err(SparseError::Corrupted) => return Err(HllError::Corrupted),
@@ -116,8 +116,8 @@ pub fn raise(
 /// The string is not a HyperLogLog, or is corrupted before this register.
 pub fn rank(text: &[u8], register: u16) -> Result<u8, HllError> {
     match form(text)? {
-        Form::Sparse => sparse::rank(&text[HEADER..], register.into()),
-        Form::Dense => Ok(rank_at(&text[HEADER..], usize::from(register) % REGISTERS)),
+        HllEncoding::Sparse => sparse::rank(&text[HEADER..], register.into()),
+        HllEncoding::Dense => Ok(rank_at(&text[HEADER..], usize::from(register) % REGISTERS)),
     }
 }
 
@@ -132,7 +132,7 @@ pub fn dense_bytes(register: u16) -> Range<usize> {
 /// # Errors
 /// As for [`add`].
 pub fn to_dense(text: &mut Vec<u8>) -> Result<bool, HllError> {
-    if form(text)? == Form::Dense {
+    if form(text)? == HllEncoding::Dense {
         return Ok(false);
     }
     let ranks = ranks(text)?;
@@ -150,8 +150,8 @@ pub fn to_dense(text: &mut Vec<u8>) -> Result<bool, HllError> {
 pub fn ranks(text: &[u8]) -> Result<Box<Ranks>, HllError> {
     let mut ranks = Box::new([0; REGISTERS]);
     match form(text)? {
-        Form::Sparse => sparse::ranks(&text[HEADER..], &mut ranks)?,
-        Form::Dense => {
+        HllEncoding::Sparse => sparse::ranks(&text[HEADER..], &mut ranks)?,
+        HllEncoding::Dense => {
             // Three bytes hold four registers.
             let (triples, _) = text[HEADER..].as_chunks::<3>();
             for (ranks, [a, b, c]) in ranks.as_chunks_mut::<4>().0.iter_mut().zip(triples) {
@@ -189,8 +189,8 @@ pub fn keep_unused(text: &mut [u8], from: &[u8]) {
 /// As for [`add`].
 pub fn count(text: &[u8]) -> Result<u64, HllError> {
     Ok(match form(text)? {
-        Form::Sparse => estimate_by(&sparse::histogram(&text[HEADER..])?),
-        Form::Dense => estimate(&*ranks(text)?),
+        HllEncoding::Sparse => estimate_by(&sparse::histogram(&text[HEADER..])?),
+        HllEncoding::Dense => estimate(&*ranks(text)?),
     })
 }
 
@@ -279,7 +279,7 @@ mod tests {
         for count in [0, 1, 10, 100, 1_000, 10_000] {
             let (sparse, dense) = (of_elements(count, 1 << 20), of_elements(count, 0));
             assert_eq!(ranks(&sparse).unwrap(), ranks(&dense).unwrap(), "{count} elements");
-            assert!(count == 0 || form(&dense) == Ok(Form::Dense));
+            assert!(count == 0 || form(&dense) == Ok(HllEncoding::Dense));
             let counted = Ok(estimate(&ranks(&sparse).unwrap()));
             assert_eq!([super::count(&sparse), super::count(&dense)], [counted, counted]);
         }

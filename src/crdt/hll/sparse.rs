@@ -23,24 +23,28 @@ pub(super) enum SparseError {
 
 /// A run of registers with equal ranks.
 #[derive(Clone, Copy)]
-struct Run {
+struct SparseRun {
     rank: u8,
     len: usize,
     /// Length of the encoded run.
     bytes: usize,
 }
 
-impl Run {
+impl SparseRun {
     /// Reads the run at the start of `bytes`.
-    fn read(bytes: &[u8]) -> Option<Run> {
+    fn read(bytes: &[u8]) -> Option<SparseRun> {
         let first = *bytes.first()?;
         Some(match first >> 6 {
-            0 => Run { rank: 0, len: usize::from(first & 0x3f) + 1, bytes: 1 },
+            0 => SparseRun { rank: 0, len: usize::from(first & 0x3f) + 1, bytes: 1 },
             1 => {
                 let len = usize::from(first & 0x3f) << 8 | usize::from(*bytes.get(1)?);
-                Run { rank: 0, len: len + 1, bytes: 2 }
+                SparseRun { rank: 0, len: len + 1, bytes: 2 }
             }
-            _ => Run { rank: (first >> 2 & 0x1f) + 1, len: usize::from(first & 3) + 1, bytes: 1 },
+            _ => SparseRun {
+                rank: (first >> 2 & 0x1f) + 1,
+                len: usize::from(first & 3) + 1,
+                bytes: 1,
+            },
         })
     }
 }
@@ -83,7 +87,7 @@ pub(super) fn put_ranks(text: &mut Vec<u8>, ranks: &Ranks, max_bytes: usize) -> 
 pub(super) fn histogram(mut runs: &[u8]) -> Result<Histogram, HllError> {
     let (mut histogram, mut registers): (Histogram, usize) = ([0; _], 0);
     while !runs.is_empty() && registers <= REGISTERS {
-        let run = Run::read(runs).ok_or(HllError::Corrupted)?;
+        let run = SparseRun::read(runs).ok_or(HllError::Corrupted)?;
         histogram[usize::from(run.rank)] += run.len as u32;
         registers += run.len;
         runs = &runs[run.bytes..];
@@ -94,7 +98,7 @@ pub(super) fn histogram(mut runs: &[u8]) -> Result<Histogram, HllError> {
 pub(super) fn ranks(mut runs: &[u8], ranks: &mut Ranks) -> Result<(), HllError> {
     let mut at = 0;
     while !runs.is_empty() {
-        let run = Run::read(runs).ok_or(HllError::Corrupted)?;
+        let run = SparseRun::read(runs).ok_or(HllError::Corrupted)?;
         let registers = ranks.get_mut(at..at + run.len).ok_or(HllError::Corrupted)?;
         registers.fill(run.rank);
         at += run.len;
@@ -107,7 +111,7 @@ pub(super) fn ranks(mut runs: &[u8], ranks: &mut Ranks) -> Result<(), HllError> 
 pub(super) fn rank(mut runs: &[u8], register: usize) -> Result<u8, HllError> {
     let mut first = 0;
     loop {
-        let run = Run::read(runs).ok_or(HllError::Corrupted)?;
+        let run = SparseRun::read(runs).ok_or(HllError::Corrupted)?;
         first += run.len;
         if register < first {
             return Ok(run.rank);
@@ -119,7 +123,7 @@ pub(super) fn rank(mut runs: &[u8], register: usize) -> Result<u8, HllError> {
 /// Formats the runs as PFDEBUG DECODE does.
 pub(super) fn describe(mut runs: &[u8]) -> String {
     let mut out = String::new();
-    while let Some(run) = Run::read(runs) {
+    while let Some(run) = SparseRun::read(runs) {
         let _ = match (run.rank, run.bytes) {
             (0, 1) => write!(out, "z:{} ", run.len),
             (0, _) => write!(out, "Z:{} ", run.len),
@@ -143,7 +147,7 @@ pub(super) fn raise(
     }
     let (mut at, mut first, mut before) = (HEADER, 0, HEADER);
     let run = loop {
-        let run = Run::read(&text[at..]).ok_or(SparseError::Corrupted)?;
+        let run = SparseRun::read(&text[at..]).ok_or(SparseError::Corrupted)?;
         if register < first + run.len {
             break run;
         }
@@ -178,8 +182,8 @@ fn part(out: &mut Vec<u8>, rank: u8, len: usize) {
 /// Joins neighbouring runs of equal ranks, from `at` on.
 fn join_values(text: &mut Vec<u8>, mut at: usize) {
     for _ in 0..JOINED_MAX {
-        let Some(run) = Run::read(text.get(at..).unwrap_or_default()) else { return };
-        let next = text.get(at + run.bytes..).and_then(Run::read);
+        let Some(run) = SparseRun::read(text.get(at..).unwrap_or_default()) else { return };
+        let next = text.get(at + run.bytes..).and_then(SparseRun::read);
         let both = next.filter(|next| run.rank > 0 && next.rank == run.rank);
         match both.map(|next| run.len + next.len) {
             Some(len) if len <= VALUES_MAX => {

@@ -4,7 +4,7 @@ use super::held_amounts::HeldAmounts;
 use super::holder::Taker;
 use super::sum_tree::SumTree;
 use crate::Index;
-use headcount_base::limit::{Portion, Usage};
+use headcount_base::limit::{LimitUsage, Portion};
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
 
@@ -29,21 +29,21 @@ impl LimitIndex {
         });
     }
 
-    /// Computes the usage of the limit as [`Usage::of`] does, without visiting each reservation.
-    pub fn usage(&self, own: Portion, now_ms: u64) -> Usage {
+    /// Computes the usage of the limit as [`LimitUsage::of`] does, without visiting each reservation.
+    pub fn usage(&self, own: Portion, now_ms: u64) -> LimitUsage {
         let own = if own.is_live(now_ms) { own } else { Portion::default() };
         let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
         let mut usage =
-            Usage { own, others: live.saturating_sub(own.amount.into()), others_end_ms: 0 };
+            LimitUsage { own, others: live.saturating_sub(own.amount.into()), others_end_ms: 0 };
         if usage.others > 0 {
             usage.others_end_ms = self.time_when_left(&usage, 0);
         }
         usage
     }
 
-    /// Computes how long a request has to wait as [`Usage::wait_ms`] does, without visiting each
+    /// Computes how long a request has to wait as [`LimitUsage::wait_ms`] does, without visiting each
     /// reservation.
-    pub fn wait_ms(&self, usage: &Usage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
+    pub fn wait_ms(&self, usage: &LimitUsage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
         let most_before = u128::from(max.checked_sub(amount)?);
         Some(match usage.others <= most_before {
             true => 0,
@@ -63,7 +63,7 @@ impl LimitIndex {
 
     /// The time at which the reservations of other holders will have fallen to `most`. They must
     /// exceed it now.
-    fn time_when_left(&self, usage: &Usage, most: u128) -> u64 {
+    fn time_when_left(&self, usage: &LimitUsage, most: u128) -> u64 {
         let with_own = self.amounts.total().saturating_sub(most);
         let at_ms = self.amounts.time_of_sum(with_own.saturating_sub(usage.own.amount.into()));
         // From its expiry time on, the requester's own reservation is part of the prefix sums.
@@ -140,7 +140,7 @@ mod tests {
                 }
                 let (now_ms, own, amount, max) = request;
                 let (now_ms, own) = (now_ms & last_ms, held.get(own).copied().unwrap_or_default());
-                let usage = Usage::of(held.iter().copied(), own, now_ms);
+                let usage = LimitUsage::of(held.iter().copied(), own, now_ms);
                 prop_assert_eq!(index.usage(own, now_ms), usage);
                 let wait_ms = usage.wait_ms(held.iter().copied(), amount, max, now_ms);
                 prop_assert_eq!(index.wait_ms(&usage, amount, max, now_ms), wait_ms);

@@ -9,21 +9,21 @@
 mod node;
 mod ranks;
 
-use node::{Child, Node, TreeEdges};
-pub use ranks::Ranks;
+use node::{Child, TreeEdges, TreeNode};
+pub use ranks::RankIter;
 use std::cmp::Ordering;
 use std::ops::Range;
 
 /// Distinct keys in their order.
 #[derive(Clone, Debug)]
 pub struct RankTree<K> {
-    root: Node<K>,
+    root: TreeNode<K>,
     len: usize,
 }
 
 impl<K> Default for RankTree<K> {
     fn default() -> Self {
-        RankTree { root: Node::Leaf(Vec::new()), len: 0 }
+        RankTree { root: TreeNode::Leaf(Vec::new()), len: 0 }
     }
 }
 
@@ -42,8 +42,8 @@ impl<K> RankTree<K> {
         let (mut node, mut before) = (&self.root, 0);
         loop {
             match node {
-                Node::Leaf(keys) => return before + keys.partition_point(is_before),
-                Node::Inner(children) => {
+                TreeNode::Leaf(keys) => return before + keys.partition_point(is_before),
+                TreeNode::Inner(children) => {
                     let at = children.partition_point(|child| is_before(&child.least));
                     let (passed, rest) = children.split_at(at.saturating_sub(1));
                     before += passed.iter().map(|child| child.len).sum::<usize>();
@@ -60,8 +60,8 @@ impl<K> RankTree<K> {
     }
 
     /// The keys at these ranks. Ranks past the end are ignored.
-    pub fn range(&self, ranks: Range<usize>) -> Ranks<'_, K> {
-        Ranks::new(self, ranks.start.min(self.len)..ranks.end.min(self.len))
+    pub fn range(&self, ranks: Range<usize>) -> RankIter<'_, K> {
+        RankIter::new(self, ranks.start.min(self.len)..ranks.end.min(self.len))
     }
 
     /// Heap bytes of the tree, without what its keys hold.
@@ -78,8 +78,8 @@ impl<K> RankTree<K> {
         let (mut node, mut left) = (&self.root, rank);
         loop {
             match node {
-                Node::Leaf(keys) => return (left < keys.len()).then_some((keys, left)),
-                Node::Inner(children) => {
+                TreeNode::Leaf(keys) => return (left < keys.len()).then_some((keys, left)),
+                TreeNode::Inner(children) => {
                     let child = children.iter().find(|child| {
                         let is_here = left < child.len;
                         left -= if is_here { 0 } else { child.len };
@@ -97,9 +97,9 @@ impl<K: Ord + Clone> RankTree<K> {
     pub fn insert(&mut self, key: K) -> bool {
         let (is_new, split) = self.root.insert(key, TreeEdges::WHOLE);
         if let Some(right) = split {
-            let left = std::mem::replace(&mut self.root, Node::Leaf(Vec::new()));
+            let left = std::mem::replace(&mut self.root, TreeNode::Leaf(Vec::new()));
             let least = right.least.clone();
-            self.root = Node::Inner(vec![
+            self.root = TreeNode::Inner(vec![
                 Child { least, len: self.len + 1 - right.len, node: left },
                 right,
             ]);
@@ -113,7 +113,7 @@ impl<K: Ord + Clone> RankTree<K> {
     pub fn remove(&mut self, compare: impl Fn(&K) -> Ordering) -> Option<K> {
         let removed = self.root.remove(&compare)?;
         self.len -= 1;
-        if let Node::Inner(children) = &mut self.root
+        if let TreeNode::Inner(children) = &mut self.root
             && children.len() == 1
             && let Some(only) = children.pop()
         {

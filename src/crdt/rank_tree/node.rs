@@ -14,7 +14,7 @@ const JOINED_MOST: usize = MOST * 3 / 4;
 const ROOM_STEP: usize = 8;
 
 #[derive(Clone, Debug)]
-pub(super) enum Node<K> {
+pub(super) enum TreeNode<K> {
     Leaf(Vec<K>),
     Inner(Vec<Child<K>>),
 }
@@ -26,7 +26,7 @@ pub(super) struct Child<K> {
     pub least: K,
     /// Number of keys in this child.
     pub len: usize,
-    pub node: Node<K>,
+    pub node: TreeNode<K>,
 }
 
 /// Whether a node is at the left or the right edge of the tree. Keys that arrive in order are
@@ -59,11 +59,11 @@ impl TreeEdges {
     }
 }
 
-impl<K> Node<K> {
+impl<K> TreeNode<K> {
     pub fn heap_bytes(&self) -> usize {
         match self {
-            Node::Leaf(keys) => keys.capacity() * size_of::<K>(),
-            Node::Inner(children) => {
+            TreeNode::Leaf(keys) => keys.capacity() * size_of::<K>(),
+            TreeNode::Inner(children) => {
                 let below: usize = children.iter().map(|child| child.node.heap_bytes()).sum();
                 children.capacity() * size_of::<Child<K>>() + below
             }
@@ -72,47 +72,47 @@ impl<K> Node<K> {
 
     fn width(&self) -> usize {
         match self {
-            Node::Leaf(keys) => keys.len(),
-            Node::Inner(children) => children.len(),
+            TreeNode::Leaf(keys) => keys.len(),
+            TreeNode::Inner(children) => children.len(),
         }
     }
 
     /// Number of keys in this node and below.
     fn len(&self) -> usize {
         match self {
-            Node::Leaf(keys) => keys.len(),
-            Node::Inner(children) => children.iter().map(|child| child.len).sum(),
+            TreeNode::Leaf(keys) => keys.len(),
+            TreeNode::Inner(children) => children.iter().map(|child| child.len).sum(),
         }
     }
 }
 
-impl<K: Ord + Clone> Node<K> {
+impl<K: Ord + Clone> TreeNode<K> {
     /// Inserts a key. Returns whether the key is new and, if the node had to be split, the part
     /// that belongs after it.
-    pub fn insert(&mut self, key: K, place: TreeEdges) -> (bool, Option<Child<K>>) {
+    pub fn insert(&mut self, key: K, edges: TreeEdges) -> (bool, Option<Child<K>>) {
         match self {
-            Node::Leaf(keys) => match keys.binary_search(&key) {
+            TreeNode::Leaf(keys) => match keys.binary_search(&key) {
                 Ok(_) => (false, None),
                 Err(at) => {
-                    let right = put(keys, at, key, place);
+                    let right = put(keys, at, key, edges);
                     let child = right.and_then(|right| {
                         let least = right.first()?.clone();
-                        Some(Child { least, len: right.len(), node: Node::Leaf(right) })
+                        Some(Child { least, len: right.len(), node: TreeNode::Leaf(right) })
                     });
                     (true, child)
                 }
             },
-            Node::Inner(children) => insert_below(children, key, place),
+            TreeNode::Inner(children) => insert_below(children, key, edges),
         }
     }
 
     pub fn remove(&mut self, compare: &impl Fn(&K) -> Ordering) -> Option<K> {
         match self {
-            Node::Leaf(keys) => {
+            TreeNode::Leaf(keys) => {
                 let at = keys.binary_search_by(compare).ok()?;
                 Some(keys.remove(at))
             }
-            Node::Inner(children) => {
+            TreeNode::Inner(children) => {
                 let after = children.partition_point(|child| compare(&child.least).is_le());
                 let at = after.saturating_sub(1);
                 let child = children.get_mut(at)?;
@@ -125,13 +125,13 @@ impl<K: Ord + Clone> Node<K> {
     }
 
     /// Appends the entries of the next node, in which no key is less than `least`.
-    fn join(&mut self, right: Node<K>, least: K) {
+    fn join(&mut self, right: TreeNode<K>, least: K) {
         match (self, right) {
-            (Node::Leaf(keys), Node::Leaf(more)) => {
+            (TreeNode::Leaf(keys), TreeNode::Leaf(more)) => {
                 keys.reserve_exact(more.len());
                 keys.extend(more);
             }
-            (Node::Inner(children), Node::Inner(mut more)) => {
+            (TreeNode::Inner(children), TreeNode::Inner(mut more)) => {
                 if let Some(first) = more.first_mut() {
                     first.least = least;
                 }
@@ -139,7 +139,7 @@ impl<K: Ord + Clone> Node<K> {
                 children.extend(more);
             }
             // Unreachable: all leaves have the same depth.
-            (Node::Leaf(_), Node::Inner(_)) | (Node::Inner(_), Node::Leaf(_)) => {}
+            (TreeNode::Leaf(_), TreeNode::Inner(_)) | (TreeNode::Inner(_), TreeNode::Leaf(_)) => {}
         }
     }
 }
@@ -147,30 +147,30 @@ impl<K: Ord + Clone> Node<K> {
 fn insert_below<K: Ord + Clone>(
     children: &mut Vec<Child<K>>,
     key: K,
-    place: TreeEdges,
+    edges: TreeEdges,
 ) -> (bool, Option<Child<K>>) {
     let at = children.partition_point(|child| child.least <= key).saturating_sub(1);
-    let place_below = place.below(at, children.len());
+    let place_below = edges.below(at, children.len());
     let Some(child) = children.get_mut(at) else { return (false, None) };
     let (is_new, split) = child.node.insert(key, place_below);
     child.len += usize::from(is_new);
     let Some(right) = split else { return (is_new, None) };
     child.len -= right.len;
-    let cut = put(children, at + 1, right, place).and_then(|right| {
+    let cut = put(children, at + 1, right, edges).and_then(|right| {
         let least = right.first()?.least.clone();
-        let node = Node::Inner(right);
+        let node = TreeNode::Inner(right);
         Some(Child { least, len: node.len(), node })
     });
     (is_new, cut)
 }
 
 /// Inserts an entry at `at`. Returns the right part of the row if it had to be split.
-fn put<T>(row: &mut Vec<T>, at: usize, item: T, place: TreeEdges) -> Option<Vec<T>> {
+fn put<T>(row: &mut Vec<T>, at: usize, item: T, edges: TreeEdges) -> Option<Vec<T>> {
     if row.len() < MOST {
         insert_tight(row, at, item);
         return None;
     }
-    let cut = place.cut(at);
+    let cut = edges.cut(at);
     let mut right = row.split_off(cut);
     row.shrink_to(cut + ROOM_STEP);
     // An entry at the split goes to the left part, unless it is the last of all: then it begins the

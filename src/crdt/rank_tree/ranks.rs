@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// Iterator over keys, from either end. It looks up each leaf once.
 #[derive(Clone, Debug)]
-pub struct Ranks<'t, K> {
+pub struct RankIter<'t, K> {
     tree: &'t RankTree<K>,
     left: Range<usize>,
     /// The keys that remain in the leaf at the front, and in the leaf at the back.
@@ -13,13 +13,13 @@ pub struct Ranks<'t, K> {
     back: &'t [K],
 }
 
-impl<'t, K> Ranks<'t, K> {
-    pub(super) fn new(tree: &'t RankTree<K>, ranks: Range<usize>) -> Ranks<'t, K> {
-        Ranks { tree, left: ranks, front: &[], back: &[] }
+impl<'t, K> RankIter<'t, K> {
+    pub(super) fn new(tree: &'t RankTree<K>, ranks: Range<usize>) -> RankIter<'t, K> {
+        RankIter { tree, left: ranks, front: &[], back: &[] }
     }
 }
 
-impl<'t, K> Iterator for Ranks<'t, K> {
+impl<'t, K> Iterator for RankIter<'t, K> {
     type Item = &'t K;
 
     fn next(&mut self) -> Option<&'t K> {
@@ -38,7 +38,7 @@ impl<'t, K> Iterator for Ranks<'t, K> {
     }
 }
 
-impl<K> DoubleEndedIterator for Ranks<'_, K> {
+impl<K> DoubleEndedIterator for RankIter<'_, K> {
     fn next_back(&mut self) -> Option<Self::Item> {
         let rank = self.left.next_back()?;
         if self.back.is_empty() {
@@ -51,4 +51,4 @@ impl<K> DoubleEndedIterator for Ranks<'_, K> {
     }
 }
 
-impl<K> ExactSizeIterator for Ranks<'_, K> {}
+impl<K> ExactSizeIterator for RankIter<'_, K> {}

@@ -1,5 +1,5 @@
 use super::RankTree;
-use super::node::{MOST, Node};
+use super::node::{MOST, TreeNode};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -21,13 +21,13 @@ fn check(tree: &RankTree<u32>, oracle: &BTreeSet<u32>) {
 
 /// Checks the counts and widths of all nodes, and that all leaves have one depth. Returns that
 /// depth and the number of keys.
-fn check_node(node: &Node<u32>) -> (usize, usize) {
+fn check_node(node: &TreeNode<u32>) -> (usize, usize) {
     match node {
-        Node::Leaf(keys) => {
+        TreeNode::Leaf(keys) => {
             assert!(keys.len() <= MOST && keys.capacity() <= MOST + 8);
             (0, keys.len())
         }
-        Node::Inner(children) => {
+        TreeNode::Inner(children) => {
             assert!((1..=MOST).contains(&children.len()));
             let below: Vec<_> = children.iter().map(|child| check_node(&child.node)).collect();
             assert!(below.iter().all(|(depth, _)| *depth == below[0].0));

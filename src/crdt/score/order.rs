@@ -1,6 +1,6 @@
 //! The order of a sorted set's members by score.
 
-use crate::rank_tree::{RankTree, Ranks};
+use crate::rank_tree::{RankIter, RankTree};
 use headcount_base::Name;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -84,7 +84,7 @@ impl ScoreOrder {
         &self,
         ranks: Range<usize>,
     ) -> impl DoubleEndedIterator<Item = (&[u8], f64)> + ExactSizeIterator + Clone {
-        let ranks: Ranks<'_, Ranked> = self.tree.range(ranks);
+        let ranks: RankIter<'_, Ranked> = self.tree.range(ranks);
         ranks.map(|ranked| (&*ranked.name, ranked.score))
     }
 

@@ -6,7 +6,7 @@ use super::ledger::Ledgers;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{EntryId, PartKind, PartName, StreamEntries, StreamEntry, StreamPart, TokenIndex};
-use crate::rank_tree::{RankTree, Ranks};
+use crate::rank_tree::{RankIter, RankTree};
 use crate::{Index, ReplicaMap};
 use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
@@ -53,14 +53,14 @@ pub struct StreamOrder {
 
 impl StreamOrder {
     /// The names from `first` to `last`, in order.
-    pub fn names_between(&self, first: &[u8], last: &[u8]) -> Ranks<'_, Name> {
+    pub fn names_between(&self, first: &[u8], last: &[u8]) -> RankIter<'_, Name> {
         let start = self.names.partition_point(|name| &**name < first);
         let end = self.names.partition_point(|name| &**name <= last);
         self.names.range(start..end.max(start))
     }
 
     /// The names that begin with `prefix`, in order.
-    pub fn with_prefix(&self, prefix: &[u8]) -> Ranks<'_, Name> {
+    pub fn with_prefix(&self, prefix: &[u8]) -> RankIter<'_, Name> {
         let first = self.names.partition_point(|name| &**name < prefix);
         let end = self.names.partition_point(|name| &**name < prefix || name.starts_with(prefix));
         self.names.range(first..end)

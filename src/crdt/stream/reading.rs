@@ -6,7 +6,7 @@ use super::{
     ConsumerActivity, EntryId, GroupProgress, PartKind, PartName, PendingEntry, Stream,
     StreamEntry, StreamPart, TokenSettings,
 };
-use crate::rank_tree::Ranks;
+use crate::rank_tree::RankIter;
 use crate::{GcEpoch, Series};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use std::collections::BTreeSet;
@@ -310,7 +310,7 @@ impl<'s> ConsumerGroup<'s> {
         self.stream.index().pending().of_consumer(self.name, consumer).map_or(0, BTreeSet::len)
     }
 
-    fn pending_names(&self, range: RangeInclusive<EntryId>) -> Ranks<'s, Name> {
+    fn pending_names(&self, range: RangeInclusive<EntryId>) -> RankIter<'s, Name> {
         let prefix = PartName::prefix(PartKind::Pending, Some(self.name));
         self.stream.index().names_between(
             &[&prefix[..], &range.start().to_bytes()].concat(),
@@ -328,7 +328,7 @@ impl<'s> ConsumerGroup<'s> {
         self.consumer_names().len()
     }
 
-    fn consumer_names(&self) -> Ranks<'s, Name> {
+    fn consumer_names(&self) -> RankIter<'s, Name> {
         self.stream.index().with_prefix(&PartName::prefix(PartKind::Consumer, Some(self.name)))
     }
 

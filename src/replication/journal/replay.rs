@@ -252,7 +252,7 @@ impl JournalReplay {
             }
             RecordedChange::Removed(keys) => {
                 let known = keys.iter().filter(|(db, _)| keyspace.has_database(*db));
-                known.for_each(|(db, name)| keyspace.forget(*db, name));
+                known.for_each(|(db, name)| keyspace.drop_key(*db, name));
             }
             RecordedChange::DroppedSlots(slots) => {
                 keyspace.drop_slots(&slots);

@@ -2,7 +2,7 @@
 
 use super::{Connection, End, WRITE_BYTES};
 use headcount_node::ClientHandle;
-use headcount_store::{Stage, Waiter};
+use headcount_store::{WaitState, Waiter};
 
 impl Connection<'_> {
     /// Sends the messages in the inbox. With `appendfsync always`, a message waits for the disk as
@@ -20,7 +20,7 @@ impl Connection<'_> {
         // A thread that serves this client's waiter locks the stage too, so messages about the
         // served operation follow its reply.
         let stage = self.session.waiter().map(Waiter::stage);
-        if stage.as_ref().is_some_and(|stage| matches!(**stage, Stage::Served(_))) {
+        if stage.as_ref().is_some_and(|stage| matches!(**stage, WaitState::Served(_))) {
             return false;
         }
         let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;

@@ -3,9 +3,9 @@
 //! If no other node has the data, bits are changed in place. Otherwise they are cells layered over
 //! the text, which merge one by one. So are the [registers](super::registers) of HyperLogLogs.
 
-use crate::forms::{AccessError, Change, Entry, State, Text, TextForm, extend};
+use crate::forms::{AccessError, Entry, State, StringChange, StringValue, TextForm, extend};
 use crate::key::KeyRef;
-use crate::scope::{Keys, Outcome};
+use crate::scope::{ChangeOutcome, Keys};
 use headcount_base::Tag;
 use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
 use std::ops::{ControlFlow, Range};
@@ -17,28 +17,28 @@ impl Keys<'_> {
     /// The length of the visible text in bytes; `None` if there is no such key.
     pub fn text_len(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
-        match entry.laid(self.now_ms) {
-            Some(laid) => Ok(Some(laid.len_bytes())),
-            None => Ok(entry.text(self.now_ms)?.map(|text| text.len())),
+        match entry.layered(self.now_ms) {
+            Some(layered) => Ok(Some(layered.len_bytes())),
+            None => Ok(entry.string(self.now_ms)?.map(|string| string.len())),
         }
     }
 
     /// A bit of the visible text; `None` beyond its end, and if there is no such key.
-    pub fn bit(&self, key: KeyRef<'_>, place: u32) -> Result<Option<bool>, AccessError> {
+    pub fn bit(&self, key: KeyRef<'_>, offset: u32) -> Result<Option<bool>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
-        let (at, mut byte) = (place as usize / 8, [0]);
-        let is_there = match entry.laid(self.now_ms) {
-            Some(laid) => {
-                laid.read_at(at, &mut byte);
-                at < laid.len_bytes()
+        let (at, mut byte) = (offset as usize / 8, [0]);
+        let is_there = match entry.layered(self.now_ms) {
+            Some(layered) => {
+                layered.read_at(at, &mut byte);
+                at < layered.len_bytes()
             }
             None => {
-                let text = entry.text(self.now_ms)?;
-                let found = text.as_deref().and_then(|text| text.get(at));
+                let string = entry.string(self.now_ms)?;
+                let found = string.as_deref().and_then(|string| string.get(at));
                 found.inspect(|found| byte = [**found]).is_some()
             }
         };
-        Ok(is_there.then_some(byte[0] >> (7 - place % 8) & 1 != 0))
+        Ok(is_there.then_some(byte[0] >> (7 - offset % 8) & 1 != 0))
     }
 
     /// Reads the visible text from `offset` on. Bytes beyond its end, or of a missing key, are
@@ -51,12 +51,12 @@ impl Keys<'_> {
     ) -> Result<(), AccessError> {
         bytes.fill(0);
         let Some(entry) = self.entry_touched(key)? else { return Ok(()) };
-        if let Some(laid) = entry.laid(self.now_ms) {
-            laid.read_at(offset, bytes);
+        if let Some(layered) = entry.layered(self.now_ms) {
+            layered.read_at(offset, bytes);
             return Ok(());
         }
-        if let Some(text) = entry.text(self.now_ms)? {
-            let there = text.get(offset..).unwrap_or_default();
+        if let Some(string) = entry.string(self.now_ms)? {
+            let there = string.get(offset..).unwrap_or_default();
             bytes.iter_mut().zip(there).for_each(|(byte, there)| *byte = *there);
         }
         Ok(())
@@ -67,15 +67,15 @@ impl Keys<'_> {
         &self,
         key: KeyRef<'_>,
         window: impl FnOnce(usize) -> Range<usize>,
-    ) -> Result<Option<Text<'_>>, AccessError> {
+    ) -> Result<Option<StringValue<'_>>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
-        if let Some(laid) = entry.laid(self.now_ms) {
-            let range = window(laid.len_bytes());
+        if let Some(layered) = entry.layered(self.now_ms) {
+            let range = window(layered.len_bytes());
             let mut part = vec![0; range.len()];
-            laid.read_at(range.start, &mut part);
-            return Ok(Some(Text::Owned(part)));
+            layered.read_at(range.start, &mut part);
+            return Ok(Some(StringValue::Owned(part)));
         }
-        Ok(entry.text(self.now_ms)?.map(|text| text.part(window)))
+        Ok(entry.string(self.now_ms)?.map(|string| string.part(window)))
     }
 
     /// Passes the part of the visible text that `window` selects, given the length in bytes, to
@@ -88,17 +88,17 @@ impl Keys<'_> {
         mut look: impl FnMut(usize, &[u8]) -> ControlFlow<()>,
     ) -> Result<bool, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(false) };
-        let Some(laid) = entry.laid(self.now_ms) else {
-            let Some(text) = entry.text(self.now_ms)? else { return Ok(false) };
-            let range = window(text.len());
-            let _ = text.get(range.clone()).map(|piece| look(range.start, piece));
+        let Some(layered) = entry.layered(self.now_ms) else {
+            let Some(string) = entry.string(self.now_ms)? else { return Ok(false) };
+            let range = window(string.len());
+            let _ = string.get(range.clone()).map(|piece| look(range.start, piece));
             return Ok(true);
         };
-        let range = window(laid.len_bytes());
+        let range = window(layered.len_bytes());
         let mut piece = [0; PIECE_BYTES];
         for offset in range.clone().step_by(PIECE_BYTES) {
             let piece = &mut piece[..PIECE_BYTES.min(range.end - offset)];
-            laid.read_at(offset, piece);
+            layered.read_at(offset, piece);
             if look(offset, piece).is_break() {
                 break;
             }
@@ -120,7 +120,7 @@ impl Keys<'_> {
             self.put_cells(key, is_seen, |whole, write| whole.put_bits(write, bits));
             return Ok(());
         }
-        self.edit_text(key, |text| put_bits(text, bits)).map(|_| ())
+        self.edit_string(key, |string| put_bits(string, bits)).map(|_| ())
     }
 
     /// BITFIELD: appends zeros to a text until it includes this bit. A missing key is created. As
@@ -136,16 +136,16 @@ impl Keys<'_> {
     /// watch the key are not notified.
     pub fn make_raw(&mut self, key: KeyRef<'_>) {
         self.change(key, |entry, _| {
-            entry.form = TextForm::Grown;
+            entry.encoding = TextForm::Grown;
             false
         });
     }
 
     /// BITOP: replaces the key by this text without a deadline, as SET does. Redis encodes it as
     /// `raw`.
-    pub fn put_raw(&mut self, key: KeyRef<'_>, text: &[u8]) {
-        self.set_text(key, text, Deadline::Clear);
-        self.set_form(key, TextForm::Grown);
+    pub fn put_raw(&mut self, key: KeyRef<'_>, string: &[u8]) {
+        self.set_text(key, string, Deadline::Clear);
+        self.set_encoding(key, TextForm::Grown);
     }
 
     /// Whether bits and registers are replicated one by one, because other nodes may have the data.
@@ -172,7 +172,7 @@ impl Keys<'_> {
             let mut whole = entry.take_key(me);
             put(&mut whole, write);
             entry.set_key(whole, me, write.now_ms);
-            entry.form = TextForm::Grown;
+            entry.encoding = TextForm::Grown;
             Some(is_seen)
         });
         if let (None, Some(put)) = (changed.flatten(), put) {
@@ -182,45 +182,45 @@ impl Keys<'_> {
             put(&mut whole, &write);
             entry.set_key(whole, me, self.now_ms);
             self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
-            self.set_form(key, TextForm::Grown);
+            self.set_encoding(key, TextForm::Grown);
         }
     }
 
     /// Changes a text in place. A missing key counts as an empty text. The deadline stays.
-    pub(super) fn edit_text<R: Outcome>(
+    pub(super) fn edit_string<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
-        edit: impl FnOnce(&mut Vec<u8>) -> (R, Change),
+        edit: impl FnOnce(&mut Vec<u8>) -> (R, StringChange),
     ) -> Result<R, AccessError> {
         let is_unshared = self.needs_no_tombstones();
         let mut edit = Some(edit);
         let changed = self.change(key, |entry, write| {
             entry.kind(write.now_ms).filter(|kind| *kind == Kind::String)?;
-            let edit = |text: &mut Vec<u8>| match edit.take() {
+            let edit = |string: &mut Vec<u8>| match edit.take() {
                 Some(edit) => {
-                    let (result, change) = edit(text);
+                    let (result, change) = edit(string);
                     (Some(result), change)
                 }
-                None => (None, Change::Nothing),
+                None => (None, StringChange::Nothing),
             };
-            entry.edit_text(write.stamp(), is_unshared, edit)?
+            entry.edit_string(write.stamp(), is_unshared, edit)?
         });
         if let Some(result) = changed.flatten() {
             return Ok(result);
         }
         let edit = edit.ok_or(AccessError::WrongType)?;
-        let mut text = self.text(key)?.map(|text| text.to_vec()).unwrap_or_default();
-        let (result, change) = edit(&mut text);
-        if matches!(change, Change::Nothing) {
+        let mut string = self.string(key)?.map(|string| string.to_vec()).unwrap_or_default();
+        let (result, change) = edit(&mut string);
+        if matches!(change, StringChange::Nothing) {
             return Ok(result);
         }
         if self.shard_mut(key).find(key.hash, key.name).is_some() {
-            self.set_text(key, &text, Deadline::Keep);
+            self.set_text(key, &string, Deadline::Keep);
         } else {
             let write = self.keyspace.write(self.now_ms);
-            self.put_new(key, State::edited(write.stamp(), text), Deadline::Keep, &write);
+            self.put_new(key, State::edited(write.stamp(), string), Deadline::Keep, &write);
         }
-        self.set_form(key, TextForm::Grown);
+        self.set_encoding(key, TextForm::Grown);
         Ok(result)
     }
 }
@@ -237,37 +237,37 @@ impl Entry {
     /// Whether writing these bits changes what users see; otherwise clients that watch the key are
     /// not notified.
     fn shows_other_bits(&self, now_ms: u64, mut bits: impl Iterator<Item = (u32, bool)>) -> bool {
-        let laid = self.laid(now_ms);
-        let text = if laid.is_none() { self.text(now_ms).ok().flatten() } else { None };
-        let text = text.as_deref().unwrap_or_default();
-        let len_bytes = laid.as_ref().map_or(text.len(), |laid| laid.len_bytes());
-        bits.any(|(place, bit)| {
-            let (at, mut byte) = (place as usize / 8, [0]);
-            match &laid {
-                Some(laid) => laid.read_at(at, &mut byte),
-                None => byte[0] = text.get(at).copied().unwrap_or(0),
+        let layered = self.layered(now_ms);
+        let string = if layered.is_none() { self.string(now_ms).ok().flatten() } else { None };
+        let string = string.as_deref().unwrap_or_default();
+        let len_bytes = layered.as_ref().map_or(string.len(), |layered| layered.len_bytes());
+        bits.any(|(offset, bit)| {
+            let (at, mut byte) = (offset as usize / 8, [0]);
+            match &layered {
+                Some(layered) => layered.read_at(at, &mut byte),
+                None => byte[0] = string.get(at).copied().unwrap_or(0),
             }
-            at >= len_bytes || (byte[0] & (1 << (7 - place % 8)) != 0) != bit
+            at >= len_bytes || (byte[0] & (1 << (7 - offset % 8)) != 0) != bit
         })
     }
 
     /// Bits layered over a base, of which a part can be read alone. Texts of all other forms are
     /// short or can be borrowed.
-    fn laid(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
+    fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
         self.reading(now_ms)?.layered()
     }
 }
 
 /// Writes bits; returns whether the text has changed.
-fn put_bits(text: &mut Vec<u8>, bits: impl Iterator<Item = (u32, bool)>) -> (bool, Change) {
-    let (mut is_changed, mut part) = (false, text.len()..0);
-    for (place, bit) in bits {
-        let (at, mask) = (place as usize / 8, 1 << (7 - place % 8));
-        is_changed |= text.len() <= at;
-        extend(text, at + 1);
-        is_changed |= (text[at] & mask != 0) != bit;
-        text[at] = if bit { text[at] | mask } else { text[at] & !mask };
+fn put_bits(string: &mut Vec<u8>, bits: impl Iterator<Item = (u32, bool)>) -> (bool, StringChange) {
+    let (mut is_changed, mut part) = (false, string.len()..0);
+    for (offset, bit) in bits {
+        let (at, mask) = (offset as usize / 8, 1 << (7 - offset % 8));
+        is_changed |= string.len() <= at;
+        extend(string, at + 1);
+        is_changed |= (string[at] & mask != 0) != bit;
+        string[at] = if bit { string[at] | mask } else { string[at] & !mask };
         part = part.start.min(at)..part.end.max(at + 1);
     }
-    (is_changed, Change::Part(part))
+    (is_changed, StringChange::Part(part))
 }

@@ -5,7 +5,7 @@
 
 use super::members::Missing;
 use super::once_tokens;
-use crate::forms::{Entry, Stored};
+use crate::forms::{Entry, StoredType};
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::Keys;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
@@ -30,9 +30,9 @@ const MARGIN_MS: u64 = 3_600_000;
 
 /// What a command has added.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Amount {
+pub enum Increment {
     /// To a string (INCRBY).
-    Text(i64),
+    String(i64),
     /// To a field of a hash (HINCRBY).
     Field(Name, i64),
     /// To the score of a member (ZINCRBY).
@@ -44,7 +44,7 @@ pub enum Amount {
 pub(super) struct Count {
     pub db: u16,
     pub key: Name,
-    pub amount: Amount,
+    pub amount: Increment,
     /// When the writer's slot was opened; `Stamp::NEVER` if it has none.
     pub opened: Stamp,
     /// How far the slot had counted after the amount. Deletions forget a slot up to a position,
@@ -73,9 +73,9 @@ impl Count {
         put_varint(out, self.db.into());
         put_bytes(out, &self.key);
         let (kind, by, member) = match &self.amount {
-            Amount::Text(by) => (STRING, by.to_le_bytes(), None),
-            Amount::Field(name, by) => (FIELD, by.to_le_bytes(), Some(name)),
-            Amount::Score(name, by) => (SCORE, by.to_le_bytes(), Some(name)),
+            Increment::String(by) => (STRING, by.to_le_bytes(), None),
+            Increment::Field(name, by) => (FIELD, by.to_le_bytes(), Some(name)),
+            Increment::Score(name, by) => (SCORE, by.to_le_bytes(), Some(name)),
         };
         out.push(kind);
         out.extend(by);
@@ -88,9 +88,9 @@ impl Count {
         let (db, key) = (reader.varint()? as u16, Name::from_slice(reader.bytes()?));
         let (kind, by) = (reader.byte()?, reader.array::<8>()?);
         let amount = match kind {
-            STRING => Amount::Text(i64::from_le_bytes(by)),
-            FIELD => Amount::Field(Name::from_slice(reader.bytes()?), i64::from_le_bytes(by)),
-            SCORE => Amount::Score(Name::from_slice(reader.bytes()?), f64::from_le_bytes(by)),
+            STRING => Increment::String(i64::from_le_bytes(by)),
+            FIELD => Increment::Field(Name::from_slice(reader.bytes()?), i64::from_le_bytes(by)),
+            SCORE => Increment::Score(Name::from_slice(reader.bytes()?), f64::from_le_bytes(by)),
             _ => return Err(Malformed("an unknown kind of amount")),
         };
         Ok(Count {
@@ -107,9 +107,9 @@ impl Note {
     /// Reads a field of a token's hash. Returns `None` if it is no note that this release knows.
     pub fn read(name: &[u8], field: &Field, expires_at_ms: u64) -> Option<Note> {
         let counter = field.to_counter();
-        let (tag, text) = counter.base().get()?;
+        let (tag, string) = counter.base().get()?;
         let mut user = name.strip_prefix(&[0])?.get(size_of::<u32>()..)?;
-        let mut reader = Reader::new(text);
+        let mut reader = Reader::new(string);
         let (format, count) = (reader.byte().ok()?, Count::read(&mut reader).ok()?);
         match format {
             CANCELLED_BY_WRITER => {}
@@ -174,7 +174,7 @@ impl Keys<'_> {
         token: &[u8],
         user: &[u8],
         key: KeyRef<'_>,
-        amount: Amount,
+        amount: Increment,
         expires_at_ms: u64,
     ) {
         let me = self.keyspace.me();
@@ -195,14 +195,14 @@ impl Keys<'_> {
 
     /// This replica's slot and its position, now that it has added an amount; `None` if the amount
     /// is not held as a count.
-    fn own_position(&self, key: KeyRef<'_>, amount: &Amount) -> Option<(Stamp, u128)> {
+    fn own_position(&self, key: KeyRef<'_>, amount: &Increment) -> Option<(Stamp, u128)> {
         let (me, entry) = (self.keyspace.me(), self.entry(key).ok()??);
         let (own, by) = match amount {
-            Amount::Text(by) => (entry.own(me), *by),
-            Amount::Field(name, by) => {
+            Increment::String(by) => (entry.own(me), *by),
+            Increment::Field(name, by) => {
                 (entry.values::<Field>(name, self.now_ms).pop()?.own(me), *by)
             }
-            Amount::Score(name, by) => {
+            Increment::Score(name, by) => {
                 let own = entry.values::<Score>(name, self.now_ms).pop()?.own(me)?;
                 return by.is_finite().then_some((own.opened, own.seq.into()));
             }
@@ -213,7 +213,7 @@ impl Keys<'_> {
 
 impl Entry {
     /// The values of a member in all incarnations that have it, the newest last.
-    pub(super) fn values<V: Stored>(&self, name: &[u8], now_ms: u64) -> SmallVec<[V; 1]> {
+    pub(super) fn values<V: StoredType>(&self, name: &[u8], now_ms: u64) -> SmallVec<[V; 1]> {
         match self.key() {
             Some(key) => key.members::<V>(now_ms).filter_map(|all| all.get(name)).collect(),
             None => {

@@ -3,7 +3,7 @@
 
 use super::digest::Digest;
 use super::value_snapshot::Value;
-use crate::forms::{AccessError, Entry, Stored};
+use crate::forms::{AccessError, Entry, StoredType};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
@@ -11,7 +11,7 @@ use headcount_crdt::for_collection_types;
 
 /// The operations that differ between collection types. Each gets an entry of its own type, whose
 /// expired data has been purged.
-pub(super) trait DataType: Stored {
+pub(super) trait DataType: StoredType {
     /// Mixes the type's number and the visible value into a DEBUG DIGEST. Returns `None` if the
     /// entry has no such value.
     fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()>;

@@ -13,8 +13,8 @@ use rand::seq::IndexedRandom;
 
 /// Low bits of a SCAN cursor: the hash from which a shard is continued. With the shard's number
 /// above them a cursor stays below 2⁵³, so that clients may hold it in a double.
-const PLACE_BITS: u32 = 42;
-const PLACE_MASK: u64 = (1 << PLACE_BITS) - 1;
+const POSITION_BITS: u32 = 42;
+const POSITION_MASK: u64 = (1 << POSITION_BITS) - 1;
 
 /// Number of random shards that RANDOMKEY tries before it goes through all of them.
 const SHARDS_DRAWN: usize = 256;
@@ -62,16 +62,16 @@ impl Keys<'_> {
     ) -> ScanPage {
         let mut page = ScanPage::default();
         let (mut left, mut hidden) = (count.max(1), 0);
-        let (mut shard, mut from) = ((cursor >> PLACE_BITS) as usize, cursor & PLACE_MASK);
+        let (mut shard, mut from) = ((cursor >> POSITION_BITS) as usize, cursor & POSITION_MASK);
         let locks: Vec<u32> = self.keyspace.locks_of(db).collect();
         while let Some(lock) = locks.get(shard) {
             let next = self.with_shard(*lock, |s| {
                 hidden += s.len() - s.visible();
                 self.scan_shard(s, from, &mut left, wanted, &mut page)
             });
-            (shard, from) = next.map_or((shard + 1, 0), |place| (shard, place));
+            (shard, from) = next.map_or((shard + 1, 0), |position| (shard, position));
             if (left == 0 || hidden > HIDDEN_A_PAGE) && shard < locks.len() {
-                page.cursor = (shard as u64) << PLACE_BITS | from;
+                page.cursor = (shard as u64) << POSITION_BITS | from;
                 return page;
             }
         }
@@ -88,16 +88,16 @@ impl Keys<'_> {
         wanted: &mut dyn FnMut(&[u8], Kind) -> bool,
         page: &mut ScanPage,
     ) -> Option<u64> {
-        let places = shard.iter_visible();
-        let places = places.map(|entry| (hash_name(&entry.name) & PLACE_MASK, entry));
-        let mut rest: Vec<(u64, &Entry)> = places.filter(|(at, _)| *at >= from).collect();
+        let positions = shard.iter_visible();
+        let positions = positions.map(|entry| (hash_name(&entry.name) & POSITION_MASK, entry));
+        let mut rest: Vec<(u64, &Entry)> = positions.filter(|(at, _)| *at >= from).collect();
         let most = (*left).max(shard.visible() / PAGES_A_SHARD);
         let mut next = None;
         if rest.len() > most {
-            let (_, (end, _), behind) = rest.select_nth_unstable_by_key(most - 1, |(at, _)| *at);
+            let (_, (end, _), after) = rest.select_nth_unstable_by_key(most - 1, |(at, _)| *at);
             // Keys at one position are taken together, because the cursor cannot tell them apart.
             let end = *end;
-            next = behind.iter().map(|(at, _)| *at).filter(|at| *at > end).min();
+            next = after.iter().map(|(at, _)| *at).filter(|at| *at > end).min();
             rest.retain(|(at, _)| *at <= end);
         }
         *left = left.saturating_sub(rest.len());
@@ -141,9 +141,9 @@ impl Keys<'_> {
         // empty shards.
         let drawn = (0..SHARDS_DRAWN).filter_map(|_| locks.choose(&mut rand::rng()));
         let sample = |lock: &u32| {
-            let place = rand::rng().random::<u32>() as usize;
+            let position = rand::rng().random::<u32>() as usize;
             self.with_shard(*lock, |shard| {
-                let entry = shard.sample(place, |entry| self.is_visible(entry))?;
+                let entry = shard.sample(position, |entry| self.is_visible(entry))?;
                 Some(entry.name.to_vec())
             })
         };
@@ -168,14 +168,14 @@ impl Keys<'_> {
         let now_ms = self.now_ms;
         let counted = self.shard_by_lock(lock).iter_visible();
         let names: Vec<(Name, bool)> =
-            counted.map(|entry| (entry.name.clone(), entry.due_ms() <= now_ms)).collect();
-        for (name, is_due) in &names {
+            counted.map(|entry| (entry.name.clone(), entry.first_expiry_ms() <= now_ms)).collect();
+        for (name, has_expired) in &names {
             let key = KeyRef::new(db, name);
             // An expired key may still be counted, but must not be deleted as a live one.
-            if *is_due {
+            if *has_expired {
                 self.purge_expired(key);
             }
-            if !is_due || self.exists(key) == Ok(true) {
+            if !has_expired || self.exists(key) == Ok(true) {
                 self.delete(key);
             }
         }

@@ -4,7 +4,7 @@
 //! data set with that of a real Redis server.
 
 use super::data_type::{DataType, with_data_type};
-use super::members::View;
+use super::members::MembersView;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -49,7 +49,7 @@ impl Keys<'_> {
 
     /// Mixes in an entry without its expired data.
     fn mix_entry(&self, digest: &mut Digest, entry: &Entry) {
-        match entry.due_ms() > self.now_ms {
+        match entry.first_expiry_ms() > self.now_ms {
             true => mix_purged(digest, entry, self.now_ms),
             false => {
                 mix_purged(digest, &entry.purged(self.keyspace.me(), self.now_ms), self.now_ms)
@@ -59,9 +59,9 @@ impl Keys<'_> {
 }
 
 fn mix_purged(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
-    if let Ok(Some(text)) = entry.text(now_ms) {
+    if let Ok(Some(string)) = entry.string(now_ms) {
         mix_type(digest, 0);
-        mix(digest, &text);
+        mix(digest, &string);
     } else {
         with_data_type!(entry.kind(now_ms)?, T => T::mix_into(digest, entry, now_ms))??;
     }
@@ -74,7 +74,11 @@ pub(super) fn mix_type(digest: &mut Digest, number: u32) {
 }
 
 /// Mixes in that a member has a deadline, if it has one.
-pub(super) fn xor_deadline<V: Value>(digest: &mut Digest, members: &View<'_, V>, name: &[u8]) {
+pub(super) fn xor_deadline<V: Value>(
+    digest: &mut Digest,
+    members: &MembersView<'_, V>,
+    name: &[u8],
+) {
     if members.deadline(name).flatten().is_some() {
         xor(digest, &[name, EXPIRES].concat());
     }

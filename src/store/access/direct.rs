@@ -5,7 +5,7 @@
 //! such as a missing counter or expired data, is left to a scope.
 
 use super::set::SetView;
-use crate::forms::{AccessError, AccessTime, Entry, Text};
+use crate::forms::{AccessError, AccessTime, Entry, StringValue};
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
 use crate::table::{Keyspace, SHARDS, Shard};
@@ -28,7 +28,7 @@ pub struct DirectAccess {
 }
 
 /// What the keys of a group have in common.
-struct Group<'k> {
+struct DirectContext<'k> {
     keyspace: &'k Keyspace,
     access: DirectAccess,
     access_time: AccessTime,
@@ -36,15 +36,15 @@ struct Group<'k> {
 
 /// A key whose shard is locked shared.
 pub struct DirectKey<'k> {
-    group: &'k Group<'k>,
+    context: &'k DirectContext<'k>,
     shard: &'k Shard,
     /// The first entry whose hash may match the key's, which is nearly always the key's own.
-    place: Option<&'k Entry>,
+    candidate: Option<&'k Entry>,
     key: KeyRef<'k>,
 }
 
 /// The shard of a key, its hash, and the first entry whose hash may match.
-type Place<'k> = (&'k Shard, u64, Option<&'k Entry>);
+type Probe<'k> = (&'k Shard, u64, Option<&'k Entry>);
 
 impl Keyspace {
     /// Calls `run` for each request with its key, in order, until it returns false or a shard is
@@ -79,25 +79,26 @@ impl Keyspace {
         }
         let mut guards = guards.iter();
         let mut held: Option<(usize, &Shard)> = None;
-        let mut places: SmallVec<[Place<'_>; DIRECT_MAX_KEYS]> = SmallVec::new();
+        let mut probes: SmallVec<[Probe<'_>; DIRECT_MAX_KEYS]> = SmallVec::new();
         for (key, _) in requests {
             let number = number(key);
             if held.is_none_or(|(last, _)| last != number) {
                 held = guards.next().map(|(number, guard)| (*number, &**guard));
             }
             let Some((_, shard)) = held else { break };
-            places.push((shard, key.hash, None));
+            probes.push((shard, key.hash, None));
         }
-        find(&mut places);
+        find(&mut probes);
         let access_time = self.access_clock.time(access.now_ms);
-        let group = &Group { keyspace: self, access, access_time };
-        for (done, ((key, request), (shard, _, place))) in requests.iter().zip(&places).enumerate()
+        let context = &DirectContext { keyspace: self, access, access_time };
+        for (done, ((key, request), (shard, _, candidate))) in
+            requests.iter().zip(&probes).enumerate()
         {
-            if !run(request, &DirectKey { group, shard, place: *place, key: *key }) {
+            if !run(request, &DirectKey { context, shard, candidate: *candidate, key: *key }) {
                 return done;
             }
         }
-        places.len()
+        probes.len()
     }
 }
 
@@ -105,22 +106,22 @@ impl Keyspace {
 ///
 /// Each loop that causes cache misses does nothing else. The processor executes a limited number of
 /// instructions ahead, so the shorter the loop, the more of its misses overlap.
-fn find(places: &mut [Place<'_>]) {
-    let is_same = |two: &[Place<'_>]| two[0].1 == two[1].1;
-    let is_one_key = places.windows(2).all(is_same);
+fn find(probes: &mut [Probe<'_>]) {
+    let is_same = |two: &[Probe<'_>]| two[0].1 == two[1].1;
+    let is_one_key = probes.windows(2).all(is_same);
     if !is_one_key {
-        places.iter().for_each(|(shard, hash, _)| shard.load_bucket(*hash));
+        probes.iter().for_each(|(shard, hash, _)| shard.load_bucket(*hash));
     }
     let mut last = None;
-    for (shard, hash, entry) in &mut *places {
+    for (shard, hash, entry) in &mut *probes {
         *entry = match last {
             Some((known, entry)) if known == *hash => entry,
-            _ => shard.place(*hash),
+            _ => shard.probe(*hash),
         };
         last = Some((*hash, *entry));
     }
     if !is_one_key {
-        let entries = || places.iter().filter_map(|(_, _, entry)| *entry);
+        let entries = || probes.iter().filter_map(|(_, _, entry)| *entry);
         entries().for_each(Entry::load);
         entries().for_each(Entry::load_state);
     }
@@ -131,9 +132,9 @@ impl DirectKey<'_> {
     ///
     /// # Errors
     /// [`AccessError::NeedsExclusive`], as for every access here, if the command needs a scope.
-    pub fn text(&self) -> Result<Option<Text<'_>>, AccessError> {
+    pub fn string(&self) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.entry_to_read()? {
-            Some(entry) => entry.text(self.group.access.now_ms),
+            Some(entry) => entry.string(self.context.access.now_ms),
             None => Ok(None),
         }
     }
@@ -141,7 +142,7 @@ impl DirectKey<'_> {
     /// The visible set, for a command that reads it.
     pub fn set(&self) -> Result<Option<SetView<'_>>, AccessError> {
         match self.entry_to_read()? {
-            Some(entry) => entry.members(self.group.access.now_ms),
+            Some(entry) => entry.members(self.context.access.now_ms),
             None => Ok(None),
         }
     }
@@ -155,33 +156,33 @@ impl DirectKey<'_> {
         &self,
         mut members: impl Iterator<Item = &'m [u8]>,
     ) -> Result<bool, AccessError> {
-        let keyspace = self.group.keyspace;
+        let keyspace = self.context.keyspace;
         let entry = self.entry()?.filter(|_| !keyspace.has_peers());
         let set: Option<SetView<'_>> =
-            entry.map(|entry| entry.members(self.group.access.now_ms)).transpose()?.flatten();
+            entry.map(|entry| entry.members(self.context.access.now_ms)).transpose()?.flatten();
         let me = keyspace.me();
         Ok(set.is_some_and(|set| members.all(|member| set.has_added(member, me))))
     }
 
     /// INCRBY: adds `by` to an existing counter and returns the new value.
     pub fn add(&self, by: i64) -> Result<i64, AccessError> {
-        let (keyspace, key) = (self.group.keyspace, self.key);
+        let (keyspace, key) = (self.context.keyspace, self.key);
         let entry = self.found().ok_or(AccessError::NeedsExclusive)?;
         let atomic_counter =
-            entry.atomic_counter(self.group.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
+            entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);
         if keyspace.is_unmarked(entry) {
             keyspace.mark(keyspace.lock_of(key), self.shard.dirty(), key.hash, entry);
         }
         let sum = atomic_counter.add(by)?;
-        keyspace.notify_change(self.shard, key, self.group.access.client);
+        keyspace.notify_change(self.shard, key, self.context.access.client);
         Ok(sum)
     }
 
     /// Publishes an event of the key, if `notify-keyspace-events` includes its class.
     #[inline]
     pub fn notify(&self, class: EventClasses, event: &'static str) {
-        self.group.keyspace.observed.event(class, event, self.key);
+        self.context.keyspace.observed.event(class, event, self.key);
     }
 
     fn entry_to_read(&self) -> Result<Option<&Entry>, AccessError> {
@@ -195,29 +196,29 @@ impl DirectKey<'_> {
     /// The entry of the key, visible or not.
     fn found(&self) -> Option<&Entry> {
         let KeyRef { name, hash, .. } = self.key;
-        match self.place {
+        match self.candidate {
             Some(entry) if *entry.name != *name => self.shard.find(hash, name),
-            place => place,
+            candidate => candidate,
         }
     }
 
     /// Counts an access for the eviction policies.
     fn note_use(&self, entry: &Entry) {
-        if !self.group.access.no_touch {
-            entry.usage.note(self.group.access_time);
+        if !self.context.access.no_touch {
+            entry.usage.note(self.context.access_time);
         }
     }
 
     /// The entry of a visible key, whose use counts as an access.
     fn entry(&self) -> Result<Option<&Entry>, AccessError> {
         let Some(entry) = self.found() else { return Ok(None) };
-        let now_ms = self.group.access.now_ms;
+        let now_ms = self.context.access.now_ms;
         // Expired data has to be purged first.
-        if entry.due_ms() <= now_ms {
+        if entry.first_expiry_ms() <= now_ms {
             return Err(AccessError::NeedsExclusive);
         }
         // An entry may be kept only for its tombstones.
-        if self.group.keyspace.history.keeps_invisible_entries() && entry.kind(now_ms).is_none() {
+        if self.context.keyspace.history.keeps_invisible_entries() && entry.kind(now_ms).is_none() {
             return Ok(None);
         }
         self.note_use(entry);

@@ -1,11 +1,11 @@
 //! Eviction when `maxmemory` is reached, approximated by sampling as in Redis.
 
 use crate::allocator::used_bytes;
-use crate::forms::{AccessTime, Entry, NEVER_DUE};
+use crate::forms::{AccessTime, Entry, NEVER_EXPIRES};
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
 use crate::scope::{Keys, Mode};
-use crate::table::{Candidate, Counts, Garbage, Keyspace, Pool, Shard};
+use crate::table::{Candidate, Garbage, Keyspace, Pool, RemovalCounts, Shard};
 use headcount_base::Replica;
 use headcount_config::{Config, EventClasses, MaxmemoryPolicy};
 use rand::RngExt;
@@ -106,20 +106,22 @@ impl Keyspace {
         if policy == MaxmemoryPolicy::NoEviction {
             return false;
         }
-        let choice = Choice { policy, me: self.me(), now_ms, now: self.access_clock.time(now_ms) };
+        let criteria =
+            EvictionCriteria { policy, me: self.me(), now_ms, now: self.access_clock.time(now_ms) };
         let candidate = {
             let mut pool = self.eviction.pool.lock();
             pool.begin(policy);
-            self.sample(&choice, samples, &mut pool);
-            std::iter::from_fn(|| pool.take_best()).find(|known| self.still_holds(&choice, known))
+            self.sample(&criteria, samples, &mut pool);
+            std::iter::from_fn(|| pool.take_best())
+                .find(|known| self.is_still_valid(&criteria, known))
         };
-        let Some(candidate) = candidate.or_else(|| self.search(&choice)) else { return false };
+        let Some(candidate) = candidate.or_else(|| self.search(&criteria)) else { return false };
         let key = KeyRef::new(candidate.db, &candidate.name);
         // A key that a script holds for too long is left for later.
         let Some(mut keys) = self.try_open(key, Mode::Exclusive, now_ms) else { return true };
         if keys.evict(key) {
             keys.notify(EventClasses::EVICTED, "evicted", key);
-            Counts::add(&self.counts.evicted_keys, 1);
+            RemovalCounts::add(&self.counts.evicted_keys, 1);
         }
         true
     }
@@ -131,7 +133,7 @@ impl Keyspace {
     }
 
     /// Adds keys of random shards to the pool.
-    fn sample(&self, choice: &Choice, samples: usize, pool: &mut Pool) {
+    fn sample(&self, criteria: &EvictionCriteria, samples: usize, pool: &mut Pool) {
         let used = self.databases_to_evict();
         let mut rng = rand::rng();
         let mut found = 0;
@@ -139,8 +141,8 @@ impl Keyspace {
             let Some(db) = used.choose(&mut rng) else { return };
             let shard = self.shards_in_use(*db).choose(&mut rng).and_then(|shard| shard.try_read());
             let Some(shard) = shard else { continue };
-            let place = rng.random::<u32>() as usize;
-            let Some(seen) = choice.candidate(&shard, place, *db) else { continue };
+            let start = rng.random::<u32>() as usize;
+            let Some(seen) = criteria.candidate(&shard, start, *db) else { continue };
             pool.put(seen);
             found += 1;
             if found >= samples {
@@ -150,24 +152,26 @@ impl Keyspace {
     }
 
     /// Finds the best of one key per shard, when random samples find none because few are eligible.
-    fn search(&self, choice: &Choice) -> Option<Candidate> {
-        let place = rand::rng().random::<u32>() as usize;
+    fn search(&self, criteria: &EvictionCriteria) -> Option<Candidate> {
+        let start = rand::rng().random::<u32>() as usize;
         let of_shards = self.databases_to_evict().into_iter().flat_map(|db| {
             let shards = self.shards_in_use(db).iter();
-            let wait = WaitPolicy::UntilHeldUp;
+            let wait = WaitPolicy::UntilBusy;
             let readable = shards.filter_map(move |shard| self.locks.read(shard, wait));
-            readable.filter_map(move |shard| choice.candidate(&shard, place, db))
+            readable.filter_map(move |shard| criteria.candidate(&shard, start, db))
         });
         of_shards.max_by_key(|candidate| candidate.rank)
     }
 
     /// Whether an earlier candidate still exists and has not been used since, which would lower its
     /// rank.
-    fn still_holds(&self, choice: &Choice, candidate: &Candidate) -> bool {
+    fn is_still_valid(&self, criteria: &EvictionCriteria, candidate: &Candidate) -> bool {
         let key = KeyRef::new(candidate.db, &candidate.name);
         let shard = self.shard(self.lock_of(key)).try_read();
         let entry = shard.as_ref().and_then(|shard| shard.find(key.hash, key.name));
-        entry.is_some_and(|entry| choice.may_go(entry) && choice.rank(entry) >= candidate.rank)
+        entry.is_some_and(|entry| {
+            criteria.is_evictable(entry) && criteria.rank(entry) >= candidate.rank
+        })
     }
 }
 
@@ -188,31 +192,31 @@ impl Keys<'_> {
 }
 
 /// The criteria by which a key is chosen.
-struct Choice {
+struct EvictionCriteria {
     policy: MaxmemoryPolicy,
     me: Replica,
     now_ms: u64,
     now: AccessTime,
 }
 
-impl Choice {
-    /// The first evictable key of a shard, starting at position `place`.
-    fn candidate(&self, shard: &Shard, place: usize, db: u16) -> Option<Candidate> {
+impl EvictionCriteria {
+    /// The first evictable key of a shard, starting at position `start`.
+    fn candidate(&self, shard: &Shard, start: usize, db: u16) -> Option<Candidate> {
         if only_volatile(self.policy) && shard.with_deadline() == 0 {
             return None;
         }
-        let entry = shard.sample(place, |entry| self.may_go(entry))?;
+        let entry = shard.sample(start, |entry| self.is_evictable(entry))?;
         Some(Candidate { db, name: entry.name.clone(), rank: self.rank(entry) })
     }
 
-    fn may_go(&self, entry: &Entry) -> bool {
-        (!only_volatile(self.policy) || entry.ends_ms() != NEVER_DUE)
+    fn is_evictable(&self, entry: &Entry) -> bool {
+        (!only_volatile(self.policy) || entry.expires_at_ms() != NEVER_EXPIRES)
             && entry.seen(self.me, self.now_ms).is_some_and(|kind| kind.rules().is_evictable)
     }
 
     fn rank(&self, entry: &Entry) -> u64 {
         match self.policy {
-            MaxmemoryPolicy::VolatileTtl => u64::MAX - entry.ends_ms(),
+            MaxmemoryPolicy::VolatileTtl => u64::MAX - entry.expires_at_ms(),
             MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::VolatileLru => {
                 u64::from(entry.usage.idle_tenths(self.now))
             }

@@ -3,9 +3,9 @@
 
 use super::external_lists::{pop, put_element, splice};
 use super::external_names::{NameEdit, edit_names};
-use super::stream_value::write_parts_as_guest;
+use super::stream_value::write_parts_external;
 use super::value_snapshot::Value;
-use crate::forms::{AccessError, State, Stored, TextForm, named_writer};
+use crate::forms::{AccessError, State, StoredType, TextForm, named_writer};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::number::parse_i64;
@@ -18,12 +18,12 @@ use std::sync::atomic::Ordering;
 
 /// A guest that writes a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guest {
+pub struct ExternalWriter {
     /// The node id under which the guest's writes are merged.
     pub node: u32,
     /// The present deadline of the key on the guest. A key that is created here gets it. If it has
     /// passed, the write came too late, unless the guest's part of the key is still alive.
-    pub ends_ms: Option<u64>,
+    pub expires_at_ms: Option<u64>,
     /// How long ago the guest may have written.
     pub age_ms: u64,
 }
@@ -42,7 +42,7 @@ pub enum GuestChange<'a> {
     },
     /// A text was written.
     Write {
-        text: &'a [u8],
+        value: &'a [u8],
     },
     /// An integer was counted.
     Count {
@@ -88,12 +88,12 @@ pub enum GuestChange<'a> {
     },
     Push {
         end: End,
-        texts: Vec<&'a [u8]>,
+        values: Vec<&'a [u8]>,
     },
     /// Elements were taken from an end of a list, the outermost first.
     Pop {
         end: End,
-        texts: Vec<&'a [u8]>,
+        values: Vec<&'a [u8]>,
     },
     /// Elements of a list were replaced by others, behind so many that stayed.
     Splice {
@@ -122,32 +122,32 @@ impl<'a> GuestChange<'a> {
     /// The changes that create a key with this value. An integer is an increment, which takes less
     /// memory than a text once others count, too.
     pub fn creating(value: &'a Value) -> Vec<GuestChange<'a>> {
-        let (mut changes, mut ends) = (Vec::new(), Vec::new());
+        let (mut changes, mut deadlines) = (Vec::new(), Vec::new());
         let kind = match value {
-            Value::Text(text) => {
-                let by = parse_i64(text).map(|by| GuestChange::Count { by });
-                return vec![by.unwrap_or(GuestChange::Write { text })];
+            Value::Text(value) => {
+                let by = parse_i64(value).map(|by| GuestChange::Count { by });
+                return vec![by.unwrap_or(GuestChange::Write { value })];
             }
-            Value::List(texts) => {
-                let texts = texts.iter().map(Vec::as_slice).collect();
-                return vec![GuestChange::Push { end: End::Right, texts }];
+            Value::List(values) => {
+                let values = values.iter().map(Vec::as_slice).collect();
+                return vec![GuestChange::Push { end: End::Right, values }];
             }
             Value::Set(members) => {
                 let names = members.iter().map(|(name, _)| &name[..]).collect();
                 changes.push(GuestChange::Add { names });
-                ends.extend(members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
+                deadlines.extend(members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
                 Kind::Set
             }
             Value::Hash(fields) => {
-                let pairs = fields.iter().map(|(name, text, _)| (&name[..], &text[..]));
+                let pairs = fields.iter().map(|(name, value, _)| (&name[..], &value[..]));
                 changes.push(GuestChange::WriteFields { fields: pairs.collect() });
-                ends.extend(fields.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
+                deadlines.extend(fields.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
                 Kind::Hash
             }
             Value::Sorted(members) => {
                 let scores = members.iter().map(|(name, score, _)| (*score, &name[..])).collect();
                 changes.push(GuestChange::WriteScores { scores });
-                ends.extend(members.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
+                deadlines.extend(members.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
                 Kind::SortedSet
             }
             Value::Stream(parts) => {
@@ -160,8 +160,8 @@ impl<'a> GuestChange<'a> {
             // A guest is a Redis, which has no such types.
             Value::Members(_) => return changes,
         };
-        let ends = ends.into_iter().filter(|(_, at_ms)| at_ms.is_some());
-        changes.extend(ends.map(|(name, at_ms)| GuestChange::ExpireMembers {
+        let deadlines = deadlines.into_iter().filter(|(_, at_ms)| at_ms.is_some());
+        changes.extend(deadlines.map(|(name, at_ms)| GuestChange::ExpireMembers {
             kind,
             at_ms,
             names: vec![name],
@@ -172,7 +172,7 @@ impl<'a> GuestChange<'a> {
 
 /// Who has written a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum StringWriters {
     /// The guest alone, or nobody.
     ByGuest,
     /// Others, as a whole.
@@ -185,17 +185,17 @@ impl Keys<'_> {
     /// Whether anything that the guest has written is visible.
     pub fn has_guest(&self, key: KeyRef<'_>, node: u32) -> bool {
         let look = |key: &Key| key.has_guest(node, self.now_ms);
-        self.whole_or_text(key, look, |writer| writer.node == node).unwrap_or_default()
+        self.whole_or_string(key, look, |writer| writer.node == node).unwrap_or_default()
     }
 
     /// Notes that nothing of a guest is left, after all databases were emptied. The scope holds
     /// everything exclusively.
     pub fn forget_guests(&self) {
-        self.keyspace.has_guests.store(false, Ordering::Relaxed);
+        self.keyspace.has_external_writers.store(false, Ordering::Relaxed);
     }
 
     /// Who has written a string besides the guest.
-    pub fn written(&self, key: KeyRef<'_>, node: u32) -> Result<Written, AccessError> {
+    pub fn written(&self, key: KeyRef<'_>, node: u32) -> Result<StringWriters, AccessError> {
         let look = |key: &Key| {
             let counters = key.incarnations().iter().map(|incarnation| incarnation.counter());
             counters.fold((false, false), |(has_others, has_cells), counter| {
@@ -203,30 +203,30 @@ impl Keys<'_> {
                 (has_others || counter.has_other_writers(node), has_cells)
             })
         };
-        let found = self.whole_or_text(key, look, |writer| (writer.node != node, false));
+        let found = self.whole_or_string(key, look, |writer| (writer.node != node, false));
         let (has_others, has_cells) = found.unwrap_or_default();
         let is_grown = self.text_form(key)? == Some(TextForm::Grown);
         Ok(match (has_cells || has_others && is_grown, has_others) {
-            (true, _) => Written::InPlace,
-            (false, true) => Written::Whole,
-            (false, false) => Written::ByGuest,
+            (true, _) => StringWriters::InPlace,
+            (false, true) => StringWriters::Whole,
+            (false, false) => StringWriters::ByGuest,
         })
     }
 
     /// Passes the state of a key to `of_key`. For a plain text, which would have to be copied, only
-    /// its writer goes to `of_text`.
-    fn whole_or_text<R>(
+    /// its writer goes to `of_string`.
+    fn whole_or_string<R>(
         &self,
         key: KeyRef<'_>,
         of_key: impl FnOnce(&Key) -> R,
-        of_text: impl FnOnce(Replica) -> R,
+        of_string: impl FnOnce(Replica) -> R,
     ) -> Option<R> {
         let me = self.keyspace.me();
         self.with_shard(self.keyspace.lock_of(key), |shard| {
             let entry = shard.find(key.hash, key.name).filter(|it| !it.is_past(self.now_ms))?;
             Some(match entry.key() {
                 Some(whole) => of_key(whole),
-                None if entry.state.only_text().is_some() => of_text(entry.writer(me)),
+                None if entry.state.only_string().is_some() => of_string(entry.writer(me)),
                 None => of_key(&entry.to_key(me)),
             })
         })
@@ -234,15 +234,16 @@ impl Keys<'_> {
 
     /// Attributes the bits and registers that this scope writes from now on to a guest, or with
     /// `None` to this node again.
-    pub fn write_cells_as(&mut self, guest: Option<Guest>) {
-        self.cell_writer = guest.map(|guest| self.keyspace.me().of_guest(guest.node));
+    pub fn write_cells_as(&mut self, external: Option<ExternalWriter>) {
+        self.cell_writer = external.map(|external| self.keyspace.me().of_guest(external.node));
     }
 
     /// Attributes to the guest a text that this node has just written for it, in place.
-    pub fn give_text_to_guest(&mut self, key: KeyRef<'_>, guest: Guest) {
+    pub fn give_text_to_guest(&mut self, key: KeyRef<'_>, external: ExternalWriter) {
         let me = self.keyspace.me();
         self.change(key, |entry, write| {
-            let write = Write { tag: Tag::new(write.stamp(), me.of_guest(guest.node)), ..*write };
+            let write =
+                Write { tag: Tag::new(write.stamp(), me.of_guest(external.node)), ..*write };
             let mut whole = entry.take_key(me);
             whole.give_text_to_guest(&write, me);
             entry.set_key(whole, me, write.now_ms);
@@ -251,37 +252,42 @@ impl Keys<'_> {
 
     /// Merges a change that clients of a guest have made. It leaves alone what others have written.
     /// Returns whether it had any effect.
-    pub fn merge_guest(&mut self, key: KeyRef<'_>, guest: Guest, change: &GuestChange<'_>) -> bool {
-        self.keyspace.has_guests.store(true, Ordering::Relaxed);
+    pub fn merge_guest(
+        &mut self,
+        key: KeyRef<'_>,
+        external: ExternalWriter,
+        change: &GuestChange<'_>,
+    ) -> bool {
+        self.keyspace.has_external_writers.store(true, Ordering::Relaxed);
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let me = keyspace.me();
-        let is_late = guest.ends_ms.is_some_and(|at_ms| at_ms <= now_ms);
+        let is_late = external.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms);
         // An entry with nothing but expired data would disappear instead of being changed.
         self.purge_expired(key);
         let exists = self.without_touching(|keys| keys.exists(key)) == Ok(true);
         if !exists && (is_late || !change.creates())
-            || matches!(change, GuestChange::Delete { .. }) && !self.has_guest(key, guest.node)
+            || matches!(change, GuestChange::Delete { .. }) && !self.has_guest(key, external.node)
         {
-            self.remove_expired_fields(key, guest.node, change);
+            self.remove_expired_fields(key, external.node, change);
             return false;
         }
-        let as_guest = |write: &Write| {
-            let tag = Tag::new(write.stamp(), me.of_guest(guest.node));
-            let as_of = Stamp::at_ms(now_ms.saturating_sub(guest.age_ms)).min(tag.stamp);
+        let as_external = |write: &Write| {
+            let tag = Tag::new(write.stamp(), me.of_guest(external.node));
+            let as_of = Stamp::at_ms(now_ms.saturating_sub(external.age_ms)).min(tag.stamp);
             GuestWrite { write: Write { tag, ..*write }, as_of }
         };
         if self.shard_mut(key).find(key.hash, key.name).is_none() {
-            let guest_write = as_guest(&keyspace.write(now_ms));
-            return self.create_as_guest(key, &guest_write, guest.ends_ms, change);
+            let external_write = as_external(&keyspace.write(now_ms));
+            return self.create_external(key, &external_write, external.expires_at_ms, change);
         }
         let changed = self.change(key, |entry, write| {
-            let guest_write = as_guest(write);
+            let external_write = as_external(write);
             let mut whole = entry.take_key(me);
-            let is_meant = !is_late || whole.has_guest(guest.node, now_ms);
+            let is_meant = !is_late || whole.has_guest(external.node, now_ms);
             if is_meant {
-                change.apply(&mut whole, &guest_write, me);
-                if !exists && guest.ends_ms.is_some() {
-                    whole.set_deadline(&guest_write.write, guest.ends_ms);
+                change.apply(&mut whole, &external_write, me);
+                if !exists && external.expires_at_ms.is_some() {
+                    whole.set_deadline(&external_write.write, external.expires_at_ms);
                 }
             }
             entry.set_key(whole, me, now_ms);
@@ -300,7 +306,7 @@ impl Keys<'_> {
         };
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
         let look = |whole: &Key| whole.has_expired_fields_of(node, names, now_ms);
-        if self.whole_or_text(key, look, |_| false) == Some(true) {
+        if self.whole_or_string(key, look, |_| false) == Some(true) {
             self.change(key, |entry, write| {
                 let write = Write { tag: Tag::new(write.stamp(), me.of_guest(node)), ..*write };
                 let mut whole = entry.take_key(me);
@@ -311,28 +317,28 @@ impl Keys<'_> {
     }
 
     /// Creates a key of which nothing is known. Returns false if the change leaves nothing visible.
-    fn create_as_guest(
+    fn create_external(
         &mut self,
         key: KeyRef<'_>,
-        guest_write: &GuestWrite,
-        ends_ms: Option<u64>,
+        external_write: &GuestWrite,
+        expires_at_ms: Option<u64>,
         change: &GuestChange<'_>,
     ) -> bool {
-        let (keyspace, now_ms, write) = (self.keyspace, self.now_ms, &guest_write.write);
+        let (keyspace, now_ms, write) = (self.keyspace, self.now_ms, &external_write.write);
         let me = keyspace.me();
         let mut entry = keyspace.new_entry(key.name, State::NOTHING);
         match change.new_state(write).zip(named_writer(write.replica(), me)) {
             Some((state, writer)) => {
                 (*entry.state, entry.writer) = (state, writer);
-                if ends_ms.is_some() {
-                    entry.set_ends(write.stamp(), ends_ms);
+                if expires_at_ms.is_some() {
+                    entry.set_deadline(write.stamp(), expires_at_ms);
                 }
             }
             None => {
                 let mut whole = Key::default();
-                change.apply(&mut whole, guest_write, me);
-                if ends_ms.is_some() {
-                    whole.set_deadline(write, ends_ms);
+                change.apply(&mut whole, external_write, me);
+                if expires_at_ms.is_some() {
+                    whole.set_deadline(write, expires_at_ms);
                 }
                 if whole.kind(now_ms).is_none() {
                     return false;
@@ -350,7 +356,10 @@ impl GuestChange<'_> {
     /// A new key with this change, in the packed form that most collections have. Returns `None`
     /// for types that need the general way.
     fn new_state(&self, write: &Write) -> Option<State> {
-        fn packed<V: Stored>(write: &Write, fill: impl FnOnce(&mut Compact<V>)) -> Option<State> {
+        fn packed<V: StoredType>(
+            write: &Write,
+            fill: impl FnOnce(&mut Compact<V>),
+        ) -> Option<State> {
             let mut members = Compact::<V>::default();
             fill(&mut members);
             members.mark_all_unsent(write.tombstones);
@@ -364,9 +373,9 @@ impl GuestChange<'_> {
                 }
             }),
             GuestChange::WriteFields { fields } => packed(write, |hash| {
-                for (name, text) in fields {
+                for (name, value) in fields {
                     hash.change(write, name, keep, |field: &mut Field| {
-                        field.write(write.tag, text)
+                        field.write(write.tag, value)
                     });
                 }
             }),
@@ -381,16 +390,16 @@ impl GuestChange<'_> {
         }
     }
 
-    fn apply(&self, key: &mut Key, guest: &GuestWrite, me: Replica) {
-        let (write, node) = (&guest.write, guest.write.replica().node);
+    fn apply(&self, key: &mut Key, external: &GuestWrite, me: Replica) {
+        let (write, node) = (&external.write, external.write.replica().node);
         match self {
             GuestChange::Delete { unless_renewed } => {
                 if !(*unless_renewed && key.is_deadline_overridden(node, write.now_ms)) {
                     key.delete_as_guest(write, me);
                 }
             }
-            GuestChange::Expire { at_ms } => key.expire_as_guest(guest, *at_ms),
-            GuestChange::Write { text } => key.set_text_as_guest(guest, text),
+            GuestChange::Expire { at_ms } => key.expire_as_guest(external, *at_ms),
+            GuestChange::Write { value } => key.set_text_as_guest(external, value),
             GuestChange::Count { by } => key.add_as_guest(write, me, i128::from(*by)),
             GuestChange::Add { names } => key.edit_members_as_guest(write, |set| {
                 for name in names {
@@ -398,30 +407,34 @@ impl GuestChange<'_> {
                 }
             }),
             GuestChange::WriteFields { fields } => key.edit_members_as_guest(write, |hash| {
-                for (name, text) in fields {
+                for (name, value) in fields {
                     let edit = |field: &mut Field| {
-                        field.write(guest.tag_after(headcount_crdt::Value::max_stamp(field)), text)
+                        field.write(
+                            external.tag_after(headcount_crdt::Value::max_stamp(field)),
+                            value,
+                        )
                     };
-                    hash.write_as_guest(guest, me, name, MemberDeadline::Set(None), edit);
+                    hash.write_as_guest(external, me, name, MemberDeadline::Set(None), edit);
                 }
             }),
             GuestChange::CountField { name, by } => key.edit_members_as_guest(write, |hash| {
                 let edit = |field: &mut Field| field.add(write.tag, i128::from(*by));
-                hash.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
+                hash.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
             }),
             GuestChange::WriteScores { scores } => key.edit_members_as_guest(write, |set| {
                 for (score, name) in scores {
-                    let edit =
-                        |known: &mut Score| known.write(guest.tag_after(known.max_stamp()), *score);
-                    set.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
+                    let edit = |known: &mut Score| {
+                        known.write(external.tag_after(known.max_stamp()), *score)
+                    };
+                    set.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
                 }
             }),
             GuestChange::WriteParts { at_ms, parts } => {
-                write_parts_as_guest(key, write, me, *at_ms, parts);
+                write_parts_external(key, write, me, *at_ms, parts);
             }
             GuestChange::CountScore { name, from, to } => key.edit_members_as_guest(write, |set| {
                 let edit = |score: &mut Score| count_score(score, write, *from, *to);
-                set.write_as_guest(guest, me, name, MemberDeadline::Keep, edit);
+                set.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
             }),
             GuestChange::Remove { kind, names } => {
                 edit_names(key, *kind, write, me, names, NameEdit::Remove);
@@ -437,14 +450,14 @@ impl GuestChange<'_> {
 
     fn apply_to_list(&self, list: &mut List, write: &Write, me: Replica) {
         match self {
-            GuestChange::Push { end, texts } => {
+            GuestChange::Push { end, values } => {
                 let mut writer = ListWriter::new(*write);
-                for text in texts {
-                    let place = writer.pushed(list, *end);
-                    put_element(list, write, me, &place, text);
+                for value in values {
+                    let position = writer.pushed(list, *end);
+                    put_element(list, write, me, &position, value);
                 }
             }
-            GuestChange::Pop { end, texts } => pop(list, write, me, *end, texts),
+            GuestChange::Pop { end, values } => pop(list, write, me, *end, values),
             GuestChange::Splice { skipped, removed, inserted } => {
                 splice(list, write, me, *skipped, removed, inserted);
             }

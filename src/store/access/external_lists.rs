@@ -4,9 +4,9 @@ use headcount_base::Replica;
 use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
 
 /// Adds an element at a place.
-pub fn put_element(list: &mut List, write: &Write, me: Replica, place: &[u8], text: &[u8]) {
-    list.put_as_guest(write, me, place, MemberDeadline::Keep, |item: &mut ListElement| {
-        item.write(text)
+pub fn put_element(list: &mut List, write: &Write, me: Replica, position: &[u8], element: &[u8]) {
+    list.put_as_guest(write, me, position, MemberDeadline::Keep, |item: &mut ListElement| {
+        item.write(element)
     });
 }
 
@@ -17,22 +17,22 @@ pub fn pop(
     write: &Write,
     me: Replica,
     end: End,
-    texts: &[&[u8]],
+    elements: &[&[u8]],
 ) {
     let mut passed = 0;
-    for text in texts {
+    for element in elements {
         let outermost = (passed..list.len()).find_map(|nth| {
             let index = match end {
                 End::Left => nth,
                 End::Right => list.len() - 1 - nth,
             };
-            let place = list.position(index)?;
-            list.is_of_guest(place, write.replica().node).then(|| (nth, place.clone()))
+            let position = list.position(index)?;
+            list.is_of_guest(position, write.replica().node).then(|| (nth, position.clone()))
         });
-        let Some((nth, place)) = outermost else { return };
+        let Some((nth, position)) = outermost else { return };
         passed = nth;
-        if list.get(&place).is_some_and(|item| item.bytes() == *text) {
-            list.remove_as_guest(write, me, &place);
+        if list.get(&position).is_some_and(|item| item.bytes() == *element) {
+            list.remove_as_guest(write, me, &position);
         }
     }
 }
@@ -49,39 +49,41 @@ pub fn splice(
 ) {
     let node = write.replica().node;
     let own = (0..list.len()).filter_map(|index| {
-        let place = list.position(index)?;
-        list.is_of_guest(place, node).then(|| (index, place.clone()))
+        let position = list.position(index)?;
+        list.is_of_guest(position, node).then(|| (index, position.clone()))
     });
     let own: Vec<_> = own.take(skipped + removed.len()).collect();
     // The new elements go behind this one of the guest's elements.
-    let mut behind = skipped.min(own.len()).checked_sub(1);
+    let mut after = skipped.min(own.len()).checked_sub(1);
     let mut from = None;
-    for (nth, text) in removed.iter().enumerate() {
+    for (nth, element) in removed.iter().enumerate() {
         let is_it = |at: &usize| {
-            let place = own.get(*at).map(|(_, place)| place);
-            place.and_then(|place| list.get(place)).is_some_and(|item| item.bytes() == *text)
+            let position = own.get(*at).map(|(_, position)| position);
+            position
+                .and_then(|position| list.get(position))
+                .is_some_and(|item| item.bytes() == *element)
         };
         let upto = (skipped + removed.len()).min(own.len());
         let nearest = match from {
             None => (0..upto.min(skipped + nth + 1)).rev().find(is_it),
             Some(from) => (from..upto).find(is_it),
         };
-        if let Some((at, (_, place))) = nearest.and_then(|at| Some((at, own.get(at)?))) {
-            list.remove_as_guest(write, me, place);
+        if let Some((at, (_, position))) = nearest.and_then(|at| Some((at, own.get(at)?))) {
+            list.remove_as_guest(write, me, position);
             if from.replace(at + 1).is_none() {
-                behind = at.checked_sub(1);
+                after = at.checked_sub(1);
             }
         }
     }
     let mut writer = ListWriter::new(*write);
     // All removed elements were behind that one, so its index is still the same.
-    let mut index = behind.and_then(|at| own.get(at)).map(|(index, _)| *index);
-    for text in inserted {
-        let place = match index {
+    let mut index = after.and_then(|at| own.get(at)).map(|(index, _)| *index);
+    for element in inserted {
+        let position = match index {
             Some(index) => writer.inserted(list, index, Side::After),
             None => writer.inserted(list, 0, Side::Before),
         };
-        put_element(list, write, me, &place, text);
+        put_element(list, write, me, &position, element);
         index = Some(index.map_or(0, |index| index + 1));
     }
 }

@@ -2,9 +2,9 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
-use super::members::{Edit, Missing, Target, View};
+use super::members::{EditTarget, MembersEdit, MembersView, Missing};
 use super::value_snapshot::{Value, deadlines};
-use crate::forms::{AccessError, Entry, Text};
+use crate::forms::{AccessError, Entry, StringValue};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Either, Left, Right};
@@ -14,10 +14,10 @@ use headcount_base::number::parse_i64;
 use headcount_crdt::{Field, MemberDeadline, PackedValue, StringParts, Visible};
 
 /// A hash as a reader sees it.
-pub type HashView<'a> = View<'a, Field>;
+pub type HashView<'a> = MembersView<'a, Field>;
 
 /// A hash being changed.
-pub type HashEdit<'e> = Edit<'e, Field>;
+pub type HashEdit<'e> = MembersEdit<'e, Field>;
 
 impl Keys<'_> {
     /// The visible hash.
@@ -44,8 +44,8 @@ impl Keys<'_> {
     ) {
         self.vacate(key);
         let put = |hash: &mut HashEdit<'_>| {
-            for (name, text, at_ms) in fields {
-                hash.set(name, text, MemberDeadline::Set(at_ms));
+            for (name, value, at_ms) in fields {
+                hash.set(name, value, MemberDeadline::Set(at_ms));
             }
         };
         // The key was just deleted, so it cannot have another type.
@@ -64,15 +64,15 @@ impl Entry {
 
 impl HashView<'_> {
     /// The value of a field.
-    pub fn get(&self, name: &[u8]) -> Option<Text<'_>> {
+    pub fn get(&self, name: &[u8]) -> Option<StringValue<'_>> {
         match self.either() {
             Left(hash) => Some(Visible::of_packed(hash.value(name)?).into()),
-            Right(hash) => Visible::of(hash.value(name)?).map(Text::from),
+            Right(hash) => Visible::of(hash.value(name)?).map(StringValue::from),
         }
     }
 
     /// All fields with their values.
-    pub fn fields(&self) -> impl ExactSizeIterator<Item = (&[u8], Text<'_>)> + Clone {
+    pub fn fields(&self) -> impl ExactSizeIterator<Item = (&[u8], StringValue<'_>)> + Clone {
         self.either().map_either(
             |hash| hash.values().map(|(name, field)| (name, Visible::of_packed(field).into())),
             |hash| hash.values().map(|(name, field)| (name, shown(field))),
@@ -81,28 +81,28 @@ impl HashView<'_> {
 }
 
 /// The visible value of a field. Every field in a hash has one.
-fn shown<'a>(field: Either<PackedValue<'a>, &'a Field>) -> Text<'a> {
-    Visible::of(field).map_or(Text::Borrowed(b""), Text::from)
+fn shown<'a>(field: Either<PackedValue<'a>, &'a Field>) -> StringValue<'a> {
+    Visible::of(field).map_or(StringValue::Borrowed(b""), StringValue::from)
 }
 
 impl HashEdit<'_> {
     /// HSET: returns whether the field is new.
-    pub fn set(&mut self, name: &[u8], text: &[u8], deadline: MemberDeadline) -> bool {
+    pub fn set(&mut self, name: &[u8], value: &[u8], deadline: MemberDeadline) -> bool {
         self.changed = true;
         let replaced = self.drop_counts(name, deadline);
         let (write, deadline) = (&self.write, replaced.unwrap_or(deadline));
         let is_new = match &mut self.target {
-            Target::Members(hash) => {
-                hash.put(write, name, deadline, text, |field| field.write(write.tag, text))
+            EditTarget::Members(hash) => {
+                hash.put(write, name, deadline, value, |field| field.write(write.tag, value))
             }
-            Target::Whole(key) => key.write_field(write, name, text, deadline),
+            EditTarget::Whole(key) => key.write_field(write, name, value, deadline),
         };
         is_new && replaced.is_none()
     }
 
     /// HINCRBY: returns the new value. A missing field counts from 0.
     pub fn add(&mut self, name: &[u8], by: i64) -> Result<i64, AccessError> {
-        if let Target::Members(hash) = &mut self.target
+        if let EditTarget::Members(hash) = &mut self.target
             && let Some(sum) = hash.count(&self.write, name, by)
         {
             self.changed = true;
@@ -110,23 +110,23 @@ impl HashEdit<'_> {
         }
         let value = match self.view().get(name) {
             None => 0,
-            Some(text) => match text.held_integer() {
+            Some(value) => match value.held_integer() {
                 Some(value) => value,
-                None => parse_i64(&text).ok_or(AccessError::NotInteger)?,
+                None => parse_i64(&value).ok_or(AccessError::NotInteger)?,
             },
         };
         let sum = value.checked_add(by).ok_or(AccessError::Overflow)?;
         self.changed = true;
         let (write, by) = (&self.write, i128::from(by));
         match &mut self.target {
-            Target::Members(hash) => {
+            EditTarget::Members(hash) => {
                 hash.change(write, name, MemberDeadline::Keep, |field| field.add(write.tag, by));
             }
-            Target::Whole(key) => key.add_to_field(write, name, by),
+            EditTarget::Whole(key) => key.add_to_field(write, name, by),
         }
         // The value may differ from the sum: where merges went past the 64-bit range, its bound
         // stays visible.
-        let seen = self.view().get(name).and_then(|text| parse_i64(&text));
+        let seen = self.view().get(name).and_then(|value| parse_i64(&value));
         Ok(seen.unwrap_or(sum))
     }
 
@@ -136,9 +136,9 @@ impl HashEdit<'_> {
         self.changed = true;
         let write = &self.write;
         let moved = match &mut self.target {
-            Target::Members(hash) => {
+            EditTarget::Members(hash) => {
                 let way = {
-                    let view = View::of(hash);
+                    let view = MembersView::of(hash);
                     let visible = view.all().value(name).and_then(Visible::of);
                     StringParts::difference_to(visible.as_ref(), &number, to.as_bytes())
                 };
@@ -150,7 +150,7 @@ impl HashEdit<'_> {
                 }
                 true
             }
-            Target::Whole(key) => key.move_field_to(write, name, &number, to.as_bytes()),
+            EditTarget::Whole(key) => key.move_field_to(write, name, &number, to.as_bytes()),
         };
         moved.then_some(()).ok_or(AccessError::NotFloat)
     }
@@ -160,8 +160,8 @@ impl DataType for Field {
     fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
         let hash = entry.members::<Field>(now_ms).ok()??;
         mix_type(digest, 4);
-        for (name, text) in hash.fields() {
-            xor_pair(digest, name, &text);
+        for (name, value) in hash.fields() {
+            xor_pair(digest, name, &value);
             xor_deadline(digest, &hash, name);
         }
         Some(())
@@ -171,7 +171,7 @@ impl DataType for Field {
         let hash = entry.members::<Field>(now_ms).ok()??;
         let deadline = deadlines(&hash);
         let fields =
-            hash.fields().map(|(name, text)| (name.to_vec(), text.to_vec(), deadline(name)));
+            hash.fields().map(|(name, value)| (name.to_vec(), value.to_vec(), deadline(name)));
         Some(Value::Hash(fields.collect()))
     }
 }

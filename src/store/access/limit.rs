@@ -2,20 +2,20 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor};
-use super::members::{Edit, Missing, Target, View};
+use super::members::{EditTarget, MembersEdit, MembersView, Missing};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Left, Right};
 use headcount_base::Name;
-use headcount_base::limit::{Answer, LimitRequest, Portion, Usage};
+use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Portion};
 use headcount_crdt::{HeldAmounts, MemberDeadline, Packed, Taker, Write};
 
 /// A limit as a reader sees it.
-pub type LimitView<'a> = View<'a, HeldAmounts>;
+pub type LimitView<'a> = MembersView<'a, HeldAmounts>;
 
 /// A limit being changed.
-pub type LimitEdit<'e> = Edit<'e, HeldAmounts>;
+pub type LimitEdit<'e> = MembersEdit<'e, HeldAmounts>;
 
 /// What the nodes and names have taken from a limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,7 +34,11 @@ impl Keys<'_> {
     }
 
     /// What is in use of a limit, and what `name` holds of it.
-    pub fn limit_usage(&self, key: KeyRef<'_>, name: Option<&[u8]>) -> Result<Usage, AccessError> {
+    pub fn limit_usage(
+        &self,
+        key: KeyRef<'_>,
+        name: Option<&[u8]>,
+    ) -> Result<LimitUsage, AccessError> {
         let limit = self.limit(key)?;
         Ok(limit.map(|limit| limit.usage(name, self.now_ms)).unwrap_or_default())
     }
@@ -45,13 +49,13 @@ impl Keys<'_> {
         &self,
         key: KeyRef<'_>,
         request: &LimitRequest,
-        usage: &Usage,
+        usage: &LimitUsage,
         waits_for: Option<u64>,
-    ) -> Result<Answer, AccessError> {
+    ) -> Result<LimitAnswer, AccessError> {
         let wait_ms = |amount| {
             let (limit, max, now_ms) = (self.limit(key)?, request.max, self.now_ms);
             Ok(match limit.as_ref().map(LimitView::either) {
-                Some(Left(packed)) => usage.wait_ms(portions(packed), amount, max, now_ms),
+                Some(Left(packed)) => usage.wait_ms(reservations(packed), amount, max, now_ms),
                 Some(Right(full)) => full.index().wait_ms(usage, amount, max, now_ms),
                 None => usage.wait_ms(std::iter::empty(), amount, max, now_ms),
             })
@@ -66,13 +70,13 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         request: &LimitRequest,
         name: Option<&[u8]>,
-        usage: &Usage,
-    ) -> Result<Answer, AccessError> {
+        usage: &LimitUsage,
+    ) -> Result<LimitAnswer, AccessError> {
         let now_ms = self.now_ms;
-        let portion = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
+        let reservation = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
         self.edit_members(key, Missing::Create, |limit: &mut LimitEdit<'_>| match name {
-            Some(name) => limit.hold(name, portion),
-            None => limit.add(portion),
+            Some(name) => limit.hold(name, reservation),
+            None => limit.add(reservation),
         })?;
         Ok(usage.granted(request, now_ms))
     }
@@ -83,7 +87,7 @@ impl Keys<'_> {
         let mut report = LimitReport::default();
         for name in limit.iter() {
             let Some(taken) = limit.all().get(name) else { continue };
-            let live = taken.portions().filter(|portion| portion.is_live(self.now_ms));
+            let live = taken.portions().filter(|reservation| reservation.is_live(self.now_ms));
             let node = match Taker::of(name) {
                 Some(Taker::Window { replica, .. }) => replica.node,
                 Some(Taker::Name(name)) => {
@@ -93,7 +97,7 @@ impl Keys<'_> {
                 }
                 None => continue,
             };
-            let amount: u128 = live.map(|portion| u128::from(portion.amount)).sum();
+            let amount: u128 = live.map(|reservation| u128::from(reservation.amount)).sum();
             match report.nodes.iter_mut().find(|(known, _)| *known == node) {
                 Some((_, sum)) => *sum += amount,
                 None => report.nodes.push((node, amount)),
@@ -107,15 +111,15 @@ impl Keys<'_> {
 }
 
 /// What all takers of a small limit have taken.
-fn portions(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Portion> {
+fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Portion> {
     limit.values().flat_map(|(_, taken)| HeldAmounts::packed_portions(taken))
 }
 
 impl LimitView<'_> {
-    fn usage(&self, name: Option<&[u8]>, now_ms: u64) -> Usage {
+    fn usage(&self, name: Option<&[u8]>, now_ms: u64) -> LimitUsage {
         let own = name.and_then(|name| self.held_by(name)).unwrap_or_default();
         match self.either() {
-            Left(packed) => Usage::of(portions(packed), own, now_ms),
+            Left(packed) => LimitUsage::of(reservations(packed), own, now_ms),
             Right(full) => full.index().usage(own, now_ms),
         }
     }
@@ -129,14 +133,14 @@ impl LimitView<'_> {
         }
     }
 
-    /// The name of the writer's window, and its buckets and deadline once `portion` is added.
-    fn add_to_window(&self, portion: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
-        let added = |buckets: &[u8]| HeldAmounts::added(buckets, portion, write.now_ms);
+    /// The name of the writer's window, and its buckets and deadline once `reservation` is added.
+    fn add_to_window(&self, reservation: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
+        let added = |buckets: &[u8]| HeldAmounts::added(buckets, reservation, write.now_ms);
         match self.either() {
             Left(packed) => {
-                let mut takers = packed.values();
+                let mut holders = packed.values();
                 let (name, taken) =
-                    takers.find(|(name, _)| Taker::is_window_of(name, write.replica()))?;
+                    holders.find(|(name, _)| Taker::is_window_of(name, write.replica()))?;
                 Some((Name::from_slice(name), added(HeldAmounts::packed_buckets(taken))))
             }
             Right(full) => {
@@ -149,28 +153,28 @@ impl LimitView<'_> {
 
 impl LimitEdit<'_> {
     /// Adds what a request without a name has taken.
-    fn add(&mut self, portion: Portion) {
+    fn add(&mut self, reservation: Portion) {
         let Write { now_ms, tag, .. } = self.write;
-        let known = self.view().add_to_window(portion, &self.write);
+        let known = self.view().add_to_window(reservation, &self.write);
         let (name, (bytes, ends_ms)) = known.unwrap_or_else(|| {
-            let taker = Taker::Window { replica: tag.replica, opened: tag.stamp };
-            (taker.to_name(), HeldAmounts::added(&[], portion, now_ms))
+            let holder = Taker::Window { replica: tag.replica, opened: tag.stamp };
+            (holder.to_name(), HeldAmounts::added(&[], reservation, now_ms))
         });
         let deadline = MemberDeadline::Set(Some(ends_ms));
-        let edit = |taken: &mut HeldAmounts| taken.add(tag, portion, now_ms);
+        let edit = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
         self.changed = true;
         match &mut self.target {
-            Target::Members(limit) => limit.put(&self.write, &name, deadline, &bytes, edit),
-            Target::Whole(key) => key.change_member(&self.write, &name, deadline, edit),
+            EditTarget::Members(limit) => limit.put(&self.write, &name, deadline, &bytes, edit),
+            EditTarget::Whole(key) => key.change_member(&self.write, &name, deadline, edit),
         };
     }
 
     /// Replaces what a name holds. What is replaced has to be remembered until it would have ended.
-    fn hold(&mut self, name: &[u8], portion: Portion) {
+    fn hold(&mut self, name: &[u8], reservation: Portion) {
         let (name, tag) = (Taker::Name(name).to_name(), self.write.tag);
-        let ends_ms = self.view().deadline(&name).flatten().max(Some(portion.ends_ms));
+        let ends_ms = self.view().deadline(&name).flatten().max(Some(reservation.ends_ms));
         self.change(&name, MemberDeadline::Set(ends_ms), |taken: &mut HeldAmounts| {
-            *taken = HeldAmounts::by_name(tag, portion);
+            *taken = HeldAmounts::by_name(tag, reservation);
         });
     }
 }
@@ -180,17 +184,17 @@ impl DataType for HeldAmounts {
         let limit = entry.members::<HeldAmounts>(now_ms).ok()??;
         mix_type(digest, 64);
         let limit = limit.all();
-        let mut portion = |of: &[u8], portion: Portion| {
-            if portion.is_live(now_ms) {
+        let mut reservation = |of: &[u8], reservation: Portion| {
+            if reservation.is_live(now_ms) {
                 let (ends_ms, amount) =
-                    (portion.ends_ms.to_be_bytes(), portion.amount.to_be_bytes());
+                    (reservation.ends_ms.to_be_bytes(), reservation.amount.to_be_bytes());
                 xor(digest, &[of, &ends_ms, &amount].concat());
             }
         };
-        limit.index().for_each_sum(|sum| portion(b"", sum));
+        limit.index().for_each_sum(|sum| reservation(b"", sum));
         for name in limit.iter().filter(|name| matches!(Taker::of(name), Some(Taker::Name(_)))) {
             let held = limit.get(name).unwrap_or_default();
-            held.portions().for_each(|held| portion(name, held));
+            held.portions().for_each(|held| reservation(name, held));
         }
         Some(())
     }

@@ -17,13 +17,13 @@ use std::ops::Range;
 
 /// A list being changed.
 pub struct ListEdit<'e> {
-    target: Target<'e>,
+    target: ListTarget<'e>,
     writer: ListWriter,
     changed: bool,
     removals: &'e mut LoggedRemovals,
 }
 
-enum Target<'e> {
+enum ListTarget<'e> {
     /// A state that holds nothing else.
     List(&'e mut State),
     /// Any other state, taken out of its entry as a whole key.
@@ -55,17 +55,22 @@ impl Keys<'_> {
     pub fn replace_list<'t>(
         &mut self,
         key: KeyRef<'_>,
-        texts: impl Iterator<Item = &'t [u8]>,
+        elements: impl Iterator<Item = &'t [u8]>,
     ) -> bool {
         self.replaces = self.exists(key).unwrap_or(false);
-        self.put_list(key, texts);
+        self.put_list(key, elements);
         std::mem::take(&mut self.replaces)
     }
 
     /// Replaces the key by a list of these elements.
-    pub(crate) fn put_list<'t>(&mut self, key: KeyRef<'_>, texts: impl Iterator<Item = &'t [u8]>) {
+    pub(crate) fn put_list<'t>(
+        &mut self,
+        key: KeyRef<'_>,
+        elements: impl Iterator<Item = &'t [u8]>,
+    ) {
         self.vacate(key);
-        let put = |list: &mut ListEdit<'_>| texts.for_each(|text| list.push(End::Right, text));
+        let put =
+            |list: &mut ListEdit<'_>| elements.for_each(|element| list.push(End::Right, element));
         // The key was just deleted, so it cannot have another type.
         let _ = self.edit_list(key, Missing::Create, put);
     }
@@ -78,7 +83,7 @@ fn create<R>(
     edit: impl FnOnce(&mut ListEdit<'_>) -> R,
 ) -> (R, Option<State>) {
     let mut state = State::List(Compact::default());
-    let result = run(edit, Target::List(&mut state), write, removals).result;
+    let result = run(edit, ListTarget::List(&mut state), write, removals).result;
     let is_empty = state.members().is_none_or(Members::is_empty);
     (result, (!is_empty).then_some(state))
 }
@@ -93,30 +98,30 @@ fn edit_entry<R>(
     let (is_past, list) = (entry.is_past(write.now_ms), ListView::of(&entry.state));
     let (is_list, was_empty) = (list.is_some(), list.is_some_and(|list| list.is_empty()));
     if is_list && !is_past {
-        let edited = run(edit, Target::List(&mut entry.state), write, removals);
+        let edited = run(edit, ListTarget::List(&mut entry.state), write, removals);
         if was_empty {
-            entry.clear_ends_if_filled();
+            entry.clear_deadline_if_filled();
         }
         return edited;
     }
     entry.edit_key(me, write, |key| {
-        key.edit_keeping_deadline(write, |key| run(edit, Target::Whole(key), write, removals))
+        key.edit_keeping_deadline(write, |key| run(edit, ListTarget::Whole(key), write, removals))
     })
 }
 
 fn run<'e, R>(
     edit: impl FnOnce(&mut ListEdit<'e>) -> R,
-    target: Target<'e>,
+    target: ListTarget<'e>,
     write: &Write,
     removals: &'e mut LoggedRemovals,
 ) -> Edited<R> {
     let mut list = ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
-    if let (false, Target::List(state)) = (list.needs_no_tombstones(), &mut list.target) {
+    if let (false, ListTarget::List(state)) = (list.needs_no_tombstones(), &mut list.target) {
         // The node has got peers since the list became long.
         state.fill_list();
     }
     let result = edit(&mut list);
-    if let Target::List(state) = &mut list.target {
+    if let ListTarget::List(state) = &mut list.target {
         state.shorten_list();
     }
     Edited { result, changed: list.changed }
@@ -132,42 +137,42 @@ impl ListEdit<'_> {
     }
 
     /// Pushes an element at an end.
-    pub fn push(&mut self, end: End, text: &[u8]) {
+    pub fn push(&mut self, end: End, element: &[u8]) {
         let index = if end == End::Left { 0 } else { self.len() };
-        self.put(index, text, |writer, list| writer.pushed(list, end));
+        self.put(index, element, |writer, list| writer.pushed(list, end));
     }
 
     /// Pops the element at an end.
     pub fn pop(&mut self, end: End) -> Option<Vec<u8>> {
         let index = if end == End::Left { 0 } else { self.len().checked_sub(1)? };
-        let text = self.view().get(index)?.to_vec();
+        let element = self.view().get(index)?.to_vec();
         self.remove(&[index]);
-        Some(text)
+        Some(element)
     }
 
     /// LSET: replaces the element at an index, if there is one.
-    pub fn set(&mut self, index: usize, text: &[u8]) {
+    pub fn set(&mut self, index: usize, element: &[u8]) {
         let mut writer = self.writer;
         let names = (self.view().name_at(index), writer.replaced(&self.view(), index));
         let (Some(old), Some(new)) = names else { return };
         self.writer = writer;
         // The new element is a neighbour of the old one, on either side.
-        let is_behind = new > old;
-        self.put(index + usize::from(is_behind), text, |_, _| new);
-        self.remove(&[index + usize::from(!is_behind)]);
+        let is_after = new > old;
+        self.put(index + usize::from(is_after), element, |_, _| new);
+        self.remove(&[index + usize::from(!is_after)]);
     }
 
     /// LINSERT: inserts an element before or after the one at an index.
-    pub fn insert(&mut self, index: usize, side: Side, text: &[u8]) {
+    pub fn insert(&mut self, index: usize, side: Side, element: &[u8]) {
         let at = index + usize::from(side == Side::After);
-        self.put(at, text, |writer, list| writer.inserted(list, index, side));
+        self.put(at, element, |writer, list| writer.inserted(list, index, side));
     }
 
     /// Removes the elements at these indexes, which must be rising.
     pub fn remove(&mut self, indexes: &[usize]) {
         let write = *self.writer.write();
         let (is_logged, drops) = (self.removals.is_allowed, write.tombstones == Tombstones::Drop);
-        if let Target::List(state) = &mut self.target
+        if let ListTarget::List(state) = &mut self.target
             && let Some(list) = sequence(state).filter(|_| is_logged || drops)
         {
             for index in indexes.iter().rev() {
@@ -185,11 +190,11 @@ impl ListEdit<'_> {
         let names: Vec<Name> = indexes.iter().filter_map(|index| view.name_at(*index)).collect();
         for name in &names {
             self.changed |= match &mut self.target {
-                Target::List(State::List(list)) => {
+                ListTarget::List(State::List(list)) => {
                     self.removals.remove(list, name, write.tombstones)
                 }
-                Target::List(_) => false,
-                Target::Whole(key) => key.remove_member::<ListElement>(&write, name),
+                ListTarget::List(_) => false,
+                ListTarget::Whole(key) => key.remove_member::<ListElement>(&write, name),
             };
         }
     }
@@ -197,7 +202,7 @@ impl ListEdit<'_> {
     /// Removes all elements outside of these indexes.
     pub fn keep(&mut self, indexes: Range<usize>) {
         let len = self.len();
-        if let Target::List(State::LongList(list)) = &mut self.target
+        if let ListTarget::List(State::LongList(list)) = &mut self.target
             && indexes.len() < len / 2
         {
             list.keep(indexes);
@@ -213,10 +218,10 @@ impl ListEdit<'_> {
     pub fn view(&self) -> ListView<'_> {
         let now_ms = self.writer.write().now_ms;
         match &self.target {
-            Target::List(state) => {
+            ListTarget::List(state) => {
                 ListView::of(state).unwrap_or_else(|| ListView::Joined(Box::default()))
             }
-            Target::Whole(key) => view(key, now_ms),
+            ListTarget::Whole(key) => view(key, now_ms),
         }
     }
 
@@ -230,7 +235,7 @@ impl ListEdit<'_> {
     fn put(
         &mut self,
         index: usize,
-        text: &[u8],
+        element: &[u8],
         name: impl FnOnce(&mut ListWriter, &ListView<'_>) -> Name,
     ) {
         let mut writer = self.writer;
@@ -239,11 +244,11 @@ impl ListEdit<'_> {
         self.changed = true;
         let (write, can_be_long) = (writer.write(), self.needs_no_tombstones());
         let state = match &mut self.target {
-            Target::Whole(key) => return key.put_element(write, &name, text),
-            Target::List(state) => state,
+            ListTarget::Whole(key) => return key.put_element(write, &name, element),
+            ListTarget::List(state) => state,
         };
         let put = |state: &mut State| {
-            sequence(state).is_some_and(|list| list.insert_at(write, index, &name, text))
+            sequence(state).is_some_and(|list| list.insert_at(write, index, &name, element))
         };
         if put(state) {
             return;
@@ -256,7 +261,7 @@ impl ListEdit<'_> {
         }
         state.fill_list();
         if let State::List(list) = state {
-            list.full_mut().put_in(write, &name, text);
+            list.full_mut().put_in(write, &name, element);
         }
     }
 }
@@ -274,7 +279,7 @@ impl DataType for ListElement {
     fn mix_into(digest: &mut Digest, entry: &Entry, now_ms: u64) -> Option<()> {
         let list = entry.list(now_ms).ok()??;
         mix_type(digest, 1);
-        list.iter().for_each(|text| mix(digest, text));
+        list.iter().for_each(|element| mix(digest, element));
         Some(())
     }
 

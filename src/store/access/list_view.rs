@@ -78,9 +78,9 @@ impl<'a> ListView<'a> {
         match self {
             ListView::One(list) => Elements::List(list.elements(indexes)),
             ListView::Packed(packed) => {
-                let texts = packed.values().map(|(_, text)| text.bytes);
-                let texts: Vec<_> = texts.skip(indexes.start).take(indexes.len()).collect();
-                Elements::Packed(texts.into_iter())
+                let elements = packed.values().map(|(_, element)| element.bytes);
+                let elements: Vec<_> = elements.skip(indexes.start).take(indexes.len()).collect();
+                Elements::Packed(elements.into_iter())
             }
             ListView::Long(list) => Elements::Long(list.values(indexes)),
             ListView::Joined(list) => Elements::List(list.elements(indexes)),

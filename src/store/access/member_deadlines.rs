@@ -1,7 +1,7 @@
 //! Deadlines of members, whether the key is a set, a hash or a sorted set.
 
-use super::members::{Edit, Missing};
-use crate::forms::{AccessError, Entry, Stored};
+use super::members::{MembersEdit, Missing};
+use crate::forms::{AccessError, Entry, StoredType};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_crdt::{Field, Kind, Score, Value};
@@ -36,13 +36,13 @@ pub trait MemberDeadlines {
     fn set_deadline(&mut self, name: &[u8], at_ms: Option<u64>) -> bool;
 }
 
-impl<V: Value> MemberDeadlines for Edit<'_, V> {
+impl<V: Value> MemberDeadlines for MembersEdit<'_, V> {
     fn end(&self, name: &[u8]) -> MemberEnd {
         self.view().deadline(name).into()
     }
 
     fn set_deadline(&mut self, name: &[u8], at_ms: Option<u64>) -> bool {
-        Edit::set_deadline(self, name, at_ms)
+        MembersEdit::set_deadline(self, name, at_ms)
     }
 }
 
@@ -53,7 +53,7 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         name: &[u8],
     ) -> Result<Option<MemberEnd>, AccessError> {
-        fn end<V: Stored>(
+        fn end<V: StoredType>(
             entry: &Entry,
             now_ms: u64,
             name: &[u8],

@@ -1,6 +1,6 @@
 //! Access to collections (sets, hashes and sorted sets), whatever their members carry.
 
-use crate::forms::{AccessError, Entry, State, Stored};
+use crate::forms::{AccessError, Entry, State, StoredType};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
 use either::{Either, Left, Right, for_both as either};
@@ -19,7 +19,7 @@ pub enum Missing {
 }
 
 /// A collection as a reader sees it.
-pub enum View<'a, V: Value> {
+pub enum MembersView<'a, V: Value> {
     One(&'a Collection<V>),
     /// A small collection, and its full form if something was read that needs it.
     Packed(&'a Packed<V>, OnceCell<Box<Collection<V>>>),
@@ -29,21 +29,24 @@ pub enum View<'a, V: Value> {
 }
 
 /// A collection being changed.
-pub struct Edit<'e, V: Value> {
-    pub target: Target<'e, V>,
+pub struct MembersEdit<'e, V: Value> {
+    pub target: EditTarget<'e, V>,
     pub write: Write,
     pub changed: bool,
     removals: &'e mut LoggedRemovals,
 }
 
-pub enum Target<'e, V: Value> {
+pub enum EditTarget<'e, V: Value> {
     Members(&'e mut Compact<V>),
     Whole(&'e mut Key),
 }
 
 impl Keys<'_> {
     /// The visible collection.
-    pub fn members<V: Stored>(&self, key: KeyRef<'_>) -> Result<Option<View<'_, V>>, AccessError> {
+    pub fn members<V: StoredType>(
+        &self,
+        key: KeyRef<'_>,
+    ) -> Result<Option<MembersView<'_, V>>, AccessError> {
         match self.entry_touched(key)? {
             Some(entry) => entry.members(self.now_ms),
             None => Ok(None),
@@ -52,15 +55,15 @@ impl Keys<'_> {
 
     /// Runs `edit` on the collection. Returns `None` if it is missing and `missing` forbids
     /// creating it. A collection that is empty afterwards is removed.
-    pub fn edit_members<V: Stored, R>(
+    pub fn edit_members<V: StoredType, R>(
         &mut self,
         key: KeyRef<'_>,
         missing: Missing,
-        edit: impl FnOnce(&mut Edit<'_, V>) -> R,
+        edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<Option<R>, AccessError> {
         let create = |write: &Write, removals: &mut LoggedRemovals, edit| {
             let mut members = Compact::default();
-            let edited = run(edit, Target::Members(&mut members), write, removals);
+            let edited = run(edit, EditTarget::Members(&mut members), write, removals);
             (edited.result, (!members.is_empty()).then(|| V::state(members)))
         };
         self.edit_or_create(key, V::KIND, missing, edit, edit_entry, create)
@@ -102,10 +105,13 @@ impl Keys<'_> {
 
 impl Entry {
     /// The visible collection of an entry whose expired data has been purged.
-    pub fn members<V: Stored>(&self, now_ms: u64) -> Result<Option<View<'_, V>>, AccessError> {
+    pub fn members<V: StoredType>(
+        &self,
+        now_ms: u64,
+    ) -> Result<Option<MembersView<'_, V>>, AccessError> {
         match (self.kind(now_ms), V::of(&self.state), &*self.state) {
             (None, ..) => Ok(None),
-            (Some(_), Some(members), _) => Ok(Some(View::of(members))),
+            (Some(_), Some(members), _) => Ok(Some(MembersView::of(members))),
             (Some(kind), None, State::Whole(whole)) if kind == V::KIND => {
                 Ok(Some(view(&whole.key, now_ms)))
             }
@@ -114,43 +120,43 @@ impl Entry {
     }
 }
 
-fn edit_entry<V: Stored, R>(
+fn edit_entry<V: StoredType, R>(
     entry: &mut Entry,
     me: Replica,
     write: &Write,
     removals: &mut LoggedRemovals,
-    edit: impl FnOnce(&mut Edit<'_, V>) -> R,
+    edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
 ) -> Edited<R> {
     let is_past = entry.is_past(write.now_ms);
     if let (Some(members), false) = (V::of_mut(&mut entry.state), is_past) {
         let was_empty = Members::is_empty(members);
-        let edited = run(edit, Target::Members(members), write, removals);
+        let edited = run(edit, EditTarget::Members(members), write, removals);
         if was_empty {
-            entry.clear_ends_if_filled();
+            entry.clear_deadline_if_filled();
         }
         return edited;
     }
     entry.edit_key(me, write, |key| {
-        key.edit_keeping_deadline(write, |key| run(edit, Target::Whole(key), write, removals))
+        key.edit_keeping_deadline(write, |key| run(edit, EditTarget::Whole(key), write, removals))
     })
 }
 
 fn run<'e, V: Value, R>(
-    edit: impl FnOnce(&mut Edit<'e, V>) -> R,
-    target: Target<'e, V>,
+    edit: impl FnOnce(&mut MembersEdit<'e, V>) -> R,
+    target: EditTarget<'e, V>,
     write: &Write,
     removals: &'e mut LoggedRemovals,
 ) -> Edited<R> {
-    let mut members = Edit { target, write: *write, changed: false, removals };
+    let mut members = MembersEdit { target, write: *write, changed: false, removals };
     let result = edit(&mut members);
     Edited { result, changed: members.changed }
 }
 
-pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> View<'_, V> {
+pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> MembersView<'_, V> {
     let mut members = key.members::<V>(now_ms);
     match (members.next(), members.next()) {
-        (Some(only), None) => View::One(only),
-        _ => View::Joined(V::joined(key, &reading_at(now_ms))),
+        (Some(only), None) => MembersView::One(only),
+        _ => MembersView::Joined(V::joined(key, &reading_at(now_ms))),
     }
 }
 
@@ -159,28 +165,30 @@ fn reading_at(now_ms: u64) -> Write {
     Write { now_ms, tag: Default::default(), tombstones: Tombstones::Drop }
 }
 
-impl<'a, V: Value> View<'a, V> {
-    pub fn of(members: &'a Compact<V>) -> View<'a, V> {
+impl<'a, V: Value> MembersView<'a, V> {
+    pub fn of(members: &'a Compact<V>) -> MembersView<'a, V> {
         match members {
-            Compact::Packed(packed) => View::Packed(packed, OnceCell::new()),
-            Compact::Full(full) => View::One(full),
+            Compact::Packed(packed) => MembersView::Packed(packed, OnceCell::new()),
+            Compact::Full(full) => MembersView::One(full),
         }
     }
 
     /// The packed form, if there is one, and else the full form.
     pub fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
         match self {
-            View::Packed(packed, _) => Left(packed),
-            View::One(_) | View::Joined(_) => Right(self.all()),
+            MembersView::Packed(packed, _) => Left(packed),
+            MembersView::One(_) | MembersView::Joined(_) => Right(self.all()),
         }
     }
 
     /// The full form.
     pub fn all(&self) -> &Collection<V> {
         match self {
-            View::One(members) => members,
-            View::Packed(packed, full) => full.get_or_init(|| Box::new(packed.to_collection())),
-            View::Joined(members) => members,
+            MembersView::One(members) => members,
+            MembersView::Packed(packed, full) => {
+                full.get_or_init(|| Box::new(packed.to_collection()))
+            }
+            MembersView::Joined(members) => members,
         }
     }
 
@@ -218,7 +226,7 @@ impl<'a, V: Value> View<'a, V> {
     }
 }
 
-impl<V: Value<Series = ()>> View<'_, V> {
+impl<V: Value<Series = ()>> MembersView<'_, V> {
     /// The names of the members.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
         self.either().map_either(Packed::iter, Collection::iter)
@@ -257,13 +265,13 @@ impl<V: Value<Series = ()>> View<'_, V> {
     }
 }
 
-impl<V: Value> Edit<'_, V> {
+impl<V: Value> MembersEdit<'_, V> {
     /// Removes a member on which was counted, because a write is about to replace its value, and
     /// returns the deadline with which to add it again. So a small collection stays packed: it need
     /// not remember which counts the write has forgotten. Returns `None`, and changes nothing, if
     /// the log cannot record removals or nothing was counted.
     pub fn drop_counts(&mut self, name: &[u8], deadline: MemberDeadline) -> Option<MemberDeadline> {
-        let Target::Members(members) = &mut self.target else { return None };
+        let EditTarget::Members(members) = &mut self.target else { return None };
         let Compact::Packed(packed) = &**members else { return None };
         if !self.removals.is_allowed || !packed.value(name)?.is_counted() {
             return None;
@@ -279,10 +287,10 @@ impl<V: Value> Edit<'_, V> {
     /// Removes a member; returns whether it existed.
     pub fn remove(&mut self, member: &[u8]) -> bool {
         let was_in = match &mut self.target {
-            Target::Members(members) => {
+            EditTarget::Members(members) => {
                 self.removals.remove(members, member, self.write.tombstones)
             }
-            Target::Whole(key) => key.remove_member::<V>(&self.write, member),
+            EditTarget::Whole(key) => key.remove_member::<V>(&self.write, member),
         };
         self.changed |= was_in;
         was_in
@@ -292,8 +300,8 @@ impl<V: Value> Edit<'_, V> {
     pub fn change(&mut self, name: &[u8], deadline: MemberDeadline, edit: impl Fn(&mut V)) -> bool {
         self.changed = true;
         match &mut self.target {
-            Target::Members(members) => members.change(&self.write, name, deadline, edit),
-            Target::Whole(key) => key.change_member(&self.write, name, deadline, edit),
+            EditTarget::Members(members) => members.change(&self.write, name, deadline, edit),
+            EditTarget::Whole(key) => key.change_member(&self.write, name, deadline, edit),
         }
     }
 
@@ -305,22 +313,22 @@ impl<V: Value> Edit<'_, V> {
         }
         let write = &self.write;
         let is_in = match &mut self.target {
-            Target::Members(members) if members.contains(member) => {
+            EditTarget::Members(members) if members.contains(member) => {
                 members.change(write, member, MemberDeadline::Change(at_ms), |_| {});
                 true
             }
-            Target::Members(_) => false,
-            Target::Whole(key) => key.expire_member::<V>(write, member, at_ms),
+            EditTarget::Members(_) => false,
+            EditTarget::Whole(key) => key.expire_member::<V>(write, member, at_ms),
         };
         self.changed |= is_in;
         is_in
     }
 
     /// The collection in its current state.
-    pub fn view(&self) -> View<'_, V> {
+    pub fn view(&self) -> MembersView<'_, V> {
         match &self.target {
-            Target::Members(members) => View::of(members),
-            Target::Whole(key) => view(key, self.write.now_ms),
+            EditTarget::Members(members) => MembersView::of(members),
+            EditTarget::Whole(key) => view(key, self.write.now_ms),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Access to the registers of a HyperLogLog.
 
-use crate::forms::{AccessError, Change, State};
+use crate::forms::{AccessError, State, StringChange};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_crdt::hll::{self, Form, HllError};
+use headcount_crdt::hll::{self, HllEncoding, HllError};
 use headcount_crdt::{Key, Write};
 
 /// Up to this number, raised registers are written one by one, so that a log records only these.
@@ -32,25 +32,30 @@ impl Keys<'_> {
         is_merge: bool,
         sparse_max_bytes: usize,
     ) -> Result<Result<bool, HllError>, AccessError> {
-        let text = self.entry(key)?.and_then(|entry| entry.state.only_text()).unwrap_or_default();
-        if is_merge || raised.len() > LOGGED_ALONE_MAX || hll::form(text) != Ok(Form::Dense) {
-            return self.edit_text(key, |text| {
-                let raised = raise(text, raised, is_merge, sparse_max_bytes);
-                let change = if raised == Ok(false) { Change::Nothing } else { Change::All };
+        let string =
+            self.entry(key)?.and_then(|entry| entry.state.only_string()).unwrap_or_default();
+        if is_merge
+            || raised.len() > LOGGED_ALONE_MAX
+            || hll::form(string) != Ok(HllEncoding::Dense)
+        {
+            return self.edit_string(key, |string| {
+                let raised = raise(string, raised, is_merge, sparse_max_bytes);
+                let change =
+                    if raised == Ok(false) { StringChange::Nothing } else { StringChange::All };
                 (raised, change)
             });
         }
-        if hll::cardinality(text).is_some() {
-            self.edit_text(key, |text| {
-                hll::make_stale(text);
-                ((), Change::Part(hll::CARDINALITY))
+        if hll::cardinality(string).is_some() {
+            self.edit_string(key, |string| {
+                hll::make_stale(string);
+                ((), StringChange::Part(hll::CARDINALITY))
             })?;
         }
         let mut rose = false;
         for (register, rank) in raised {
-            let raised = self.edit_text(key, |text| {
-                let raised = hll::raise(text, *register, *rank, sparse_max_bytes);
-                (raised, Change::Part(hll::dense_bytes(*register)))
+            let raised = self.edit_string(key, |string| {
+                let raised = hll::raise(string, *register, *rank, sparse_max_bytes);
+                (raised, StringChange::Part(hll::dense_bytes(*register)))
             })?;
             match raised {
                 Ok(raised) => rose |= raised,
@@ -62,11 +67,11 @@ impl Keys<'_> {
 
     /// Makes a HyperLogLog dense, creating a missing key as an empty one.
     pub fn make_dense(&mut self, key: KeyRef<'_>) -> Result<Result<(), HllError>, AccessError> {
-        self.edit_text(key, |text| {
-            if text.is_empty() {
-                *text = hll::empty();
+        self.edit_string(key, |string| {
+            if string.is_empty() {
+                *string = hll::empty();
             }
-            (hll::to_dense(text).map(|_| ()), Change::All)
+            (hll::to_dense(string).map(|_| ()), StringChange::All)
         })
     }
 
@@ -108,14 +113,14 @@ impl Keys<'_> {
                 return Ok(Ok(known));
             }
         }
-        let Some(text) = entry.text(self.now_ms)? else { return Ok(Ok(0)) };
-        if hll::form(&text).is_ok()
-            && let Some(known) = hll::cardinality(&text)
+        let Some(string) = entry.string(self.now_ms)? else { return Ok(Ok(0)) };
+        if hll::form(&string).is_ok()
+            && let Some(known) = hll::cardinality(&string)
         {
             return Ok(Ok(known));
         }
-        let count = hll::count(&text);
-        drop(text);
+        let count = hll::count(&string);
+        drop(string);
         // Where registers are replicated, the string has to look the same on every node.
         if let Ok(count) = count
             && !self.replicates_cells()
@@ -130,9 +135,9 @@ impl Keys<'_> {
         if !self.is_exclusive(key) {
             return Err(AccessError::NeedsExclusive);
         }
-        self.edit_text(key, |text| {
-            hll::put_cardinality(text, count);
-            ((), Change::Part(hll::CARDINALITY))
+        self.edit_string(key, |string| {
+            hll::put_cardinality(string, count);
+            ((), StringChange::Part(hll::CARDINALITY))
         })
     }
 }
@@ -140,20 +145,20 @@ impl Keys<'_> {
 /// Raises registers of a HyperLogLog, or of an empty text, and marks its cardinality as stale.
 /// Returns whether anything has changed.
 fn raise(
-    text: &mut Vec<u8>,
+    string: &mut Vec<u8>,
     raised: &[(u16, u8)],
     is_merge: bool,
     sparse_max_bytes: usize,
 ) -> Result<bool, HllError> {
-    let mut rose = text.is_empty() || is_merge;
-    if text.is_empty() {
-        *text = hll::empty();
+    let mut rose = string.is_empty() || is_merge;
+    if string.is_empty() {
+        *string = hll::empty();
     }
     for (register, rank) in raised {
-        rose |= hll::raise(text, *register, *rank, sparse_max_bytes)?;
+        rose |= hll::raise(string, *register, *rank, sparse_max_bytes)?;
     }
     if rose {
-        hll::make_stale(text);
+        hll::make_stale(string);
     }
     Ok(rose)
 }

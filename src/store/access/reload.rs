@@ -33,7 +33,7 @@ impl Keys<'_> {
         let is_same = reread(&state, tombstones).is_some_and(|again| again == state);
         // Only OBJECT ENCODING shows a difference, so clients that watch the key are not notified.
         self.change(key, |entry, _| {
-            entry.form = TextForm::Plain;
+            entry.encoding = TextForm::Plain;
             false
         });
         Some(is_same)

@@ -46,7 +46,7 @@ impl Keys<'_> {
         let shortened = |record: &[u8]| {
             is_large_record(record).then(|| [&record[..RECORD_HEAD_BYTES], DROPPED].concat())
         };
-        if let Some(record) = self.text(key).ok().flatten().and_then(|it| shortened(&it)) {
+        if let Some(record) = self.string(key).ok().flatten().and_then(|it| shortened(&it)) {
             return self.set_text(key, &record, Deadline::Keep);
         }
         let Ok(Some(of_users)) = self.hash(key) else { return };

@@ -6,10 +6,10 @@
 //! idempotent and depend on the merged state alone. So it does not matter which nodes restart, are
 //! lost, or get the key by a move.
 
-use super::count_note::{Amount, Note, Repeat};
+use super::count_note::{Increment, Note, Repeat};
 use super::members::Missing;
 use super::once_tokens;
-use crate::forms::Stored;
+use crate::forms::StoredType;
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::{Keys, Mode, Scope};
 use crate::table::Keyspace;
@@ -27,7 +27,7 @@ pub struct Retries {
     /// changed too many tokens to name them.
     cursor: Option<u64>,
     /// The set of repeated counts as it was last read, by slot.
-    slots: Vec<(Counted, SlotRepeats)>,
+    cells: Vec<(CountedCell, CellRepeats)>,
     /// Whether the set has changed since.
     is_outdated: bool,
     /// The index of the next slot to compare.
@@ -36,7 +36,7 @@ pub struct Retries {
 
 /// A slot in a string, in a field or in a score.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Counted {
+struct CountedCell {
     db: u16,
     key: Name,
     kind: Kind,
@@ -46,7 +46,7 @@ struct Counted {
 
 /// The repeated counts of a slot. Scores have the second list, and all others the first one.
 #[derive(Debug)]
-struct SlotRepeats {
+struct CellRepeats {
     integers: RepeatedCounts<i64>,
     scores: RepeatedCounts<f64>,
     expires_at_ms: u64,
@@ -54,7 +54,7 @@ struct SlotRepeats {
 
 impl Default for Retries {
     fn default() -> Retries {
-        Retries { cursor: Some(0), slots: Vec::new(), is_outdated: true, next: 0 }
+        Retries { cursor: Some(0), cells: Vec::new(), is_outdated: true, next: 0 }
     }
 }
 
@@ -77,14 +77,14 @@ impl Retries {
             }
         }
         if self.is_outdated
-            && let Some(slots) = read_repeats(keyspace, now_ms)
+            && let Some(cells) = read_repeats(keyspace, now_ms)
         {
-            (self.slots, self.is_outdated) = (slots, false);
+            (self.cells, self.is_outdated) = (cells, false);
         }
-        self.slots.retain(|(_, repeats)| repeats.expires_at_ms > now_ms);
-        for _ in 0..self.slots.len().min(STEP) {
-            self.next = (self.next + 1) % self.slots.len();
-            let (counted, repeats) = &self.slots[self.next];
+        self.cells.retain(|(_, repeats)| repeats.expires_at_ms > now_ms);
+        for _ in 0..self.cells.len().min(STEP) {
+            self.next = (self.next + 1) % self.cells.len();
+            let (counted, repeats) = &self.cells[self.next];
             cancel(keyspace, counted, repeats, now_ms);
         }
     }
@@ -126,7 +126,7 @@ fn record_repeats(keyspace: &Keyspace, hash: &[u8], now_ms: u64) -> Option<bool>
 }
 
 /// Reads the set of repeated counts. Returns `None` if it is in use.
-fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(Counted, SlotRepeats)>> {
+fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(CountedCell, CellRepeats)>> {
     let set = once_tokens::repeats();
     let mut repeats: Vec<Repeat> = {
         let keys = keyspace.open_nowait(set, Mode::Exclusive, now_ms)?;
@@ -136,32 +136,32 @@ fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(Counted, SlotRe
         members.into_iter().filter_map(|member| Repeat::of_member(member).ok()).collect()
     };
     repeats.sort_by_key(|repeat| repeat.count.position);
-    let mut slots = BTreeMap::new();
+    let mut cells = BTreeMap::new();
     for repeat in repeats {
         let (expires_at_ms, Repeat { slot, count }) = (repeat.expires_at_ms(), repeat);
         let (kind, member) = match &count.amount {
-            Amount::Text(_) => (Kind::String, Name::default()),
-            Amount::Field(name, _) => (Kind::Hash, name.clone()),
-            Amount::Score(name, _) => (Kind::SortedSet, name.clone()),
+            Increment::String(_) => (Kind::String, Name::default()),
+            Increment::Field(name, _) => (Kind::Hash, name.clone()),
+            Increment::Score(name, _) => (Kind::SortedSet, name.clone()),
         };
-        let counted = Counted { db: count.db, key: count.key, kind, member, slot };
-        let known = slots.entry(counted).or_insert_with(|| SlotRepeats {
+        let counted = CountedCell { db: count.db, key: count.key, kind, member, slot };
+        let known = cells.entry(counted).or_insert_with(|| CellRepeats {
             integers: RepeatedCounts { cell: slot, counts: Vec::new() },
             scores: RepeatedCounts { cell: slot, counts: Vec::new() },
             expires_at_ms,
         });
         match count.amount {
-            Amount::Text(by) | Amount::Field(_, by) => {
+            Increment::String(by) | Increment::Field(_, by) => {
                 known.integers.counts.push((count.position, by))
             }
-            Amount::Score(_, by) => known.scores.counts.push((count.position, by)),
+            Increment::Score(_, by) => known.scores.counts.push((count.position, by)),
         }
     }
-    Some(slots.into_iter().collect())
+    Some(cells.into_iter().collect())
 }
 
 /// Cancels the repeated counts of a slot, if this node has it and its key is not in use.
-fn cancel(keyspace: &Keyspace, counted: &Counted, repeats: &SlotRepeats, now_ms: u64) {
+fn cancel(keyspace: &Keyspace, counted: &CountedCell, repeats: &CellRepeats, now_ms: u64) {
     if !keyspace.has_database(counted.db) {
         return;
     }
@@ -188,7 +188,7 @@ impl Keys<'_> {
         }
     }
 
-    fn cancel_in_member<V: Cancel + Stored>(
+    fn cancel_in_member<V: Cancel + StoredType>(
         &mut self,
         key: KeyRef<'_>,
         name: &[u8],

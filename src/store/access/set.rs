@@ -2,7 +2,7 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor, xor_deadline};
-use super::members::{Edit, Missing, Target, View};
+use super::members::{EditTarget, MembersEdit, MembersView, Missing};
 use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
@@ -11,10 +11,10 @@ use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
 
 /// A set as a reader sees it.
-pub type SetView<'a> = View<'a, ()>;
+pub type SetView<'a> = MembersView<'a, ()>;
 
 /// A set being changed.
-pub type SetEdit<'e> = Edit<'e, ()>;
+pub type SetEdit<'e> = MembersEdit<'e, ()>;
 
 impl Keys<'_> {
     /// The visible set.
@@ -66,8 +66,8 @@ impl SetEdit<'_> {
     /// Adds a member; returns whether it is new.
     pub fn insert(&mut self, member: &[u8], deadline: MemberDeadline) -> bool {
         let is_new = match &mut self.target {
-            Target::Members(set) => set.put(&self.write, member, deadline, b"", |()| {}),
-            Target::Whole(key) => key.insert(&self.write, member, deadline),
+            EditTarget::Members(set) => set.put(&self.write, member, deadline, b"", |()| {}),
+            EditTarget::Whole(key) => key.insert(&self.write, member, deadline),
         };
         self.changed |= is_new || matches!(deadline, MemberDeadline::Set(_));
         is_new

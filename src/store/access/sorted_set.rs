@@ -2,7 +2,7 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
-use super::members::{Edit, Missing, Target, View};
+use super::members::{EditTarget, MembersEdit, MembersView, Missing};
 use super::set::SetView;
 use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry};
@@ -15,10 +15,10 @@ use headcount_crdt::{Kind, MemberDeadline, Score};
 use std::ops::Range;
 
 /// A sorted set as a reader sees it.
-pub type SortedView<'a> = View<'a, Score>;
+pub type SortedView<'a> = MembersView<'a, Score>;
 
 /// A sorted set being changed.
-pub type SortedEdit<'e> = Edit<'e, Score>;
+pub type SortedEdit<'e> = MembersEdit<'e, Score>;
 
 /// A sorted set, or a set, whose members all have the score 1.
 pub enum AnySet<'a> {
@@ -163,8 +163,8 @@ impl SortedEdit<'_> {
     /// The score of a member; `None` if there is no such member.
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match &self.target {
-            Target::Members(set) => View::of(set).score(member),
-            Target::Whole(key) => key.score(self.write.now_ms, member),
+            EditTarget::Members(set) => MembersView::of(set).score(member),
+            EditTarget::Whole(key) => key.score(self.write.now_ms, member),
         }
     }
 
@@ -178,10 +178,10 @@ impl SortedEdit<'_> {
         let deadline = self.drop_counts(member, deadline).unwrap_or(deadline);
         let write = &self.write;
         match &mut self.target {
-            Target::Members(set) => {
+            EditTarget::Members(set) => {
                 set.change(write, member, deadline, |value| value.write(write.tag, score));
             }
-            Target::Whole(key) => key.write_score(write, member, score, deadline),
+            EditTarget::Whole(key) => key.write_score(write, member, score, deadline),
         }
     }
 
@@ -191,11 +191,11 @@ impl SortedEdit<'_> {
         self.changed |= self.score(member) != Some(to);
         let write = &self.write;
         match &mut self.target {
-            Target::Members(set) => {
+            EditTarget::Members(set) => {
                 let count = |value: &mut Score| value.count_to(write.tag, to);
                 set.change(write, member, MemberDeadline::Keep, count);
             }
-            Target::Whole(key) => key.count_score_to(write, member, to),
+            EditTarget::Whole(key) => key.count_score_to(write, member, to),
         }
     }
 }

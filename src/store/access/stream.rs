@@ -1,6 +1,6 @@
 //! Access to streams.
 
-use super::members::{Edit, Missing, Target, View};
+use super::members::{EditTarget, MembersEdit, MembersView, Missing};
 use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -13,10 +13,10 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 
 /// A stream as a reader sees it. Its full form has the entries and the groups.
-pub type StreamView<'a> = View<'a, StreamPart>;
+pub type StreamView<'a> = MembersView<'a, StreamPart>;
 
 /// A stream being changed.
-pub type StreamEdit<'e> = Edit<'e, StreamPart>;
+pub type StreamEdit<'e> = MembersEdit<'e, StreamPart>;
 
 impl Keys<'_> {
     /// The visible stream.
@@ -43,7 +43,7 @@ impl Keys<'_> {
     /// How this node chooses the ids of entries.
     pub fn entry_ids(&self) -> EntryIds {
         let has_others =
-            self.keyspace.has_peers() || self.keyspace.has_guests.load(Ordering::Relaxed);
+            self.keyspace.has_peers() || self.keyspace.has_external_writers.load(Ordering::Relaxed);
         EntryIds { node: has_others.then(|| self.keyspace.me().node) }
     }
 }
@@ -137,7 +137,7 @@ impl StreamEdit<'_> {
 
     /// As [`StreamEdit::put_until`], for a part with this name.
     pub(super) fn put_named(&mut self, name: &[u8], body: &[u8], at_ms: Option<u64>) {
-        if let Target::Members(members) = &mut self.target
+        if let EditTarget::Members(members) = &mut self.target
             && name.first() == Some(&(PartKind::Group as u8))
         {
             // Nearly all commands on groups need the full form.

@@ -28,7 +28,7 @@ impl Keys<'_> {
 }
 
 /// Writes parts of a stream, which expire at a time, for a guest.
-pub(super) fn write_parts_as_guest(
+pub(super) fn write_parts_external(
     key: &mut Key,
     write: &Write,
     me: Replica,
@@ -144,7 +144,7 @@ impl DataType for StreamPart {
         for entry in stream.all().entries_in(EntryId::MIN..=EntryId::MAX) {
             let EntryId { ms, seq } = entry.id();
             mix(digest, format!("{ms}.{seq}").as_bytes());
-            entry.strings().for_each(|text| mix(digest, text));
+            entry.strings().for_each(|value| mix(digest, value));
         }
         Some(())
     }

@@ -1,6 +1,8 @@
 //! Access to strings and counters.
 
-use crate::forms::{AccessError, AtomicCounter, Change, Entry, State, Text, TextForm, extend};
+use crate::forms::{
+    AccessError, AtomicCounter, Entry, State, StringChange, StringValue, TextForm, extend,
+};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
@@ -10,9 +12,9 @@ use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 
 impl Keys<'_> {
     /// The visible text.
-    pub fn text(&self, key: KeyRef<'_>) -> Result<Option<Text<'_>>, AccessError> {
+    pub fn string(&self, key: KeyRef<'_>) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.entry_touched(key)? {
-            Some(entry) => entry.text(self.now_ms),
+            Some(entry) => entry.string(self.now_ms),
             None => Ok(None),
         }
     }
@@ -23,7 +25,7 @@ impl Keys<'_> {
         let needs_no_tombstones = self.needs_no_tombstones();
         let is_set = self.change(key, |entry, write| {
             // Where the log records removals, nobody has to remember what the text replaces.
-            let is_removed_first = needs_no_tombstones && entry.state.only_text().is_none();
+            let is_removed_first = needs_no_tombstones && entry.state.only_string().is_none();
             if !is_removed_first {
                 set_text(entry, me, write, value, deadline);
             }
@@ -31,34 +33,34 @@ impl Keys<'_> {
         });
         match is_set {
             Some(true) => {}
-            Some(false) => self.replace_by_text(key, value, deadline),
+            Some(false) => self.replace_by_string(key, value, deadline),
             None => {
                 let write = self.keyspace.write(self.now_ms);
-                let state = State::text(write.stamp(), value);
+                let state = State::string(write.stamp(), value);
                 self.put_new(key, state, deadline, &write);
             }
         }
     }
 
     /// As [`Keys::set_text`], but removes the old value with all that is known of it.
-    fn replace_by_text(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
+    fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();
         let old = self.entry(key).ok().flatten().filter(|_| matches!(deadline, Deadline::Keep));
         let kept = old.and_then(|entry| match entry.key() {
             Some(whole) => whole.deadline(self.now_ms),
-            None => Some(entry.ends(me)),
+            None => Some(entry.deadline(me)),
         });
-        let deadline = kept.and_then(|ends| ends.at_ms()).map_or(deadline, Deadline::At);
+        let deadline = kept.and_then(|kept| kept.at_ms()).map_or(deadline, Deadline::At);
         let before = (self.replaces, self.is_quiet);
         // The removal has already notified the watchers of the key.
         let was_visible = self.vacate(key);
         (self.replaces, self.is_quiet) = (before.0 || was_visible, before.1 || was_visible);
         let write = self.keyspace.write(self.now_ms);
-        self.put_new(key, State::text(write.stamp(), value), deadline, &write);
+        self.put_new(key, State::string(write.stamp(), value), deadline, &write);
         // A guest's deadline stays its own. Otherwise it would count as set just now, which is
         // later than what the guest does with it next.
-        if let Some(ends) = kept.filter(|ends| ends.at_ms().is_some() && ends.tag().replica != me) {
-            self.change(key, |entry, _| entry.attribute_ends(&ends, me));
+        if let Some(kept) = kept.filter(|kept| kept.at_ms().is_some() && kept.tag().replica != me) {
+            self.change(key, |entry, _| entry.attribute_deadline(&kept, me));
         }
         (self.replaces, self.is_quiet) = before;
     }
@@ -73,25 +75,25 @@ impl Keys<'_> {
         offset: usize,
         bytes: &[u8],
     ) -> Result<usize, AccessError> {
-        self.edit_text(key, |text| {
-            if text.is_empty() && offset == 0 {
+        self.edit_string(key, |string| {
+            if string.is_empty() && offset == 0 {
                 // A text that is written in one piece will probably not grow.
-                text.reserve_exact(bytes.len());
+                string.reserve_exact(bytes.len());
             }
-            let (start, end) = (offset.min(text.len()), offset + bytes.len());
-            extend(text, end);
-            text[offset..end].copy_from_slice(bytes);
-            (text.len(), Change::Part(start..end))
+            let (start, end) = (offset.min(string.len()), offset + bytes.len());
+            extend(string, end);
+            string[offset..end].copy_from_slice(bytes);
+            (string.len(), StringChange::Part(start..end))
         })
     }
 
     /// How the text was written; `None` if there is no such key.
     pub fn text_form(&self, key: KeyRef<'_>) -> Result<Option<TextForm>, AccessError> {
-        Ok(self.entry(key)?.map(|entry| entry.form))
+        Ok(self.entry(key)?.map(|entry| entry.encoding))
     }
 
-    pub(crate) fn set_form(&mut self, key: KeyRef<'_>, form: TextForm) {
-        self.change(key, |entry, _| entry.form = form);
+    pub(crate) fn set_encoding(&mut self, key: KeyRef<'_>, encoding: TextForm) {
+        self.change(key, |entry, _| entry.encoding = encoding);
     }
 
     /// INCRBY: adds `by` and returns the new value. A missing key counts from 0, and the deadline
@@ -136,7 +138,7 @@ impl Keys<'_> {
             if !entry.move_packed_number(&number, to, write.now_ms) {
                 entry.set_key(move_to(entry.to_key(me), write)?, me, write.now_ms);
             }
-            entry.form = TextForm::Float;
+            entry.encoding = TextForm::Float;
             Ok(())
         });
         if let Some(result) = changed {
@@ -146,16 +148,16 @@ impl Keys<'_> {
         let mut entry = Entry::empty(key.name);
         entry.set_key(move_to(Key::default(), &write)?, me, self.now_ms);
         self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
-        self.set_form(key, TextForm::Float);
+        self.set_encoding(key, TextForm::Float);
         Ok(())
     }
 }
 
 fn set_text(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
-    entry.form = TextForm::Plain;
+    entry.encoding = TextForm::Plain;
     // Such a text is this replica's own, and a later text leaves nothing of it to merge.
-    let is_own_text = entry.state.only_text().is_some() && !entry.is_past(write.now_ms);
-    if !is_own_text && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
+    let is_own_string = entry.state.only_string().is_some() && !entry.is_past(write.now_ms);
+    if !is_own_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
         let mut whole = entry.take_key(me);
         whole.set_text(write, value, deadline);
         if write.tombstones == Tombstones::Drop {
@@ -164,10 +166,10 @@ fn set_text(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadlin
         return entry.set_key(whole, me, write.now_ms);
     }
     if matches!(deadline, Deadline::Keep) {
-        entry.keep_ends();
+        entry.store_deadline_stamp();
     }
-    (*entry.state, entry.writer) = (State::text(write.stamp(), value), None);
-    entry.write_ends(write, deadline);
+    (*entry.state, entry.writer) = (State::string(write.stamp(), value), None);
+    entry.write_deadline(write, deadline);
 }
 
 fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, AccessError> {
@@ -177,9 +179,9 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
             done => return done,
         }
     }
-    let visible = match entry.text(write.now_ms)? {
-        Some(Text::Integer(value, _)) => value,
-        Some(text) => parse_i64(&text).ok_or(AccessError::NotInteger)?,
+    let visible = match entry.string(write.now_ms)? {
+        Some(StringValue::Integer(value, _)) => value,
+        Some(string) => parse_i64(&string).ok_or(AccessError::NotInteger)?,
         None => 0,
     };
     visible.checked_add(by).ok_or(AccessError::Overflow)?;
@@ -189,11 +191,11 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
         whole.collect_all(write.now_ms);
     }
     entry.set_key(whole, me, write.now_ms);
-    entry.form = TextForm::Plain;
+    entry.encoding = TextForm::Plain;
     // The value may differ from the sum: where merges went past the 64-bit range, its bound stays
     // visible.
-    match entry.text(write.now_ms)? {
-        Some(text) => parse_i64(&text).ok_or(AccessError::NotInteger),
+    match entry.string(write.now_ms)? {
+        Some(string) => parse_i64(&string).ok_or(AccessError::NotInteger),
         None => Ok(by),
     }
 }
@@ -201,7 +203,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
 /// The state of a missing key after its first increment.
 fn first_count(write: &Write, by: i64) -> State {
     if by == 0 {
-        return State::text(write.stamp(), b"0");
+        return State::string(write.stamp(), b"0");
     }
     let subtracted = if by < 0 { by.unsigned_abs() } else { 0 };
     State::counted(AtomicCounter::new(by, subtracted), write.stamp())

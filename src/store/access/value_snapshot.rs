@@ -1,7 +1,7 @@
 //! Copies of visible values that are written elsewhere: COPY, RENAME, MOVE, SWAPDB, RESTORE.
 
 use super::data_type::{DataType, with_data_type};
-use super::members::View;
+use super::members::MembersView;
 use crate::forms::{Entry, State, TextForm};
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -11,8 +11,8 @@ use headcount_crdt::{Deadline, Key, PlainPart, Tombstones};
 /// A visible value and its deadline.
 pub struct ValueSnapshot {
     value: Value,
-    ends_ms: Option<u64>,
-    form: TextForm,
+    expires_at_ms: Option<u64>,
+    encoding: TextForm,
 }
 
 /// A value as users see it.
@@ -35,46 +35,47 @@ impl Keys<'_> {
     /// Copies the visible value of a key; `None` if there is none.
     pub(crate) fn value_snapshot(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
         self.purge_expired(key);
-        let ends_ms = self.deadline(key).ok()??;
-        let form = self.text_form(key).ok()??;
+        let expires_at_ms = self.deadline(key).ok()??;
+        let encoding = self.text_form(key).ok()??;
         let entry = self.entry_touched(key).ok()??;
         let value = Value::of_entry(entry, self.keyspace.me(), self.now_ms)?;
-        Some(ValueSnapshot { value, ends_ms, form })
+        Some(ValueSnapshot { value, expires_at_ms, encoding })
     }
 
     /// The visible value of a key and its deadline; `None` if there is no such key.
     pub fn value(&mut self, key: KeyRef<'_>) -> Option<(Value, Option<u64>)> {
-        let ValueSnapshot { value, ends_ms, .. } = self.value_snapshot(key)?;
-        Some((value, ends_ms))
+        let ValueSnapshot { value, expires_at_ms, .. } = self.value_snapshot(key)?;
+        Some((value, expires_at_ms))
     }
 
     /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, by new writes.
-    /// Members that have expired since are left out, and the key gets the deadline `ends_ms`.
+    /// Members that have expired since are left out, and the key gets the deadline `expires_at_ms`.
     /// Returns false if nothing is left, and the key is deleted.
     pub fn put_visible(
         &mut self,
         key: KeyRef<'_>,
         state: Key,
         read_ms: u64,
-        ends_ms: Option<u64>,
+        expires_at_ms: Option<u64>,
     ) -> bool {
-        self.put_or_delete(key, Value::of_state(key.name, state, read_ms), ends_ms)
+        self.put_or_delete(key, Value::of_state(key.name, state, read_ms), expires_at_ms)
     }
 
     /// As [`Keys::put_visible`], for a value from a dump of Redis or Valkey.
-    pub fn put_value(&mut self, key: KeyRef<'_>, value: Value, ends_ms: Option<u64>) -> bool {
-        self.put_or_delete(key, Some(value), ends_ms)
+    pub fn put_value(&mut self, key: KeyRef<'_>, value: Value, expires_at_ms: Option<u64>) -> bool {
+        self.put_or_delete(key, Some(value), expires_at_ms)
     }
 
     fn put_or_delete(
         &mut self,
         key: KeyRef<'_>,
         value: Option<Value>,
-        ends_ms: Option<u64>,
+        expires_at_ms: Option<u64>,
     ) -> bool {
         let value_snapshot =
-            value.map(|value| ValueSnapshot { value, ends_ms, form: TextForm::Plain });
-        match value_snapshot.and_then(|value_snapshot| value_snapshot.without_past(self.now_ms)) {
+            value.map(|value| ValueSnapshot { value, expires_at_ms, encoding: TextForm::Plain });
+        match value_snapshot.and_then(|value_snapshot| value_snapshot.without_expired(self.now_ms))
+        {
             Some(value_snapshot) => self.put(key, &value_snapshot),
             None => {
                 self.delete(key);
@@ -87,19 +88,19 @@ impl Keys<'_> {
     /// Replaces a key by a copied value, by new writes.
     pub(crate) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot) {
         match &value_snapshot.value {
-            Value::Text(text) => {
-                let ends = value_snapshot.ends_ms.map_or(Deadline::Clear, Deadline::At);
+            Value::Text(string) => {
+                let deadline = value_snapshot.expires_at_ms.map_or(Deadline::Clear, Deadline::At);
                 let was_there = self.exists(key).unwrap_or(false);
-                self.set_text(key, text, ends);
+                self.set_text(key, string, deadline);
                 if was_there {
                     self.notify_new(key);
                 }
-                if value_snapshot.form != TextForm::Plain {
-                    self.set_form(key, value_snapshot.form);
+                if value_snapshot.encoding != TextForm::Plain {
+                    self.set_encoding(key, value_snapshot.encoding);
                 }
             }
-            Value::List(texts) => {
-                self.put_list(key, texts.iter().map(Vec::as_slice));
+            Value::List(elements) => {
+                self.put_list(key, elements.iter().map(Vec::as_slice));
             }
             Value::Set(members) => {
                 self.put_set(key, members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
@@ -108,7 +109,7 @@ impl Keys<'_> {
                 let fields = fields.iter();
                 self.put_hash(
                     key,
-                    fields.map(|(name, text, at_ms)| (&name[..], &text[..], *at_ms)),
+                    fields.map(|(name, value, at_ms)| (&name[..], &value[..], *at_ms)),
                 );
             }
             Value::Sorted(members) => {
@@ -121,8 +122,9 @@ impl Keys<'_> {
             Value::Stream(parts) => self.put_stream(key, parts),
             Value::Members(state) => self.put_joined(key, state),
         }
-        if value_snapshot.ends_ms.is_some() && !matches!(value_snapshot.value, Value::Text(_)) {
-            self.set_deadline(key, value_snapshot.ends_ms);
+        if value_snapshot.expires_at_ms.is_some() && !matches!(value_snapshot.value, Value::Text(_))
+        {
+            self.set_deadline(key, value_snapshot.expires_at_ms);
         }
     }
 }
@@ -149,7 +151,7 @@ impl Keys<'_> {
 
 impl ValueSnapshot {
     /// Removes members that have expired; returns `None` if none is left.
-    fn without_past(mut self, now_ms: u64) -> Option<ValueSnapshot> {
+    fn without_expired(mut self, now_ms: u64) -> Option<ValueSnapshot> {
         let is_left = |at_ms: &Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
         let is_empty = match &mut self.value {
             Value::Text(_) => false,
@@ -157,7 +159,7 @@ impl ValueSnapshot {
                 state.purge_expired(now_ms, Tombstones::Drop);
                 state.kind(now_ms).is_none()
             }
-            Value::List(texts) => texts.is_empty(),
+            Value::List(elements) => elements.is_empty(),
             Value::Stream(parts) => {
                 parts.retain(|(_, _, at_ms)| is_left(at_ms));
                 parts.is_empty()
@@ -191,8 +193,8 @@ impl Value {
 
     /// Copies the value of an entry whose expired data has been purged.
     fn of_entry(entry: &Entry, me: Replica, now_ms: u64) -> Option<Value> {
-        if let Ok(text) = entry.text(now_ms) {
-            return text.map(|text| Value::Text(text.to_vec()));
+        if let Ok(string) = entry.string(now_ms) {
+            return string.map(|string| Value::Text(string.to_vec()));
         }
         with_data_type!(entry.kind(now_ms)?, T => T::to_value(entry, me, now_ms))?
     }
@@ -200,7 +202,7 @@ impl Value {
 
 /// Returns a function that finds the deadline of a member, at no cost if there are no deadlines.
 pub(super) fn deadlines<'v, V: headcount_crdt::Value>(
-    view: &'v View<'_, V>,
+    view: &'v MembersView<'_, V>,
 ) -> impl Fn(&[u8]) -> Option<u64> + 'v {
     let has_deadlines = view.has_deadlines();
     move |name| has_deadlines.then(|| view.deadline(name).flatten()).flatten()

@@ -7,7 +7,7 @@
 
 use crate::forms::{DIRTY, Entry};
 use crate::key::KeyRef;
-use crate::table::{Account, Garbage, Keyspace};
+use crate::table::{EntrySummary, Garbage, Keyspace};
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
@@ -90,13 +90,13 @@ impl Keyspace {
     fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
         let mut shard = self.shard(self.lock_of(key)).write();
         let Some(entry) = shard.find_mut(key.hash, key.name) else { return };
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         let state = entry.take_key(self.me());
         entry.set_key(state, self.me(), now_ms);
         self.account(key.db, entry, &before, now_ms);
-        let after = Account::of(entry);
+        let after = EntrySummary::of(entry);
         shard.note_change(key.hash, before, after, now_ms);
-        shard.note_again(key.hash, after.due_ms);
+        shard.note_again(key.hash, after.first_expiry_ms);
     }
 
     /// Number of keys that hold tombstones.
@@ -129,7 +129,7 @@ impl Keyspace {
             let Some(entry) = shard.find(key.hash, name) else { continue };
             let held = entry.expired_deadlines(self.me(), now_ms);
             shard.collected = shard.collected.max(gc_epoch);
-            let stable = shard.sealed.entry(key.hash).or_default();
+            let stable = shard.stable_deadlines.entry(key.hash).or_default();
             let added = expired.iter().filter(|tag| held.contains(tag));
             let added: SmallVec<[Tag; 1]> =
                 added.filter(|tag| !stable.contains(tag)).copied().collect();
@@ -161,7 +161,7 @@ impl Keyspace {
         self.purge_expired(shard, key, now_ms);
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
         let mut resets = state.forget_expired(now_ms, upto, self.gc_epoch());
         let is_confirmed = entry.renewed() <= upto.0;
@@ -189,7 +189,7 @@ impl Keyspace {
             self.note_tombstones(key.db, entry, true);
         }
         let held = entry.expired_deadlines(self.me(), now_ms);
-        let after = Account::of(entry);
+        let after = EntrySummary::of(entry);
         if is_gone {
             self.put_fingerprint(key.db, shard, position, 0);
         }
@@ -222,7 +222,7 @@ impl Entry {
                 past.map(|incarnation| incarnation.deadline().tag()).collect()
             }
             None if self.is_past(now_ms) => {
-                SmallVec::from_iter([Tag::new(self.ends_stamp(), self.ends_writer(me))])
+                SmallVec::from_iter([Tag::new(self.deadline_stamp(), self.deadline_writer(me))])
             }
             None => SmallVec::new(),
         }

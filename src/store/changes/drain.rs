@@ -252,7 +252,7 @@ impl Drain<'_> {
             sink(&entry.name, &Delta::Plain(plain));
             return true;
         }
-        let ends = entry.ends(me);
+        let ends = entry.deadline(me);
         if let Some(members) = entry.state.members_mut().filter(|_| stable.is_empty())
             && members.begin_delta(me)
         {
@@ -300,7 +300,7 @@ impl Entry {
         if self.is_past(now_ms) {
             return 0;
         }
-        let ends = self.ends(me);
+        let ends = self.deadline(me);
         if let Some(members) = self.state.members() {
             return members.fingerprint(&ends, &self.name, now_ms);
         }

@@ -4,9 +4,9 @@
 //! result is the same as that of [`Keyspace::merge_delta`] for each state in turn.
 
 use super::Readers;
-use crate::forms::{Change, Entry, PAST, State, named_writer};
+use crate::forms::{EXPIRED, Entry, State, StringChange, named_writer};
 use crate::key::KeyRef;
-use crate::table::{Account, Keyspace, SHARDS, Shard, lock_number};
+use crate::table::{EntrySummary, Keyspace, SHARDS, Shard, lock_number};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Key, KeyDelta, Plain, TextPatch};
 use std::sync::atomic::Ordering::Relaxed;
@@ -109,7 +109,7 @@ impl Keyspace {
     fn note_external_writer(&self, delta: &KeyDelta<'_>) {
         let node = self.me().node;
         let is_of_other = match delta {
-            _ if self.has_guests.load(Relaxed) => return,
+            _ if self.has_external_writers.load(Relaxed) => return,
             KeyDelta::Plain(plain) => plain.replica.node != node,
             KeyDelta::Key(key) => {
                 key.incarnations().iter().any(|it| it.counter().has_other_writers(node))
@@ -117,7 +117,7 @@ impl Keyspace {
             _ => false,
         };
         if is_of_other {
-            self.has_guests.store(true, Relaxed);
+            self.has_external_writers.store(true, Relaxed);
         }
     }
 
@@ -131,10 +131,10 @@ impl Keyspace {
             self.merge_locked(shard, key, &patched, Readers::Possible, now_ms);
             return;
         }
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         if entry.apply_patch(patch, self.me()) {
             self.account(key.db, entry, &before, now_ms);
-            let after = Account::of(entry);
+            let after = EntrySummary::of(entry);
             self.refresh_digest(key.db, shard, position, now_ms);
             shard.note_change(key.hash, before, after, now_ms);
         }
@@ -145,7 +145,7 @@ impl Keyspace {
     fn drop_member(&self, shard: &mut Shard, key: KeyRef<'_>, member: &[u8], now_ms: u64) {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         match entry.state.members_mut() {
             Some(members) => members.drop_member(member),
             None => {
@@ -155,7 +155,7 @@ impl Keyspace {
             }
         }
         self.account(key.db, entry, &before, now_ms);
-        let after = Account::of(entry);
+        let after = EntrySummary::of(entry);
         self.refresh_digest(key.db, shard, position, now_ms);
         shard.note_change(key.hash, before, after, now_ms);
     }
@@ -171,7 +171,7 @@ impl Keyspace {
     ) -> bool {
         // Watchers have to be notified of changes, which only a merge detects.
         if !self.history.keeps_invisible_entries()
-            || !shard.sealed.is_empty()
+            || !shard.stable_deadlines.is_empty()
             || shard.watched.is_some()
         {
             return false;
@@ -181,7 +181,7 @@ impl Keyspace {
             && let Some(entry) = shard.at_mut(position)
         {
             // An entry that expires now, or has expired before, needs the bookkeeping of a merge.
-            let is_due = entry.due_ms() <= now_ms || entry.flags.has(PAST);
+            let is_due = entry.first_expiry_ms() <= now_ms || entry.flags.has(EXPIRED);
             let counts = !is_due && entry.catch_up(plain, self.me());
             if counts {
                 self.refresh_digest(key.db, shard, position, now_ms);
@@ -189,7 +189,7 @@ impl Keyspace {
             return counts;
         }
         let entry = self.entry_of(key, plain, now_ms);
-        shard.note_change(key.hash, Account::NOTHING, Account::of(&entry), now_ms);
+        shard.note_change(key.hash, EntrySummary::NOTHING, EntrySummary::of(&entry), now_ms);
         shard.insert(key.hash, entry);
         self.refresh_digest(key.db, shard, shard.len() - 1, now_ms);
         true
@@ -202,7 +202,7 @@ impl Keyspace {
             Some((writer, state)) => {
                 let mut entry = self.new_entry(key.name, state);
                 entry.writer = writer;
-                entry.set_ends(plain.deadline.tag().stamp, plain.deadline.at_ms());
+                entry.set_deadline(plain.deadline.tag().stamp, plain.deadline.at_ms());
                 entry
             }
             None => {
@@ -211,7 +211,7 @@ impl Keyspace {
                 entry
             }
         };
-        self.account(key.db, &mut entry, &Account::NOTHING, now_ms);
+        self.account(key.db, &mut entry, &EntrySummary::NOTHING, now_ms);
         entry
     }
 }
@@ -220,15 +220,15 @@ impl Entry {
     /// Applies a patch to a string in a compact form. Returns false if the patch does not apply.
     fn apply_patch(&mut self, patch: &TextPatch<'_>, me: Replica) -> bool {
         let written = match &*self.state {
-            State::Text(text) => text.stamp(),
-            State::Growing(growing_text) => growing_text.stamp(),
+            State::String(text) => text.stamp(),
+            State::Growing(growing_string) => growing_string.stamp(),
             _ => return false,
         };
         let apply = |text: &mut Vec<u8>| match patch.write_into(text) {
-            true => (true, Change::All),
-            false => (false, Change::Nothing),
+            true => (true, StringChange::All),
+            false => (false, StringChange::Nothing),
         };
         patch.applies_to(Tag::new(written, self.writer(me)))
-            && self.edit_text(patch.stamp, false, apply) == Some(true)
+            && self.edit_string(patch.stamp, false, apply) == Some(true)
     }
 }

@@ -4,7 +4,7 @@ use crate::forms::{Entry, State};
 use crate::key::{KeyRef, TOKENS};
 use crate::locks::sync::RwLockWriteGuard;
 use crate::scope::Keys;
-use crate::table::{Account, Keyspace, Shard, may_show_retry};
+use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
     Collections, Compact, Counter, DeadlineRegister, Incarnation, Key, ListElement, Packed,
@@ -121,10 +121,10 @@ impl Keyspace {
         let Some(position) = shard.position(key.hash, name) else { return MergeOutcome::USUAL };
         let fingerprint = shard.fingerprints.get(position);
         let Some(entry) = shard.at_mut(position) else { return MergeOutcome::USUAL };
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         let (mut merged, after_merge) = self.merge_entry(entry, theirs, &stable, readers, now_ms);
         self.account(db, entry, &before, now_ms);
-        let (after, gone) = (Account::of(entry), self.is_gone(entry, now_ms));
+        let (after, gone) = (EntrySummary::of(entry), self.is_gone(entry, now_ms));
         let expired =
             if stable.is_empty() { stable } else { entry.expired_deadlines(self.me(), now_ms) };
         if self.history.keeps_digests() {
@@ -296,7 +296,7 @@ impl Entry {
     /// Returns `None`, and changes nothing, unless both states are plain counters and this one has
     /// several replicas.
     fn merge_count(&mut self, theirs: &Key, me: Replica, now_ms: u64) -> Option<u64> {
-        let (theirs, ends) = (theirs.only_first_incarnation()?, self.ends(me));
+        let (theirs, ends) = (theirs.only_first_incarnation()?, self.deadline(me));
         let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
         if has_new_deadline
             || self.is_past(now_ms)
@@ -322,7 +322,7 @@ impl Entry {
         tombstones: Tombstones,
         now_ms: u64,
     ) -> Option<bool> {
-        let (theirs, ends) = (theirs.only_first_incarnation()?, self.ends(me));
+        let (theirs, ends) = (theirs.only_first_incarnation()?, self.deadline(me));
         let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
         if has_new_deadline || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
             return None;

@@ -78,10 +78,10 @@ impl AtomicCounter {
 
     /// The PN-Counter slot that holds what was counted since this counter began at `start`.
     pub fn to_slot(&self, created: Stamp, start: i64) -> CounterCell {
-        let mut slot = CounterCell::new(created);
-        slot.add(self.added(start) as i128);
-        slot.add(-i128::from(self.subtracted()));
-        slot
+        let mut cell = CounterCell::new(created);
+        cell.add(self.added(start) as i128);
+        cell.add(-i128::from(self.subtracted()));
+        cell
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, Origin, own_of};
-use super::string_value::Text;
+use super::form::{Form, FormContext, own_of};
+use super::string_value::StringValue;
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{Counter, CounterCell, LocalContribution};
 use std::hint::black_box;
@@ -13,33 +13,33 @@ pub struct BasedCount {
     pub atomic_counter: AtomicCounter,
     pub base: i64,
     pub base_stamp: Stamp,
-    pub slot_created: Stamp,
+    pub cell_opened: Stamp,
 }
 
 impl BasedCount {
     fn to_slot(&self) -> CounterCell {
-        self.atomic_counter.to_slot(self.slot_created, self.base)
+        self.atomic_counter.to_slot(self.cell_opened, self.base)
     }
 }
 
 impl Form for BasedCount {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::of_integer(self.atomic_counter.value())))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Any(&self.atomic_counter))
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
+    fn to_counter(&self, context: &FormContext) -> Counter {
         let (mut counter, mut digits) = (Counter::default(), itoa::Buffer::new());
-        let text = digits.format(self.base).as_bytes();
-        counter.write(Tag::new(self.base_stamp, origin.writer), text);
-        counter.put_slot(origin.writer, self.to_slot());
+        let string = digits.format(self.base).as_bytes();
+        counter.write(Tag::new(self.base_stamp, context.writer), string);
+        counter.put_slot(context.writer, self.to_slot());
         counter
     }
 
-    fn own(&self, _origin: &Origin) -> LocalContribution {
+    fn own(&self, _context: &FormContext) -> LocalContribution {
         own_of(&self.to_slot())
     }
 

@@ -16,7 +16,7 @@ pub struct ChangedParts {
     /// Stamp of the text at the last drain.
     from: Stamp,
     /// Stamp of the key's deadline at that drain.
-    ends_stamp: Stamp,
+    deadline_stamp: Stamp,
     /// Each with the stamp of its last change, in the order of these. They may overlap.
     ///
     /// A log has a patch for each part, in this order. A snapshot that has some of these changes
@@ -25,8 +25,8 @@ pub struct ChangedParts {
 }
 
 impl ChangedParts {
-    pub fn new(from: Stamp, ends_stamp: Stamp) -> ChangedParts {
-        ChangedParts { from, ends_stamp, parts: SmallVec::new() }
+    pub fn new(from: Stamp, deadline_stamp: Stamp) -> ChangedParts {
+        ChangedParts { from, deadline_stamp, parts: SmallVec::new() }
     }
 
     /// Notes that the write with this stamp has changed a part. Every write changes a single one.
@@ -63,21 +63,21 @@ impl ChangedParts {
         self.parts.sort_unstable_by_key(|(_, stamp)| *stamp);
     }
 
-    /// The patches that a log needs, if they are much shorter than the `text`. `ends_stamp` is the
+    /// The patches that a log needs, if they are much shorter than the `string`. `deadline_stamp` is the
     /// stamp of the key's deadline.
     pub fn into_patches(
         mut self,
-        text: &[u8],
+        string: &[u8],
         me: Replica,
-        ends_stamp: Stamp,
+        deadline_stamp: Stamp,
     ) -> Option<Vec<TextPatch<'_>>> {
         self.join();
         let bytes: usize = self.parts.iter().map(|(part, _)| part.len() + PATCH_BYTES).sum();
-        if self.ends_stamp != ends_stamp || bytes + PATCH_BYTES > text.len() {
+        if self.deadline_stamp != deadline_stamp || bytes + PATCH_BYTES > string.len() {
             return None;
         }
         let patch_of = |(part, stamp): (Range<usize>, Stamp)| {
-            let (offset, bytes) = (part.start, text.get(part)?);
+            let (offset, bytes) = (part.start, string.get(part)?);
             Some(TextPatch { replica: me, from: self.from, stamp, offset, bytes })
         };
         self.parts.into_iter().map(patch_of).collect()

@@ -1,6 +1,6 @@
 //! Sets, hashes, sorted sets and lists, packed or in full.
 
-use super::entry::NEVER_DUE;
+use super::entry::NEVER_EXPIRES;
 use super::form::Form;
 use headcount_base::Replica;
 use headcount_crdt::{Collections, Compact, Kind, Members, Value};
@@ -22,8 +22,8 @@ impl<V: Value> Form for Compact<V> {
         self.tombstones_hash()
     }
 
-    fn due_ms(&self, ends_ms: u64) -> u64 {
-        ends_ms.min(self.next_due_ms().unwrap_or(NEVER_DUE))
+    fn first_expiry_ms(&self, expires_at_ms: u64) -> u64 {
+        expires_at_ms.min(self.next_due_ms().unwrap_or(NEVER_EXPIRES))
     }
 
     fn load(&self) {

@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, Origin};
-use super::string_value::Text;
+use super::form::{Form, FormContext};
+use super::string_value::StringValue;
 use super::whole::Whole;
 use headcount_base::Replica;
 use headcount_crdt::{Key, Kind, LocalContribution, Visible};
@@ -54,16 +54,16 @@ impl Form for Counted {
         self.whole.key.kind(now_ms)
     }
 
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::of_integer(self.atomic_counter.value())))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Any(&self.atomic_counter))
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        let (own, (added, subtracted)) = (self.whole.key.own(origin.me), self.since());
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        let (own, (added, subtracted)) = (self.whole.key.own(context.me), self.since());
         LocalContribution {
             added: own.added + added,
             subtracted: own.subtracted + subtracted,
@@ -75,12 +75,12 @@ impl Form for Counted {
         self.whole.tombstones
     }
 
-    fn due_ms(&self, _ends_ms: u64) -> u64 {
-        self.whole.due_ms
+    fn first_expiry_ms(&self, _expires_at_ms: u64) -> u64 {
+        self.whole.first_expiry_ms
     }
 
     fn load(&self) {
-        black_box((self.atomic_counter.value(), self.start, self.whole.due_ms));
+        black_box((self.atomic_counter.value(), self.start, self.whole.first_expiry_ms));
     }
 
     fn heap_bytes(&self) -> usize {
@@ -91,7 +91,7 @@ impl Form for Counted {
 /// The visible value, if it is an integer and this replica has a live slot in the counter.
 pub fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
     let newest = key.newest().filter(|incarnation| !incarnation.is_past(now_ms))?;
-    newest.counter().cell(me).filter(|slot| !slot.is_reset())?;
+    newest.counter().cell(me).filter(|cell| !cell.is_reset())?;
     match key.string(now_ms)? {
         // At either bound the true sum may be beyond it, which a 64-bit counter cannot hold.
         Visible::Integer(i64::MIN | i64::MAX) => None,

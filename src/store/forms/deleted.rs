@@ -1,6 +1,6 @@
 //! Deleted counters and texts, whose tombstones stay in the entry itself or are encoded.
 
-use super::form::{Form, Origin, own_of};
+use super::form::{Form, FormContext, own_of};
 use super::state::State;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
@@ -18,7 +18,7 @@ pub struct DeletedCount {
 
 /// A text that was set, never counted on, and deleted.
 #[derive(Debug)]
-pub struct DeletedText {
+pub struct DeletedWrite {
     pub stamp: Stamp,
 }
 
@@ -38,7 +38,9 @@ impl State {
                 let added = u64::try_from(counter.value()).ok()?.to_le_bytes();
                 Some(State::DeletedCount(DeletedCount { created: *created, added }))
             }
-            State::Text(text) => Some(State::DeletedText(DeletedText { stamp: text.stamp() })),
+            State::String(string) => {
+                Some(State::DeletedWrite(DeletedWrite { stamp: string.stamp() }))
+            }
             _ => None,
         }
     }
@@ -49,16 +51,16 @@ pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
     if counter.has_value() {
         return None;
     }
-    let mut slots = counter.cells();
-    let (state, is_all) = match (slots.next(), slots.next()) {
+    let mut cells = counter.cells();
+    let (state, is_all) = match (cells.next(), cells.next()) {
         (None, _) => {
-            let deleted = DeletedText { stamp: counter.created() };
+            let deleted = DeletedWrite { stamp: counter.created() };
             let is_all = *counter == deleted.counter_of(writer);
-            (State::DeletedText(deleted), is_all)
+            (State::DeletedWrite(deleted), is_all)
         }
-        (Some((_, slot)), None) => {
-            let created = ShortStamp::new(slot.opened())?;
-            let added = u64::try_from(slot.added()).ok()?.to_le_bytes();
+        (Some((_, cell)), None) => {
+            let created = ShortStamp::new(cell.opened())?;
+            let added = u64::try_from(cell.added()).ok()?.to_le_bytes();
             let deleted = DeletedCount { created, added };
             let is_all = *counter == deleted.counter_of(writer);
             (State::DeletedCount(deleted), is_all)
@@ -71,14 +73,14 @@ pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
 impl DeletedCount {
     fn counter_of(&self, writer: Replica) -> Counter {
         let added = u64::from_le_bytes(self.added);
-        let slot = PlainSlot { opened: self.created.stamp(), added, subtracted: 0 };
-        let mut counter = Counter::counted(writer, slot.to_slot());
+        let cell = PlainSlot { opened: self.created.stamp(), added, subtracted: 0 };
+        let mut counter = Counter::counted(writer, cell.to_slot());
         counter.reset();
         counter
     }
 }
 
-impl DeletedText {
+impl DeletedWrite {
     fn counter_of(&self, writer: Replica) -> Counter {
         let mut counter = Counter::default();
         counter.write(Tag::new(self.stamp, writer), b"");
@@ -105,13 +107,13 @@ impl Form for DeletedString {
         None
     }
 
-    fn to_counter(&self, _origin: &Origin) -> Counter {
+    fn to_counter(&self, _context: &FormContext) -> Counter {
         Counter::from_bytes(&self.0)
             .expect("the bytes are those that `DeletedString::of` has written")
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        self.to_counter(origin).own(origin.me)
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        self.to_counter(context).own(context.me)
     }
 
     fn tombstones(&self) -> u64 {
@@ -128,12 +130,12 @@ impl Form for DeletedCount {
         None
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
-        self.counter_of(origin.writer)
+    fn to_counter(&self, context: &FormContext) -> Counter {
+        self.counter_of(context.writer)
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        self.counter_of(origin.me).cell(origin.me).map(own_of).unwrap_or_default()
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        self.counter_of(context.me).cell(context.me).map(own_of).unwrap_or_default()
     }
 
     fn tombstones(&self) -> u64 {
@@ -142,13 +144,13 @@ impl Form for DeletedCount {
     }
 }
 
-impl Form for DeletedText {
+impl Form for DeletedWrite {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         None
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
-        self.counter_of(origin.writer)
+    fn to_counter(&self, context: &FormContext) -> Counter {
+        self.counter_of(context.writer)
     }
 
     fn tombstones(&self) -> u64 {

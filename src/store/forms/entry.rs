@@ -3,18 +3,18 @@
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
 use super::extras::StateAndExtras;
-use super::flags::{Flags, PAST};
+use super::flags::{EXPIRED, EntryFlags};
 use super::form::Form;
 use super::state::{State, with_form};
-use super::string_value::Text;
-use super::usage::Usage;
+use super::string_value::StringValue;
+use super::usage::AccessStats;
 use headcount_base::name_table::Named;
 use headcount_base::{Name, Replica, ReplicaIndex};
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 use std::hint::black_box;
 
 /// Due time of an entry in which nothing expires.
-pub const NEVER_DUE: u64 = u64::MAX;
+pub const NEVER_EXPIRES: u64 = u64::MAX;
 
 /// A key and its state.
 ///
@@ -24,10 +24,10 @@ pub const NEVER_DUE: u64 = u64::MAX;
 #[derive(Debug)]
 pub struct Entry {
     pub name: Name,
-    pub usage: Usage,
+    pub usage: AccessStats,
     /// How the text was written, which OBJECT ENCODING shows. Local to this node, never merged.
-    pub form: TextForm,
-    pub flags: Flags,
+    pub encoding: TextForm,
+    pub flags: EntryFlags,
     /// The only replica that wrote the state, if the form [has one](State::has_one_writer), and
     /// otherwise the one that wrote the deadline; `None` for this node's own. Whole keys hold all
     /// of that themselves.
@@ -56,9 +56,9 @@ impl Entry {
     pub fn new(name: &[u8], state: State) -> Entry {
         Entry {
             name: Name::from_slice(name),
-            usage: Usage::default(),
-            form: TextForm::Plain,
-            flags: Flags::default(),
+            usage: AccessStats::default(),
+            encoding: TextForm::Plain,
+            flags: EntryFlags::default(),
             writer: None,
             state: StateAndExtras::new(state),
         }
@@ -72,34 +72,34 @@ impl Entry {
     /// Prefetches both cache lines of the entry: `state` and `form` are at its ends.
     #[inline]
     pub fn load(&self) {
-        black_box((self.form, self.state.is_boxed()));
+        black_box((self.encoding, self.state.is_boxed()));
     }
 
     /// Prefetches what the entry points to, once [`Entry::load`] has loaded the entry.
     pub fn load_state(&self) {
         black_box(self.name.first().copied());
         with_form!(&*self.state, form => form.load());
-        black_box(self.ends_ms());
+        black_box(self.expires_at_ms());
     }
 
     /// Prefetches the contributions to a counter, once [`Entry::load_state`] has loaded its key.
     pub fn load_parts(&self) {
         let newest = self.key().and_then(Key::newest);
-        for (_, slot) in newest.into_iter().flat_map(|incarnation| incarnation.counter().cells()) {
-            black_box((slot.opened(), slot.added(), slot.subtracted()));
+        for (_, cell) in newest.into_iter().flat_map(|incarnation| incarnation.counter().cells()) {
+            black_box((cell.opened(), cell.added(), cell.subtracted()));
         }
     }
 
     /// When something in this entry may expire; until then it can be read as it stands.
-    pub fn due_ms(&self) -> u64 {
-        with_form!(&*self.state, form => form.due_ms(self.ends_ms()))
+    pub fn first_expiry_ms(&self) -> u64 {
+        with_form!(&*self.state, form => form.first_expiry_ms(self.expires_at_ms()))
     }
 
     /// When the visible key expires.
     pub fn deadline_ms(&self, now_ms: u64) -> Option<u64> {
         match self.key() {
             Some(key) => key.deadline_ms(now_ms),
-            None => (self.ends_ms() != NEVER_DUE).then_some(self.ends_ms()),
+            None => (self.expires_at_ms() != NEVER_EXPIRES).then_some(self.expires_at_ms()),
         }
     }
 
@@ -114,7 +114,7 @@ impl Entry {
 
     /// The visible type of an entry that may still hold expired data.
     pub fn seen(&self, me: Replica, now_ms: u64) -> Option<Kind> {
-        if self.due_ms() > now_ms {
+        if self.first_expiry_ms() > now_ms {
             return self.kind(now_ms);
         }
         if let Some(members) = self.state.members() {
@@ -130,20 +130,20 @@ impl Entry {
     }
 
     /// The visible text.
-    pub fn text(&self, now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
+    pub fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         if self.is_past(now_ms) {
             return Ok(None);
         }
-        with_form!(&*self.state, form => form.text(now_ms))
+        with_form!(&*self.state, form => form.string(now_ms))
     }
 
     /// The atomic counter of an integer that this replica increments. Returns `None` for other
     /// forms, and if something is due, because expired values must not be counted on.
     pub fn atomic_counter(&self, now_ms: u64) -> Option<SharedCounter<'_>> {
         // Counting turns texts of other forms into plain numbers, which needs exclusive access.
-        // After the clock was set back, an entry flagged [`PAST`] has to be accounted anew first.
-        let is_to_be_noted = self.due_ms() <= now_ms || self.flags.has(PAST);
-        if self.form != TextForm::Plain || is_to_be_noted || self.is_of_another() {
+        // After the clock was set back, an entry flagged [`EXPIRED`] has to be accounted anew first.
+        let is_to_be_noted = self.first_expiry_ms() <= now_ms || self.flags.has(EXPIRED);
+        if self.encoding != TextForm::Plain || is_to_be_noted || self.is_of_another() {
             return None;
         }
         with_form!(&*self.state, form => form.atomic_counter())
@@ -152,7 +152,7 @@ impl Entry {
     /// A copy of a due entry without its expired data.
     pub fn purged(&self, me: Replica, now_ms: u64) -> Entry {
         let mut entry = Entry::empty(&self.name);
-        entry.form = self.form;
+        entry.encoding = self.encoding;
         let mut key = self.to_key(me);
         key.purge_expired(now_ms, Tombstones::KEEP);
         entry.set_key(key, me, now_ms);
@@ -170,11 +170,11 @@ impl Entry {
     }
 
     /// Applies the deadline option of SET to a compact form.
-    pub fn write_ends(&mut self, write: &Write, deadline: Deadline) {
+    pub fn write_deadline(&mut self, write: &Write, deadline: Deadline) {
         match deadline {
             Deadline::Keep => {}
-            Deadline::Clear => self.set_ends(write.stamp(), None),
-            Deadline::At(at_ms) => self.set_ends(write.stamp(), Some(at_ms)),
+            Deadline::Clear => self.set_deadline(write.stamp(), None),
+            Deadline::At(at_ms) => self.set_deadline(write.stamp(), Some(at_ms)),
         }
     }
 
@@ -185,7 +185,7 @@ impl Entry {
 
     /// Whether this is a compact form whose key has expired, and which is kept only for peers.
     pub fn is_past(&self, now_ms: u64) -> bool {
-        self.ends_ms() <= now_ms && self.is_compact()
+        self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
     /// As [`Entry::purge_members`], but purges at most `max` members of a collection; the entry is
@@ -205,13 +205,15 @@ impl Entry {
 
     /// Whether everything in the entry has ended, so that neither peers nor the log need it.
     pub fn is_spent(&self) -> bool {
-        self.ends_ms() == NEVER_DUE
+        self.expires_at_ms() == NEVER_EXPIRES
             && self.state.members().is_some_and(|members| members.is_spent())
     }
 
     /// Whether members have expired in a key that has not.
     pub fn has_due_members(&self, now_ms: u64) -> bool {
-        self.state.members().is_some() && self.ends_ms() > now_ms && self.due_ms() <= now_ms
+        self.state.members().is_some()
+            && self.expires_at_ms() > now_ms
+            && self.first_expiry_ms() <= now_ms
     }
 
     /// Purges expired members and returns their number.

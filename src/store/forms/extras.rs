@@ -1,7 +1,7 @@
 //! The parts of an entry that most entries do not need.
 
-use super::entry::{Entry, NEVER_DUE};
-use super::flags::ENDS_WITH_TEXT;
+use super::entry::{Entry, NEVER_EXPIRES};
+use super::flags::SHARES_STRING_STAMP;
 use super::smallest_form::named_writer;
 use super::state::State;
 use headcount_base::{Replica, ReplicaIndex, Stamp};
@@ -11,14 +11,14 @@ use std::ops::{Deref, DerefMut};
 /// A deadline, and what the collection of tombstones needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Extras {
-    ends: Ends,
-    ends_writer: EndsWriter,
-    tombstones: Tombstones,
+    deadline: StampedDeadline,
+    deadline_writer: DeadlineWriter,
+    tombstones: TombstoneEpochs,
 }
 
 /// The replica that wrote the deadline of a compact form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum EndsWriter {
+pub enum DeadlineWriter {
     /// The one that [`Entry::writer`] returns.
     #[default]
     Writer,
@@ -28,73 +28,73 @@ pub enum EndsWriter {
 
 /// When the visible key expires, and when that was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Ends {
+struct StampedDeadline {
     ms: u64,
     stamp: Stamp,
 }
 
 /// GC epochs: see [`Entry::noted`] and [`Entry::renewed`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Tombstones {
+struct TombstoneEpochs {
     noted: u32,
     renewed: u32,
 }
 
-impl Default for Ends {
+impl Default for StampedDeadline {
     fn default() -> Self {
-        Ends { ms: NEVER_DUE, stamp: Stamp::NEVER }
+        StampedDeadline { ms: NEVER_EXPIRES, stamp: Stamp::NEVER }
     }
 }
 
 /// The state of an entry, to which it dereferences, and the entry's [`Extras`]. If all extras have
 /// their default values, the entry holds the state itself. Otherwise, a box holds both.
 #[derive(Debug)]
-pub struct StateAndExtras(Place);
+pub struct StateAndExtras(StateStorage);
 
 #[derive(Debug)]
-enum Place {
-    Here(State),
-    WithEnds(Box<(Ends, State)>),
+enum StateStorage {
+    Inline(State),
+    WithDeadline(Box<(StampedDeadline, State)>),
     WithAll(Box<(Extras, State)>),
 }
 
 impl Extras {
-    fn has_only_ends(&self) -> bool {
-        *self == Extras { ends: self.ends, ..Extras::default() }
+    fn has_only_deadline(&self) -> bool {
+        *self == Extras { deadline: self.deadline, ..Extras::default() }
     }
 }
 
-impl Place {
-    fn new(extras: Extras, state: State) -> Place {
+impl StateStorage {
+    fn new(extras: Extras, state: State) -> StateStorage {
         if extras == Extras::default() {
-            Place::Here(state)
-        } else if extras.has_only_ends() {
-            Place::WithEnds(Box::new((extras.ends, state)))
+            StateStorage::Inline(state)
+        } else if extras.has_only_deadline() {
+            StateStorage::WithDeadline(Box::new((extras.deadline, state)))
         } else {
-            Place::WithAll(Box::new((extras, state)))
+            StateStorage::WithAll(Box::new((extras, state)))
         }
     }
 }
 
 impl StateAndExtras {
     pub fn new(state: State) -> StateAndExtras {
-        StateAndExtras(Place::Here(state))
+        StateAndExtras(StateStorage::Inline(state))
     }
 
     /// The state alone.
     pub fn into_state(self) -> State {
         match self.0 {
-            Place::Here(state) => state,
-            Place::WithEnds(boxed) => boxed.1,
-            Place::WithAll(boxed) => boxed.1,
+            StateStorage::Inline(state) => state,
+            StateStorage::WithDeadline(boxed) => boxed.1,
+            StateStorage::WithAll(boxed) => boxed.1,
         }
     }
 
     fn extras(&self) -> Extras {
         match &self.0 {
-            Place::Here(_) => Extras::default(),
-            Place::WithEnds(boxed) => Extras { ends: boxed.0, ..Extras::default() },
-            Place::WithAll(boxed) => boxed.0,
+            StateStorage::Inline(_) => Extras::default(),
+            StateStorage::WithDeadline(boxed) => Extras { deadline: boxed.0, ..Extras::default() },
+            StateStorage::WithAll(boxed) => boxed.0,
         }
     }
 
@@ -104,27 +104,29 @@ impl StateAndExtras {
         change(&mut extras);
         match &mut self.0 {
             _ if extras == before => {}
-            Place::WithEnds(boxed) if extras.has_only_ends() && extras != Extras::default() => {
-                boxed.0 = extras.ends;
+            StateStorage::WithDeadline(boxed)
+                if extras.has_only_deadline() && extras != Extras::default() =>
+            {
+                boxed.0 = extras.deadline;
             }
             _ => {
                 let state = std::mem::replace(&mut **self, State::NOTHING);
-                self.0 = Place::new(extras, state);
+                self.0 = StateStorage::new(extras, state);
             }
         }
     }
 
     /// Whether the state is in a box. This does not read the box.
     pub fn is_boxed(&self) -> bool {
-        !matches!(self.0, Place::Here(_))
+        !matches!(self.0, StateStorage::Inline(_))
     }
 
     /// Heap bytes of the box.
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
-            Place::Here(_) => 0,
-            Place::WithEnds(_) => size_of::<(Ends, State)>(),
-            Place::WithAll(_) => size_of::<(Extras, State)>(),
+            StateStorage::Inline(_) => 0,
+            StateStorage::WithDeadline(_) => size_of::<(StampedDeadline, State)>(),
+            StateStorage::WithAll(_) => size_of::<(Extras, State)>(),
         }
     }
 }
@@ -134,9 +136,9 @@ impl Deref for StateAndExtras {
 
     fn deref(&self) -> &State {
         match &self.0 {
-            Place::Here(state) => state,
-            Place::WithEnds(boxed) => &boxed.1,
-            Place::WithAll(boxed) => &boxed.1,
+            StateStorage::Inline(state) => state,
+            StateStorage::WithDeadline(boxed) => &boxed.1,
+            StateStorage::WithAll(boxed) => &boxed.1,
         }
     }
 }
@@ -144,86 +146,92 @@ impl Deref for StateAndExtras {
 impl DerefMut for StateAndExtras {
     fn deref_mut(&mut self) -> &mut State {
         match &mut self.0 {
-            Place::Here(state) => state,
-            Place::WithEnds(boxed) => &mut boxed.1,
-            Place::WithAll(boxed) => &mut boxed.1,
+            StateStorage::Inline(state) => state,
+            StateStorage::WithDeadline(boxed) => &mut boxed.1,
+            StateStorage::WithAll(boxed) => &mut boxed.1,
         }
     }
 }
 
 impl Entry {
-    /// When the visible key expires, or [`NEVER_DUE`]. For whole forms: as of the last change.
-    pub fn ends_ms(&self) -> u64 {
-        self.state.extras().ends.ms
+    /// When the visible key expires, or [`NEVER_EXPIRES`]. For whole forms: as of the last change.
+    pub fn expires_at_ms(&self) -> u64 {
+        self.state.extras().deadline.ms
     }
 
-    /// Compact forms: when [`Entry::ends_writer`] wrote the deadline. Whole forms: unused.
-    pub fn ends_stamp(&self) -> Stamp {
-        match self.text_stamp().filter(|_| self.flags.has(ENDS_WITH_TEXT)) {
+    /// Compact forms: when [`Entry::deadline_writer`] wrote the deadline. Whole forms: unused.
+    pub fn deadline_stamp(&self) -> Stamp {
+        match self.string_stamp().filter(|_| self.flags.has(SHARES_STRING_STAMP)) {
             Some(stamp) => stamp,
-            None => self.state.extras().ends.stamp,
+            None => self.state.extras().deadline.stamp,
         }
     }
 
     /// When the text was written, deleted or not, from which the state has begun.
-    fn text_stamp(&self) -> Option<Stamp> {
+    fn string_stamp(&self) -> Option<Stamp> {
         match &*self.state {
-            State::Text(text) => Some(text.stamp()),
+            State::String(string) => Some(string.stamp()),
             State::Based(count) => Some(count.base_stamp),
             State::Packed(number) => number.base_stamp(),
-            State::DeletedText(deleted) => Some(deleted.stamp),
+            State::DeletedWrite(deleted) => Some(deleted.stamp),
             _ => None,
         }
     }
 
     /// The replica that wrote the deadline of a compact form.
-    pub fn ends_writer(&self, me: Replica) -> Replica {
-        match self.state.extras().ends_writer {
-            EndsWriter::Writer => self.writer(me),
-            EndsWriter::Me => me,
-            EndsWriter::Other(replica) => replica.replica(),
+    pub fn deadline_writer(&self, me: Replica) -> Replica {
+        match self.state.extras().deadline_writer {
+            DeadlineWriter::Writer => self.writer(me),
+            DeadlineWriter::Me => me,
+            DeadlineWriter::Other(replica) => replica.replica(),
         }
     }
 
     /// Writes the deadline of a compact form, in the name of [`Entry::writer`].
-    pub fn set_ends(&mut self, stamp: Stamp, ends_ms: Option<u64>) {
-        self.set_ends_of(EndsWriter::Writer, stamp, ends_ms);
+    pub fn set_deadline(&mut self, stamp: Stamp, expires_at_ms: Option<u64>) {
+        self.set_deadline_of(DeadlineWriter::Writer, stamp, expires_at_ms);
     }
 
     /// Writes the deadline of a compact form.
-    pub fn set_ends_of(&mut self, writer: EndsWriter, stamp: Stamp, ends_ms: Option<u64>) {
-        let ends_with_text =
-            self.text_stamp() == Some(stamp) && ends_ms.is_none() && writer == EndsWriter::Writer;
-        self.flags.put(ENDS_WITH_TEXT, ends_with_text);
-        let stamp = if ends_with_text { Stamp::NEVER } else { stamp };
-        let ms = ends_ms.unwrap_or(NEVER_DUE);
+    pub fn set_deadline_of(
+        &mut self,
+        writer: DeadlineWriter,
+        stamp: Stamp,
+        expires_at_ms: Option<u64>,
+    ) {
+        let shares_stamp = self.string_stamp() == Some(stamp)
+            && expires_at_ms.is_none()
+            && writer == DeadlineWriter::Writer;
+        self.flags.put(SHARES_STRING_STAMP, shares_stamp);
+        let stamp = if shares_stamp { Stamp::NEVER } else { stamp };
+        let ms = expires_at_ms.unwrap_or(NEVER_EXPIRES);
         self.state.change(|extras| {
-            (extras.ends, extras.ends_writer) = (Ends { ms, stamp }, writer);
+            (extras.deadline, extras.deadline_writer) = (StampedDeadline { ms, stamp }, writer);
         });
     }
 
     /// Attributes the deadline of a compact form to the replica that has written it, at that time.
-    pub fn attribute_ends(&mut self, ends: &DeadlineRegister, me: Replica) {
-        if let Some(writer) = named_writer(ends.tag().replica, me) {
-            let writer = writer.map_or(EndsWriter::Me, EndsWriter::Other);
-            self.set_ends_of(writer, ends.tag().stamp, ends.at_ms());
+    pub fn attribute_deadline(&mut self, deadline: &DeadlineRegister, me: Replica) {
+        if let Some(writer) = named_writer(deadline.tag().replica, me) {
+            let writer = writer.map_or(DeadlineWriter::Me, DeadlineWriter::Other);
+            self.set_deadline_of(writer, deadline.tag().stamp, deadline.at_ms());
         }
     }
 
     /// Stores the stamp of the deadline, before the text that it may stand with is replaced.
-    pub fn keep_ends(&mut self) {
-        if self.flags.has(ENDS_WITH_TEXT) {
-            let stamp = self.ends_stamp();
-            self.flags.lower(ENDS_WITH_TEXT);
-            self.state.change(|extras| extras.ends.stamp = stamp);
+    pub fn store_deadline_stamp(&mut self) {
+        if self.flags.has(SHARES_STRING_STAMP) {
+            let stamp = self.deadline_stamp();
+            self.flags.lower(SHARES_STRING_STAMP);
+            self.state.change(|extras| extras.deadline.stamp = stamp);
         }
     }
 
     /// Removes the deadline without a write, after an edit of a collection that was empty. If that
     /// is still empty, the deadline stays for what other nodes have written meanwhile.
-    pub fn clear_ends_if_filled(&mut self) {
+    pub fn clear_deadline_if_filled(&mut self) {
         if self.state.members().is_some_and(|members| !members.is_empty()) {
-            self.state.change(|extras| extras.ends.ms = NEVER_DUE);
+            self.state.change(|extras| extras.deadline.ms = NEVER_EXPIRES);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
-use super::string_value::Text;
+use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{
     Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot,
@@ -19,7 +19,7 @@ pub trait Form {
     }
 
     /// The visible text, unless the deadline has passed.
-    fn text(&self, now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
+    fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.kind(now_ms) {
             None => Ok(None),
             Some(_) => Err(AccessError::WrongType),
@@ -32,7 +32,7 @@ pub trait Form {
     }
 
     /// The string of the key, as a CRDT.
-    fn to_counter(&self, _origin: &Origin) -> Counter {
+    fn to_counter(&self, _context: &FormContext) -> Counter {
         Counter::default()
     }
 
@@ -48,7 +48,7 @@ pub trait Form {
     }
 
     /// What this replica has counted on the key.
-    fn own(&self, _origin: &Origin) -> LocalContribution {
+    fn own(&self, _context: &FormContext) -> LocalContribution {
         LocalContribution::default()
     }
 
@@ -58,9 +58,9 @@ pub trait Form {
         0
     }
 
-    /// When something in the entry may expire. `ends_ms` is the deadline beside the form.
-    fn due_ms(&self, ends_ms: u64) -> u64 {
-        ends_ms
+    /// When something in the entry may expire. `expires_at_ms` is the deadline beside the form.
+    fn first_expiry_ms(&self, expires_at_ms: u64) -> u64 {
+        expires_at_ms
     }
 
     /// Reads the memory to which the form points, so that it is in the cache.
@@ -79,7 +79,7 @@ pub trait Form {
 
 /// What an entry holds beside a form.
 #[derive(Clone, Copy, Debug)]
-pub struct Origin {
+pub struct FormContext {
     /// This node's replica.
     pub me: Replica,
     /// The only replica that wrote the state, if [there is one](super::State::has_one_writer).
@@ -89,11 +89,11 @@ pub struct Origin {
 }
 
 /// What a replica has contributed that has only this slot.
-pub fn own_of(slot: &CounterCell) -> LocalContribution {
+pub fn own_of(cell: &CounterCell) -> LocalContribution {
     LocalContribution {
-        opened: slot.opened(),
-        added: slot.added(),
-        subtracted: slot.subtracted(),
+        opened: cell.opened(),
+        added: cell.added(),
+        subtracted: cell.subtracted(),
         ..LocalContribution::default()
     }
 }

@@ -15,17 +15,17 @@ impl<'l> Iterator for Elements<'l> {
 
     fn next(&mut self) -> Option<&'l [u8]> {
         match self {
-            Elements::Packed(texts) => texts.next(),
-            Elements::Long(texts) => texts.next(),
-            Elements::List(texts) => texts.next(),
+            Elements::Packed(elements) => elements.next(),
+            Elements::Long(elements) => elements.next(),
+            Elements::List(elements) => elements.next(),
         }
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
         match self {
-            Elements::Packed(texts) => texts.size_hint(),
-            Elements::Long(texts) => texts.size_hint(),
-            Elements::List(texts) => texts.size_hint(),
+            Elements::Packed(elements) => elements.size_hint(),
+            Elements::Long(elements) => elements.size_hint(),
+            Elements::List(elements) => elements.size_hint(),
         }
     }
 }
@@ -33,9 +33,9 @@ impl<'l> Iterator for Elements<'l> {
 impl DoubleEndedIterator for Elements<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
         match self {
-            Elements::Packed(texts) => texts.next_back(),
-            Elements::Long(texts) => texts.next_back(),
-            Elements::List(texts) => texts.next_back(),
+            Elements::Packed(elements) => elements.next_back(),
+            Elements::Long(elements) => elements.next_back(),
+            Elements::List(elements) => elements.next_back(),
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, Origin, own_of};
-use super::string_value::Text;
+use super::form::{Form, FormContext, own_of};
+use super::string_value::StringValue;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
 use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainSlot, Register};
@@ -31,29 +31,29 @@ enum Contributions {
 }
 
 /// The slots of a counter, by replica. Most clusters have a few nodes.
-pub type Slots = SmallVec<[(Replica, CounterCell); 4]>;
+pub type Cells = SmallVec<[(Replica, CounterCell); 4]>;
 
 impl MergedCount {
     /// Returns `None` if the counter needs a more general form.
     pub fn of(counter: &Counter, me: Replica) -> Option<MergedCount> {
-        if !has_only_slots(counter) {
+        if !has_only_cells(counter) {
             return None;
         }
-        MergedCount::of_slots(counter.created(), counter.cells(), me)
+        MergedCount::of_cells(counter.created(), counter.cells(), me)
     }
 
-    fn of_slots<'s>(
+    fn of_cells<'s>(
         created: Stamp,
-        slots: impl Iterator<Item = (Replica, &'s CounterCell)>,
+        cells: impl Iterator<Item = (Replica, &'s CounterCell)>,
         me: Replica,
     ) -> Option<MergedCount> {
         let (mut value, mut has_own) = (0, false);
         let mut bytes = Vec::with_capacity(SHORT_MAX_BYTES);
         bytes.push(0);
-        for (replica, slot) in slots {
-            value += slot.value();
+        for (replica, cell) in cells {
+            value += cell.value();
             has_own |= replica == me;
-            put(&mut bytes, ReplicaIndex::of(replica)?, created, slot.plain()?);
+            put(&mut bytes, ReplicaIndex::of(replica)?, created, cell.plain()?);
         }
         bytes[0] = u8::from(has_own);
         // At the bounds of 64 bits, the shown value may differ from the sum.
@@ -65,40 +65,40 @@ impl MergedCount {
 
     /// Merges another state of the counter, and returns the merged slots. Returns `None`, and
     /// changes nothing, if the result needs a more general form.
-    pub fn merge(&mut self, created: Stamp, theirs: &Counter, me: Replica) -> Option<Slots> {
-        if !has_only_slots(theirs) || theirs.created() != created {
+    pub fn merge(&mut self, created: Stamp, theirs: &Counter, me: Replica) -> Option<Cells> {
+        if !has_only_cells(theirs) || theirs.created() != created {
             return None;
         }
-        let mut slots = self.slots(created, me);
-        for (replica, slot) in theirs.cells() {
-            match slots.binary_search_by_key(&replica, |(replica, _)| *replica) {
-                Ok(at) => slots[at].1.merge(slot),
-                Err(at) => slots.insert(at, (replica, slot.clone())),
+        let mut cells = self.cells(created, me);
+        for (replica, cell) in theirs.cells() {
+            match cells.binary_search_by_key(&replica, |(replica, _)| *replica) {
+                Ok(at) => cells[at].1.merge(cell),
+                Err(at) => cells.insert(at, (replica, cell.clone())),
             }
         }
-        let all = slots.iter().map(|(replica, slot)| (*replica, slot));
-        *self = MergedCount::of_slots(created, all, me)?;
-        Some(slots)
+        let all = cells.iter().map(|(replica, cell)| (*replica, cell));
+        *self = MergedCount::of_cells(created, all, me)?;
+        Some(cells)
     }
 
     /// The present slots, by replica.
-    fn slots(&self, created: Stamp, me: Replica) -> Slots {
-        let slots = self.contributions.iter(created);
-        let mut slots: Slots = slots.map(|(replica, slot)| (replica, slot.to_slot())).collect();
-        let start: i128 = slots.iter().map(|(_, slot)| slot.value()).sum();
-        if let Some((_, own)) = slots.iter_mut().find(|(replica, _)| *replica == me) {
+    fn cells(&self, created: Stamp, me: Replica) -> Cells {
+        let cells = self.contributions.iter(created);
+        let mut cells: Cells = cells.map(|(replica, cell)| (replica, cell.to_slot())).collect();
+        let start: i128 = cells.iter().map(|(_, cell)| cell.value()).sum();
+        if let Some((_, own)) = cells.iter_mut().find(|(replica, _)| *replica == me) {
             // This replica may have counted since the merge, when the value was `start`.
             let added = self.atomic_counter.added(i64::try_from(start).unwrap_or_default());
             own.add(added as i128);
             own.add(-i128::from(self.atomic_counter.subtracted()));
         }
-        slots
+        cells
     }
 }
 
 impl Form for MergedCount {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::of_integer(self.atomic_counter.value())))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
@@ -106,14 +106,14 @@ impl Form for MergedCount {
         has_own.then_some(SharedCounter::Any(&self.atomic_counter))
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
-        Counter::merged(origin.created, self.slots(origin.created, origin.me).into_iter())
+    fn to_counter(&self, context: &FormContext) -> Counter {
+        Counter::merged(context.created, self.cells(context.created, context.me).into_iter())
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        let mut slots = self.slots(origin.created, origin.me).into_iter();
-        let own = slots.find(|(replica, _)| *replica == origin.me);
-        own.map_or_else(LocalContribution::default, |(_, slot)| own_of(&slot))
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        let mut cells = self.cells(context.created, context.me).into_iter();
+        let own = cells.find(|(replica, _)| *replica == context.me);
+        own.map_or_else(LocalContribution::default, |(_, cell)| own_of(&cell))
     }
 
     fn load(&self) {
@@ -130,7 +130,7 @@ impl Form for MergedCount {
 }
 
 /// Whether a counter was never set, and holds nothing but the integers that replicas have counted.
-fn has_only_slots(counter: &Counter) -> bool {
+fn has_only_cells(counter: &Counter) -> bool {
     !counter.has_floats() && !counter.has_overlays() && *counter.base() == Register::default()
 }
 
@@ -162,13 +162,13 @@ impl Contributions {
 
 /// Appends a contribution: the replica, the stamp, twice what was added, and what was subtracted if
 /// the lowest bit is set.
-fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, slot: PlainSlot) {
+fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainSlot) {
     bytes.extend(replica.to_bytes());
-    put_signed(bytes, slot.opened.ms() as i64 - created.ms() as i64);
-    put_varint(bytes, slot.opened.count());
-    put_varint_128(bytes, u128::from(slot.added) << 1 | u128::from(slot.subtracted > 0));
-    if slot.subtracted > 0 {
-        put_varint(bytes, slot.subtracted);
+    put_signed(bytes, cell.opened.ms() as i64 - created.ms() as i64);
+    put_varint(bytes, cell.opened.count());
+    put_varint_128(bytes, u128::from(cell.added) << 1 | u128::from(cell.subtracted > 0));
+    if cell.subtracted > 0 {
+        put_varint(bytes, cell.subtracted);
     }
 }
 
@@ -179,8 +179,8 @@ fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainSlot),
     let created = Stamp::new(ms, reader.varint()?).ok_or(Malformed("no stamp"))?;
     let added = reader.varint_128()?;
     let subtracted = if added & 1 == 0 { 0 } else { reader.varint()? };
-    let slot = PlainSlot { opened: created, added: (added >> 1) as u64, subtracted };
-    Ok((replica.replica(), slot))
+    let cell = PlainSlot { opened: created, added: (added >> 1) as u64, subtracted };
+    Ok((replica.replica(), cell))
 }
 
 #[cfg(test)]
@@ -190,31 +190,31 @@ mod tests {
 
     const ME: Replica = Replica { node: 1, epoch: 5 };
 
-    fn origin(created: Stamp) -> Origin {
-        Origin { me: ME, writer: ME, created }
+    fn context(created: Stamp) -> FormContext {
+        FormContext { me: ME, writer: ME, created }
     }
 
-    fn counter(slots: &[(u32, u64, u64, u64)]) -> Counter {
-        let slots = slots.iter().map(|(node, created, added, subtracted)| {
+    fn counter(cells: &[(u32, u64, u64, u64)]) -> Counter {
+        let cells = cells.iter().map(|(node, created, added, subtracted)| {
             let (created, added, subtracted) = (Stamp(*created), *added, *subtracted);
-            let slot = PlainSlot { opened: created, added, subtracted };
-            (Replica { node: *node, epoch: 5 }, slot.to_slot())
+            let cell = PlainSlot { opened: created, added, subtracted };
+            (Replica { node: *node, epoch: 5 }, cell.to_slot())
         });
-        Counter::merged(Stamp::at_ms(1_000_000), slots)
+        Counter::merged(Stamp::at_ms(1_000_000), cells)
     }
 
     #[test]
     fn what_is_packed_comes_back_whole() {
         let (soon, late) = (Stamp::at_ms(1_000_001).0 + 7, u64::MAX);
-        for slots in [
+        for cells in [
             &[(2, 0, 1, 0)][..],
             &[(1, soon, 1, 0), (2, 1, 0, 1)],
             &[(1, late, u64::MAX, u64::MAX - 5), (2, soon, 1 << 60, 1), (7, soon, 3, 4)],
         ] {
-            let counter = counter(slots);
+            let counter = counter(cells);
             let merged = MergedCount::of(&counter, ME).expect("it is packed");
-            assert_eq!(merged.to_counter(&origin(counter.created())), counter);
-            assert_eq!(merged.atomic_counter().is_some(), slots[0].0 == 1);
+            assert_eq!(merged.to_counter(&context(counter.created())), counter);
+            assert_eq!(merged.atomic_counter().is_some(), cells[0].0 == 1);
         }
         assert!(MergedCount::of(&counter(&[]), ME).is_none());
         assert!(MergedCount::of(&counter(&[(1, 0, u64::MAX, 0)]), ME).is_none());
@@ -224,22 +224,22 @@ mod tests {
     fn merging_in_place_gives_what_the_whole_counters_give() {
         let mine = counter(&[(1, 10, 5, 1), (2, 20, 7, 0)]);
         let created = mine.created();
-        for slots in [
+        for cells in [
             &[(1, 10, 5, 1), (2, 20, 9, 3)][..],
             &[(1, 10, 4, 0), (2, 19, 99, 0), (3, 30, 1, 0)],
             &[(0, 1, 1, 0), (2, 21, 1, 0)],
         ] {
-            let theirs = counter(slots);
+            let theirs = counter(cells);
             let mut merged = MergedCount::of(&mine, ME).expect("it is packed");
             merged.atomic_counter().expect("an own slot").add(-3).expect("it counts");
-            let mut expected = merged.to_counter(&origin(created));
+            let mut expected = merged.to_counter(&context(created));
             expected.merge(&theirs);
-            let slots = merged.merge(created, &theirs, ME).expect("it stays packed");
-            assert_eq!(merged.to_counter(&origin(created)), expected);
-            let ends = DeadlineRegister::default();
-            let all = slots.iter().map(|(replica, slot)| (*replica, slot));
-            let fingerprint = Key::fingerprint_of_count(b"key", &ends, created, all);
-            let whole = Key::first_incarnation(ends, expected, Collections::default());
+            let cells = merged.merge(created, &theirs, ME).expect("it stays packed");
+            assert_eq!(merged.to_counter(&context(created)), expected);
+            let deadline = DeadlineRegister::default();
+            let all = cells.iter().map(|(replica, cell)| (*replica, cell));
+            let fingerprint = Key::fingerprint_of_count(b"key", &deadline, created, all);
+            let whole = Key::first_incarnation(deadline, expected, Collections::default());
             assert_eq!(fingerprint, whole.fingerprint(b"key", 0));
         }
     }

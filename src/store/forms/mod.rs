@@ -2,7 +2,7 @@
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
 //! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
-//! - texts: `stamped_text`, `growing_text`;
+//! - texts: `stamped_string`, `growing_string`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
 //! - tombstones of collections: `emptied`;
@@ -41,11 +41,11 @@ mod whole_key;
 
 pub use access_error::AccessError;
 pub use atomic_counter::AtomicCounter;
-pub use entry::{Entry, NEVER_DUE, TextForm};
-pub use flags::{DIRTY, GROUPED, HAS_TOMBSTONES, PAST, VISIBLE};
-pub use growing_string::{Change, extend};
+pub use entry::{Entry, NEVER_EXPIRES, TextForm};
+pub use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, VISIBLE};
+pub use growing_string::{StringChange, extend};
 pub use list_elements::Elements;
 pub use smallest_form::named_writer;
-pub use state::{State, Stored};
-pub use string_value::Text;
+pub use state::{State, StoredType};
+pub use string_value::StringValue;
 pub use usage::{AccessClock, AccessTime};

@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, Origin, own_of, plain};
-use super::string_value::Text;
+use super::form::{Form, FormContext, own_of, plain};
+use super::string_value::StringValue;
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, LocalContribution, Plain, PlainSlot};
 use std::hint::black_box;
@@ -15,16 +15,16 @@ pub struct OwnCount {
 }
 
 impl Form for OwnCount {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::of_integer(self.atomic_counter.value())))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Any(&self.atomic_counter))
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
-        Counter::counted(origin.writer, self.atomic_counter.to_slot(self.created, 0))
+    fn to_counter(&self, context: &FormContext) -> Counter {
+        Counter::counted(context.writer, self.atomic_counter.to_slot(self.created, 0))
     }
 
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {
@@ -34,7 +34,7 @@ impl Form for OwnCount {
         Some(plain(created, None, Some(PlainSlot { opened: created, added, subtracted })))
     }
 
-    fn own(&self, _origin: &Origin) -> LocalContribution {
+    fn own(&self, _context: &FormContext) -> LocalContribution {
         own_of(&self.atomic_counter.to_slot(self.created, 0))
     }
 

@@ -5,9 +5,9 @@
 
 use super::access_error::AccessError;
 use super::entry::Entry;
-use super::form::{Form, Origin};
+use super::form::{Form, FormContext};
 use super::state::State;
-use super::string_value::Text;
+use super::string_value::StringValue;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, SlimBytes, Stamp};
@@ -32,59 +32,59 @@ impl PackedNumber {
         }
         let mut reading = StringParts::default();
         reading.include(counter);
-        let text = match reading.value()? {
+        let string = match reading.value()? {
             Visible::Integer(value) => value.to_string(),
-            Visible::Number(text) => text,
+            Visible::Number(string) => string,
             Visible::Bytes(_) | Visible::Composed(_) => return None,
         };
         let mut rest = counter.clone();
         let own = rest.take_float(me).unwrap_or_default();
-        PackedNumber::new(text.as_bytes(), &own, &rest.to_bytes())
+        PackedNumber::new(string.as_bytes(), &own, &rest.to_bytes())
     }
 
-    fn new(text: &[u8], own: &LocalFloat, rest: &[u8]) -> Option<PackedNumber> {
-        let mut slot = SmallVec::<[u8; OWN_BYTES]>::new();
+    fn new(string: &[u8], own: &LocalFloat, rest: &[u8]) -> Option<PackedNumber> {
+        let mut cell = SmallVec::<[u8; OWN_BYTES]>::new();
         if own.opened != Stamp::NEVER {
-            slot.extend_from_slice(&own.opened.0.to_le_bytes());
-            slot.extend_from_slice(&own.seq.to_le_bytes());
-            slot.extend_from_slice(&own.sum.to_bytes());
+            cell.extend_from_slice(&own.opened.0.to_le_bytes());
+            cell.extend_from_slice(&own.seq.to_le_bytes());
+            cell.extend_from_slice(&own.sum.to_bytes());
         }
-        let mut bytes = Vec::with_capacity(text.len() + slot.len() + rest.len() + LENGTHS_BYTES);
-        put_bytes(&mut bytes, text);
-        put_bytes(&mut bytes, &slot);
+        let mut bytes = Vec::with_capacity(string.len() + cell.len() + rest.len() + LENGTHS_BYTES);
+        put_bytes(&mut bytes, string);
+        put_bytes(&mut bytes, &cell);
         bytes.extend_from_slice(rest);
         (bytes.len() <= SlimBytes::MAX_LEN).then(|| PackedNumber(SlimBytes::new(bytes.into())))
     }
 
     /// Changes the number to `to`, if this replica has added to it before. Returns false, and
     /// changes nothing, if it has not.
-    pub fn move_to(&mut self, to: &Decimal, to_text: &str) -> bool {
-        let (text, mut own, rest) = self.parts();
-        let Some(from) = Decimal::parse(text).filter(|_| own.opened != Stamp::NEVER) else {
+    pub fn move_to(&mut self, to: &Decimal, formatted: &str) -> bool {
+        let (string, mut own, rest) = self.parts();
+        let Some(from) = Decimal::parse(string).filter(|_| own.opened != Stamp::NEVER) else {
             return false;
         };
         if from != *to {
             own.seq += 1;
             own.sum += &(to - &from);
         }
-        let moved = PackedNumber::new(to_text.as_bytes(), &own, rest);
+        let moved = PackedNumber::new(formatted.as_bytes(), &own, rest);
         moved.map(|moved| *self = moved).is_some()
     }
 
     /// The text, this replica's float slot, which is empty if it has none, and the encoded rest.
     fn parts(&self) -> (&[u8], LocalFloat, &[u8]) {
-        let (text, slot, rest) = self.encoded();
-        let mut slot = Reader::new(slot);
-        let mut number = || slot.array().map_or(0, u64::from_le_bytes);
+        let (string, cell, rest) = self.encoded();
+        let mut cell = Reader::new(cell);
+        let mut number = || cell.array().map_or(0, u64::from_le_bytes);
         let (opened, seq) = (Stamp(number()), number());
-        (text, LocalFloat { opened, seq, sum: Decimal::from_bytes(slot.rest()) }, rest)
+        (string, LocalFloat { opened, seq, sum: Decimal::from_bytes(cell.rest()) }, rest)
     }
 
     fn encoded(&self) -> (&[u8], &[u8], &[u8]) {
         let mut reader = Reader::new(&self.0);
         let mut next = || reader.bytes().unwrap_or_default();
-        let (text, slot) = (next(), next());
-        (text, slot, reader.rest())
+        let (string, cell) = (next(), next());
+        (string, cell, reader.rest())
     }
 
     /// Stamp of the text to which replicas have added, if it was written when the key became a
@@ -97,32 +97,32 @@ impl PackedNumber {
 impl Entry {
     /// Changes the number to `to` by an addition of this replica. Returns false, and changes
     /// nothing, if that needs the whole key.
-    pub fn move_packed_number(&mut self, to: &Decimal, to_text: &str, now_ms: u64) -> bool {
+    pub fn move_packed_number(&mut self, to: &Decimal, formatted: &str, now_ms: u64) -> bool {
         let is_past = self.is_past(now_ms);
         match &mut *self.state {
-            State::Packed(number) if !is_past => number.move_to(to, to_text),
+            State::Packed(number) if !is_past => number.move_to(to, formatted),
             _ => false,
         }
     }
 }
 
 impl Form for PackedNumber {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::Borrowed(self.encoded().0)))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::Borrowed(self.encoded().0)))
     }
 
     /// What [`PackedNumber::of`] has encoded can always be decoded.
-    fn to_counter(&self, origin: &Origin) -> Counter {
+    fn to_counter(&self, context: &FormContext) -> Counter {
         let (_, own, rest) = self.parts();
         let mut counter = Counter::from_bytes(rest).unwrap_or_default();
         if own.opened != Stamp::NEVER {
-            counter.put_float_of(origin.me, own);
+            counter.put_float_of(context.me, own);
         }
         counter
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        self.to_counter(origin).own(origin.me)
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        self.to_counter(context).own(context.me)
     }
 
     fn load(&self) {

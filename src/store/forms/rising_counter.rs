@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{SHARED_STEP_MAX, SHARED_SUM_MAX, SharedCounter};
-use super::form::{Form, Origin, own_of, plain};
-use super::string_value::Text;
+use super::form::{Form, FormContext, own_of, plain};
+use super::string_value::StringValue;
 use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainSlot};
@@ -34,23 +34,23 @@ impl RisingCounter {
 
     /// The PN-Counter slot that holds the counter.
     fn to_slot(&self, created: Stamp) -> CounterCell {
-        let mut slot = CounterCell::new(created);
-        slot.add(self.value().into());
-        slot
+        let mut cell = CounterCell::new(created);
+        cell.add(self.value().into());
+        cell
     }
 }
 
 impl Form for RisingCounter {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::of_integer(self.value())))
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::of_integer(self.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Rising(self))
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
-        Counter::counted(origin.writer, self.to_slot(origin.created))
+    fn to_counter(&self, context: &FormContext) -> Counter {
+        Counter::counted(context.writer, self.to_slot(context.created))
     }
 
     fn plain(&self, created: Stamp) -> Option<Plain<'_>> {
@@ -58,7 +58,7 @@ impl Form for RisingCounter {
         Some(plain(created, None, Some(PlainSlot { opened: created, added, subtracted: 0 })))
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        own_of(&self.to_slot(origin.created))
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        own_of(&self.to_slot(context.created))
     }
 }

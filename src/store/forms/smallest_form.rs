@@ -3,8 +3,8 @@
 use super::atomic_counter::AtomicCounter;
 use super::based_count::BasedCount;
 use super::deleted::{DeletedString, compact_deleted};
-use super::entry::NEVER_DUE;
-use super::extras::EndsWriter;
+use super::entry::NEVER_EXPIRES;
+use super::extras::DeadlineWriter;
 use super::merged_count::MergedCount;
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
@@ -17,33 +17,38 @@ use headcount_crdt::{Collections, Counter, CounterCell, DeadlineRegister, Key, P
 /// A key in its smallest form, as entries hold it.
 pub struct Compacted {
     pub state: State,
-    pub ends: DeadlineRegister,
+    pub deadline: DeadlineRegister,
     pub writer: Option<ReplicaIndex>,
-    pub ends_writer: EndsWriter,
+    pub deadline_writer: DeadlineWriter,
 }
 
 /// Converts a key into its compact form, if it has one. The key is consumed then.
 pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     let incarnation = key.only_first_incarnation()?;
-    let (ends, counter) = (*incarnation.deadline(), incarnation.counter());
-    if !is_field(&ends) {
+    let (deadline, counter) = (*incarnation.deadline(), incarnation.counter());
+    if !is_field(&deadline) {
         return None;
     }
-    let is_written = ends != DeadlineRegister::default();
-    let ends_by = if is_written { ends.tag().replica } else { me };
+    let is_written = deadline != DeadlineRegister::default();
+    let deadline_by = if is_written { deadline.tag().replica } else { me };
     if *incarnation.collections() == Collections::default() {
         let writer = writer_of(counter).unwrap_or(me);
         let of_one = compact_counter(counter, writer).or_else(|| compact_deleted(counter, writer));
         if let Some(state) = of_one {
-            let ends_writer = match named_writer(ends_by, me)? {
-                _ if !is_written || ends_by == writer => EndsWriter::Writer,
-                None => EndsWriter::Me,
-                Some(other) => EndsWriter::Other(other),
+            let deadline_writer = match named_writer(deadline_by, me)? {
+                _ if !is_written || deadline_by == writer => DeadlineWriter::Writer,
+                None => DeadlineWriter::Me,
+                Some(other) => DeadlineWriter::Other(other),
             };
-            return Some(Compacted { state, ends, writer: named_writer(writer, me)?, ends_writer });
+            return Some(Compacted {
+                state,
+                deadline,
+                writer: named_writer(writer, me)?,
+                deadline_writer,
+            });
         }
     }
-    let writer = named_writer(ends_by, me)?;
+    let writer = named_writer(deadline_by, me)?;
     let state = if *incarnation.collections() == Collections::default() {
         merged_count(counter, me)
             .or_else(|| PackedNumber::of(counter, me).map(State::Packed))
@@ -54,7 +59,7 @@ pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     } else {
         return None;
     };
-    Some(Compacted { state, ends, writer, ends_writer: EndsWriter::Writer })
+    Some(Compacted { state, deadline, writer, deadline_writer: DeadlineWriter::Writer })
 }
 
 /// A writer as entries name it, where this replica is `None`. Returns `None` if there are too many
@@ -70,8 +75,8 @@ fn writer_of(counter: &Counter) -> Option<Replica> {
 }
 
 /// Whether an entry has room for this deadline.
-fn is_field(ends: &DeadlineRegister) -> bool {
-    ends.at_ms() != Some(NEVER_DUE)
+fn is_field(deadline: &DeadlineRegister) -> bool {
+    deadline.at_ms() != Some(NEVER_EXPIRES)
 }
 
 impl State {
@@ -87,9 +92,10 @@ impl State {
 
     /// The compact form of a plain state, if it has one.
     pub fn of_plain(plain: &Plain<'_>) -> Option<State> {
-        let ends = &plain.deadline;
-        let is_same = *ends == DeadlineRegister::default() || ends.tag().replica == plain.replica;
-        if !is_same || !is_field(ends) {
+        let deadline = &plain.deadline;
+        let is_same =
+            *deadline == DeadlineRegister::default() || deadline.tag().replica == plain.replica;
+        if !is_same || !is_field(deadline) {
             return None;
         }
         let atomic_counter = |counted: PlainSlot, base| {
@@ -102,14 +108,14 @@ impl State {
             (None, Some(counted)) => {
                 Some(State::counted(atomic_counter(counted, 0)?, counted.opened))
             }
-            (Some(text), None) => Some(State::text(plain.created, text)),
-            (Some(text), Some(counted)) => {
-                let base = parse_i64(text)?;
+            (Some(string), None) => Some(State::string(plain.created, string)),
+            (Some(string), Some(counted)) => {
+                let base = parse_i64(string)?;
                 Some(State::Based(Box::new(BasedCount {
                     atomic_counter: atomic_counter(counted, base)?,
                     base,
                     base_stamp: plain.created,
-                    slot_created: counted.opened,
+                    cell_opened: counted.opened,
                 })))
             }
         }
@@ -123,42 +129,42 @@ fn merged_count(counter: &Counter, me: Replica) -> Option<State> {
 }
 
 fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
-    let mut slots = counter.cells();
-    if counter.has_floats() || counter.has_overlays() || slots.len() > 1 {
+    let mut cells = counter.cells();
+    if counter.has_floats() || counter.has_overlays() || cells.len() > 1 {
         return None;
     }
-    let slot = match slots.next() {
+    let cell = match cells.next() {
         Some((replica, _)) if replica != writer => return None,
-        slot => slot.map(|(_, slot)| slot),
+        cell => cell.map(|(_, cell)| cell),
     };
     let written = counter.base().tag();
-    let Some((_, text)) = counter.base().get() else {
-        let slot =
-            slot.filter(|slot| written == Tag::NEVER && counter.created() == slot.opened())?;
-        return Some(State::counted(whole_atomic_counter(slot, 0)?, slot.opened()));
+    let Some((_, string)) = counter.base().get() else {
+        let cell =
+            cell.filter(|cell| written == Tag::NEVER && counter.created() == cell.opened())?;
+        return Some(State::counted(whole_atomic_counter(cell, 0)?, cell.opened()));
     };
     if written.replica != writer || counter.created() != written.stamp {
         return None;
     }
-    let Some(slot) = slot else {
-        return Some(State::text(written.stamp, text));
+    let Some(cell) = cell else {
+        return Some(State::string(written.stamp, string));
     };
-    let base = parse_i64(text)?;
+    let base = parse_i64(string)?;
     Some(State::Based(Box::new(BasedCount {
-        atomic_counter: whole_atomic_counter(slot, base)?,
+        atomic_counter: whole_atomic_counter(cell, base)?,
         base,
         base_stamp: written.stamp,
-        slot_created: slot.opened(),
+        cell_opened: cell.opened(),
     })))
 }
 
 /// The atomic counter for a slot on top of `base`, if nothing of the slot was ever forgotten.
-fn whole_atomic_counter(slot: &CounterCell, base: i64) -> Option<AtomicCounter> {
-    let sums = i128::try_from(slot.added()).ok()? - i128::try_from(slot.subtracted()).ok()?;
-    if slot.is_reset() || slot.value() != sums {
+fn whole_atomic_counter(cell: &CounterCell, base: i64) -> Option<AtomicCounter> {
+    let sums = i128::try_from(cell.added()).ok()? - i128::try_from(cell.subtracted()).ok()?;
+    if cell.is_reset() || cell.value() != sums {
         return None;
     }
-    atomic_counter_of(slot.added(), slot.subtracted(), base)
+    atomic_counter_of(cell.added(), cell.subtracted(), base)
 }
 
 /// The atomic counter that has counted these sums on top of `base`.

@@ -1,28 +1,28 @@
 //! A text and the stamp of the write that set it, in one allocation.
 
 use super::access_error::AccessError;
-use super::form::{Form, Origin, plain};
-use super::string_value::Text;
+use super::form::{Form, FormContext, plain};
+use super::string_value::StringValue;
 use headcount_base::{SlimBytes, Stamp, Tag};
 use headcount_crdt::{Counter, Plain};
 use std::hint::black_box;
 
 const STAMP_BYTES: usize = 8;
 
-/// A text of up to [`StampedText::MAX_LEN`] bytes behind its stamp. The two share an allocation so
+/// A text of up to [`StampedString::MAX_LEN`] bytes behind its stamp. The two share an allocation so
 /// that the value fits into 12 bytes.
 #[derive(Debug)]
-pub struct StampedText(SlimBytes);
+pub struct StampedString(SlimBytes);
 
-impl StampedText {
+impl StampedString {
     /// Longer texts are held in buffers that can grow, because copying one takes too long.
     pub const MAX_LEN: usize = 4 << 10;
 
-    pub fn new(stamp: Stamp, text: &[u8]) -> StampedText {
-        let mut bytes = Vec::with_capacity(STAMP_BYTES + text.len());
+    pub fn new(stamp: Stamp, string: &[u8]) -> StampedString {
+        let mut bytes = Vec::with_capacity(STAMP_BYTES + string.len());
         bytes.extend(stamp.0.to_le_bytes());
-        bytes.extend_from_slice(text);
-        StampedText(SlimBytes::new(bytes.into()))
+        bytes.extend_from_slice(string);
+        StampedString(SlimBytes::new(bytes.into()))
     }
 
     pub fn stamp(&self) -> Stamp {
@@ -34,14 +34,14 @@ impl StampedText {
     }
 }
 
-impl Form for StampedText {
-    fn text(&self, _now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
-        Ok(Some(Text::Borrowed(self.bytes())))
+impl Form for StampedString {
+    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+        Ok(Some(StringValue::Borrowed(self.bytes())))
     }
 
-    fn to_counter(&self, origin: &Origin) -> Counter {
+    fn to_counter(&self, context: &FormContext) -> Counter {
         let mut counter = Counter::default();
-        counter.write(Tag::new(self.stamp(), origin.writer), self.bytes());
+        counter.write(Tag::new(self.stamp(), context.writer), self.bytes());
         counter
     }
 

@@ -2,16 +2,16 @@
 
 use super::based_count::BasedCount;
 use super::counted::Counted;
-use super::deleted::{DeletedCount, DeletedString, DeletedText};
+use super::deleted::{DeletedCount, DeletedString, DeletedWrite};
 use super::emptied::EmptiedMembers;
-use super::entry::NEVER_DUE;
+use super::entry::NEVER_EXPIRES;
 use super::form::Form;
-use super::growing_string::GrowingText;
+use super::growing_string::GrowingString;
 use super::merged_count::MergedCount;
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
-use super::stamped_string::StampedText;
+use super::stamped_string::StampedString;
 use super::whole::Whole;
 use headcount_base::{ShortStamp, Stamp};
 use headcount_crdt::{
@@ -23,7 +23,7 @@ use headcount_crdt::{
 const COPIED_MAX_BYTES: usize = 256;
 
 /// The types whose collections an entry can hold without a whole [`Key`].
-pub trait Stored: Value {
+pub trait StoredType: Value {
     /// The collection of an entry that holds nothing else.
     fn of(state: &State) -> Option<&Compact<Self>>;
 
@@ -44,11 +44,11 @@ macro_rules! state {
             Based(Box<BasedCount>),
             Packed(PackedNumber),
             /// A text of ordinary length that was set and never counted on.
-            Text(StampedText),
+            String(StampedString),
             /// A text that is long or being appended to, with spare capacity.
-            Growing(Box<GrowingText>),
+            Growing(Box<GrowingString>),
             DeletedCount(DeletedCount),
-            DeletedText(DeletedText),
+            DeletedWrite(DeletedWrite),
             DeletedString(DeletedString),
             $($(#[$only])* $kind(Compact<$value>),)*
             /// A list on a node without peers that is too long for one block.
@@ -67,10 +67,10 @@ macro_rules! state {
                     State::Merged { count: $form, .. } => $result,
                     State::Based($form) => $result,
                     State::Packed($form) => $result,
-                    State::Text($form) => $result,
+                    State::String($form) => $result,
                     State::Growing($form) => $result,
                     State::DeletedCount($form) => $result,
-                    State::DeletedText($form) => $result,
+                    State::DeletedWrite($form) => $result,
                     State::DeletedString($form) => $result,
                     $($(#[$only])* State::$kind($form) => $result,)*
                     State::LongList($form) => $result,
@@ -161,7 +161,7 @@ macro_rules! state {
             }
         }
 
-        $($(#[$only])* impl Stored for $value {
+        $($(#[$only])* impl StoredType for $value {
             fn of(state: &State) -> Option<&Compact<Self>> {
                 match state {
                     State::$kind(members) => Some(members),
@@ -199,27 +199,27 @@ fn for_each_joined<V: Value>(
 
 impl State {
     /// Takes the place of a state that was moved out.
-    pub const NOTHING: State = State::DeletedText(DeletedText { stamp: Stamp::NEVER });
+    pub const NOTHING: State = State::DeletedWrite(DeletedWrite { stamp: Stamp::NEVER });
 
     /// The form of a text that was set.
-    pub fn text(stamp: Stamp, text: &[u8]) -> State {
-        match text.len() <= StampedText::MAX_LEN {
-            true => State::Text(StampedText::new(stamp, text)),
-            false => State::Growing(Box::new(GrowingText::new(stamp, text.to_vec()))),
+    pub fn string(stamp: Stamp, string: &[u8]) -> State {
+        match string.len() <= StampedString::MAX_LEN {
+            true => State::String(StampedString::new(stamp, string)),
+            false => State::Growing(Box::new(GrowingString::new(stamp, string.to_vec()))),
         }
     }
 
     /// The form of a text that was changed in place, and may be again.
-    pub fn edited(stamp: Stamp, text: Vec<u8>) -> State {
-        match text.len() <= COPIED_MAX_BYTES {
-            true => State::text(stamp, &text),
-            false => State::Growing(Box::new(GrowingText::new(stamp, text))),
+    pub fn edited(stamp: Stamp, string: Vec<u8>) -> State {
+        match string.len() <= COPIED_MAX_BYTES {
+            true => State::string(stamp, &string),
+            false => State::Growing(Box::new(GrowingString::new(stamp, string))),
         }
     }
 
     /// Wraps a key as it stands: not compacted, and as if nothing in it could expire.
     pub fn whole(key: Key) -> State {
-        State::Whole(Box::new(Whole::new(key, NEVER_DUE)))
+        State::Whole(Box::new(Whole::new(key, NEVER_EXPIRES)))
     }
 
     /// When the counter was created, if that is stored beside its form.
@@ -231,10 +231,10 @@ impl State {
     }
 
     /// The text that was set, if there is nothing else.
-    pub fn only_text(&self) -> Option<&[u8]> {
+    pub fn only_string(&self) -> Option<&[u8]> {
         match self {
-            State::Text(text) => Some(text.bytes()),
-            State::Growing(text) => Some(text.bytes()),
+            State::String(string) => Some(string.bytes()),
+            State::Growing(string) => Some(string.bytes()),
             _ => None,
         }
     }
@@ -268,10 +268,10 @@ impl State {
             State::Rising { .. }
                 | State::OwnCount(_)
                 | State::Based(_)
-                | State::Text(_)
+                | State::String(_)
                 | State::Growing(_)
                 | State::DeletedCount(_)
-                | State::DeletedText(_)
+                | State::DeletedWrite(_)
         )
     }
 }

@@ -4,7 +4,7 @@ use headcount_crdt::Visible;
 use std::ops::{Deref, Range};
 
 /// A string value as a reader sees it.
-pub enum Text<'a> {
+pub enum StringValue<'a> {
     /// An integer that is stored as a number, with its decimal digits.
     Integer(i64, Digits),
     Borrowed(&'a [u8]),
@@ -17,55 +17,57 @@ pub struct Digits {
     len: u8,
 }
 
-impl<'a> Text<'a> {
+impl<'a> StringValue<'a> {
     /// The part that `window` selects, given the length in bytes; empty if the range is out of
     /// bounds.
-    pub fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> Text<'a> {
+    pub fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> StringValue<'a> {
         let range = window(self.len());
         match self {
-            Text::Borrowed(bytes) => Text::Borrowed(bytes.get(range).unwrap_or_default()),
-            made => Text::Owned(made.get(range).unwrap_or_default().to_vec()),
+            StringValue::Borrowed(bytes) => {
+                StringValue::Borrowed(bytes.get(range).unwrap_or_default())
+            }
+            made => StringValue::Owned(made.get(range).unwrap_or_default().to_vec()),
         }
     }
 }
 
-impl Text<'_> {
-    pub fn of_integer(value: i64) -> Text<'static> {
+impl StringValue<'_> {
+    pub fn of_integer(value: i64) -> StringValue<'static> {
         let mut buffer = itoa::Buffer::new();
-        let text = buffer.format(value).as_bytes();
-        let mut digits = Digits { bytes: [0; 20], len: text.len() as u8 };
-        digits.bytes[..text.len()].copy_from_slice(text);
-        Text::Integer(value, digits)
+        let string = buffer.format(value).as_bytes();
+        let mut digits = Digits { bytes: [0; 20], len: string.len() as u8 };
+        digits.bytes[..string.len()].copy_from_slice(string);
+        StringValue::Integer(value, digits)
     }
 
     /// The value, if it is stored as a number rather than as a text that could be parsed.
     pub fn held_integer(&self) -> Option<i64> {
         match self {
-            Text::Integer(value, _) => Some(*value),
+            StringValue::Integer(value, _) => Some(*value),
             _ => None,
         }
     }
 }
 
-impl<'a> From<Visible<'a>> for Text<'a> {
-    fn from(visible: Visible<'a>) -> Text<'a> {
+impl<'a> From<Visible<'a>> for StringValue<'a> {
+    fn from(visible: Visible<'a>) -> StringValue<'a> {
         match visible {
-            Visible::Integer(value) => Text::of_integer(value),
-            Visible::Bytes(text) => Text::Borrowed(text),
-            Visible::Number(text) => Text::Owned(text.into_bytes()),
-            Visible::Composed(text) => Text::Owned(text),
+            Visible::Integer(value) => StringValue::of_integer(value),
+            Visible::Bytes(string) => StringValue::Borrowed(string),
+            Visible::Number(string) => StringValue::Owned(string.into_bytes()),
+            Visible::Composed(string) => StringValue::Owned(string),
         }
     }
 }
 
-impl Deref for Text<'_> {
+impl Deref for StringValue<'_> {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
         match self {
-            Text::Integer(_, digits) => &digits.bytes[..usize::from(digits.len)],
-            Text::Borrowed(bytes) => bytes,
-            Text::Owned(bytes) => bytes,
+            StringValue::Integer(_, digits) => &digits.bytes[..usize::from(digits.len)],
+            StringValue::Borrowed(bytes) => bytes,
+            StringValue::Owned(bytes) => bytes,
         }
     }
 }

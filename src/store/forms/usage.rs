@@ -56,15 +56,15 @@ fn raised(frequency: u8, log_factor: u32, random: f64) -> u8 {
 
 /// When and how often an entry was used.
 #[derive(Debug)]
-pub struct Usage(AtomicU32);
+pub struct AccessStats(AtomicU32);
 
-impl Default for Usage {
-    fn default() -> Usage {
-        Usage(AtomicU32::new(START_TENTHS))
+impl Default for AccessStats {
+    fn default() -> AccessStats {
+        AccessStats(AtomicU32::new(START_TENTHS))
     }
 }
 
-impl Usage {
+impl AccessStats {
     /// Initialises the word of a new key.
     pub fn begin(&self, now: AccessTime) {
         self.set(if now.lfu.is_some() { now.word(FREQUENCY_OF_NEW) } else { now.tenths });
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_frequency_falls_by_one_in_each_period() {
-        let usage = Usage::default();
+        let usage = AccessStats::default();
         usage.set_frequency(100, at(0));
         let fallen = [0, 10, 99, 100, 1_000].map(|minutes| usage.frequency(at(minutes)));
         // The clock has steps of 25.6 seconds under LFU, so a minute may be missing.
@@ -204,7 +204,7 @@ mod tests {
     #[test]
     fn without_counting_the_word_is_a_time() {
         let plain = |minutes| AccessTime { lfu: None, ..at(minutes) };
-        let usage = Usage::default();
+        let usage = AccessStats::default();
         usage.begin(plain(1));
         usage.note(plain(2));
         assert_eq!(usage.idle_tenths(plain(5)), 3 * MINUTE);

@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::cached_cardinality::CachedCardinality;
-use super::form::{Form, Origin};
-use super::string_value::Text;
+use super::form::{Form, FormContext};
+use super::string_value::StringValue;
 use headcount_crdt::{Key, Kind, LocalContribution};
 use std::hint::black_box;
 
@@ -11,7 +11,7 @@ use std::hint::black_box;
 pub struct Whole {
     pub key: Key,
     /// When the first of the key's incarnations or members is due.
-    pub due_ms: u64,
+    pub first_expiry_ms: u64,
     /// The cardinality, if the key is a HyperLogLog. Each change of the key makes a new `Whole`.
     pub cardinality: CachedCardinality,
     /// Digest of the tombstones that were last noted ([`Key::tombstones_hash`]).
@@ -19,8 +19,8 @@ pub struct Whole {
 }
 
 impl Whole {
-    pub fn new(key: Key, due_ms: u64) -> Whole {
-        Whole { key, due_ms, cardinality: CachedCardinality::default(), tombstones: 0 }
+    pub fn new(key: Key, first_expiry_ms: u64) -> Whole {
+        Whole { key, first_expiry_ms, cardinality: CachedCardinality::default(), tombstones: 0 }
     }
 
     /// Updates [`Whole::tombstones`].
@@ -38,28 +38,28 @@ impl Form for Whole {
         self.key.kind(now_ms)
     }
 
-    fn text(&self, now_ms: u64) -> Result<Option<Text<'_>>, AccessError> {
+    fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.key.kind(now_ms) {
             None => Ok(None),
-            Some(Kind::String) => Ok(self.key.string(now_ms).map(Text::from)),
+            Some(Kind::String) => Ok(self.key.string(now_ms).map(StringValue::from)),
             Some(_) => Err(AccessError::WrongType),
         }
     }
 
-    fn own(&self, origin: &Origin) -> LocalContribution {
-        self.key.own(origin.me)
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        self.key.own(context.me)
     }
 
     fn tombstones(&self) -> u64 {
         self.tombstones
     }
 
-    fn due_ms(&self, _ends_ms: u64) -> u64 {
-        self.due_ms
+    fn first_expiry_ms(&self, _expires_at_ms: u64) -> u64 {
+        self.first_expiry_ms
     }
 
     fn load(&self) {
-        black_box(self.due_ms);
+        black_box(self.first_expiry_ms);
     }
 
     fn heap_bytes(&self) -> usize {

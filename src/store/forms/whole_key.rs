@@ -1,9 +1,9 @@
 //! Conversion between an entry and the whole key that it encodes.
 
 use super::counted::{Counted, countable};
-use super::entry::{Entry, NEVER_DUE};
+use super::entry::{Entry, NEVER_EXPIRES};
 use super::flags::{DIRTY, GROUPED};
-use super::form::{Form, Origin};
+use super::form::{Form, FormContext};
 use super::smallest_form::{Compacted, atomic_counter_of, compact};
 use super::state::{State, with_form};
 use super::whole::Whole;
@@ -17,16 +17,16 @@ impl Entry {
             State::Counted(counted) => counted.to_key(me),
             State::Whole(whole) => whole.key.clone(),
             state => {
-                let origin = self.origin(me);
+                let context = self.context(me);
                 let (counter, collections) =
-                    with_form!(state, form => (form.to_counter(&origin), form.to_collections(me)));
-                Key::first_incarnation(self.ends(me), counter, collections)
+                    with_form!(state, form => (form.to_counter(&context), form.to_collections(me)));
+                Key::first_incarnation(self.deadline(me), counter, collections)
             }
         }
     }
 
-    fn origin(&self, me: Replica) -> Origin {
-        Origin { me, writer: self.writer(me), created: self.state.created() }
+    fn context(&self, me: Replica) -> FormContext {
+        FormContext { me, writer: self.writer(me), created: self.state.created() }
     }
 
     /// As [`Entry::to_key`], but moves members out instead of copying them. The caller must give
@@ -36,7 +36,9 @@ impl Entry {
             State::Counted(mut counted) => counted.take_key(me),
             State::Whole(whole) => whole.key,
             compact => match compact.into_members() {
-                Ok(members) => Key::first_incarnation(self.ends(me), Counter::default(), members),
+                Ok(members) => {
+                    Key::first_incarnation(self.deadline(me), Counter::default(), members)
+                }
                 Err(other) => {
                     *self.state = other;
                     self.to_key(me)
@@ -49,15 +51,15 @@ impl Entry {
     /// forms.
     pub fn plain(&self, me: Replica) -> Option<Plain<'_>> {
         let plain = with_form!(&*self.state, form => form.plain(self.state.created()))?;
-        Some(Plain { deadline: self.ends(me), replica: self.writer(me), ..plain })
+        Some(Plain { deadline: self.deadline(me), replica: self.writer(me), ..plain })
     }
 
     /// The delta for this node's stream: of members, only those that this node changed since the
     /// last call.
     pub fn take_delta(&mut self, me: Replica) -> Key {
-        let ends = self.ends(me);
+        let deadline = self.deadline(me);
         if let Some(members) = self.state.members_mut() {
-            return Key::first_incarnation(ends, Counter::default(), members.take_delta(me));
+            return Key::first_incarnation(deadline, Counter::default(), members.take_delta(me));
         }
         match &mut *self.state {
             State::Counted(counted) => {
@@ -72,16 +74,16 @@ impl Entry {
     /// A part of the next delta, if a collection has more than `max` changed members.
     pub fn take_part(&mut self, me: Replica, max: usize) -> Option<Key> {
         let part = self.state.members_mut()?.take_part(max)?;
-        Some(Key::first_incarnation(self.ends(me), Counter::default(), part))
+        Some(Key::first_incarnation(self.deadline(me), Counter::default(), part))
     }
 
     /// A part of the state of an entry that holds a large collection ([`Members::part_from`]).
     ///
     /// [`Members::part_from`]: headcount_crdt::Members::part_from
-    pub fn part_from(&self, place: Option<u64>, count: usize, me: Replica) -> Option<(Key, u64)> {
+    pub fn part_from(&self, cursor: Option<u64>, count: usize, me: Replica) -> Option<(Key, u64)> {
         let members = self.state.members().filter(|members| members.len() > count)?;
-        let (part, next) = members.part_from(place, count)?;
-        Some((Key::first_incarnation(self.ends(me), Counter::default(), part), next))
+        let (part, next) = members.part_from(cursor, count)?;
+        Some((Key::first_incarnation(self.deadline(me), Counter::default(), part), next))
     }
 
     /// The present state of what `delta` has changed ([`Key::part`]).
@@ -90,7 +92,7 @@ impl Entry {
             let first = delta.incarnations().iter().find(|delta| delta.id() == Tag::NEVER);
             let part = first.map(|delta| members.part(delta.collections()));
             return part.map_or_else(Key::default, |part| {
-                Key::first_incarnation(self.ends(me), Counter::default(), part)
+                Key::first_incarnation(self.deadline(me), Counter::default(), part)
             });
         }
         match &*self.state {
@@ -103,7 +105,7 @@ impl Entry {
     pub fn own(&self, me: Replica) -> LocalContribution {
         match self.is_of_another() {
             true => LocalContribution::default(),
-            false => with_form!(&*self.state, form => form.own(&self.origin(me))),
+            false => with_form!(&*self.state, form => form.own(&self.context(me))),
         }
     }
 
@@ -131,12 +133,12 @@ impl Entry {
     }
 
     /// The deadline register of a compact form.
-    pub fn ends(&self, me: Replica) -> DeadlineRegister {
-        if self.ends_stamp() == Stamp::NEVER {
+    pub fn deadline(&self, me: Replica) -> DeadlineRegister {
+        if self.deadline_stamp() == Stamp::NEVER {
             return DeadlineRegister::default();
         }
-        let at_ms = (self.ends_ms() != NEVER_DUE).then_some(self.ends_ms());
-        DeadlineRegister::written(Tag::new(self.ends_stamp(), self.ends_writer(me)), at_ms)
+        let at_ms = (self.expires_at_ms() != NEVER_EXPIRES).then_some(self.expires_at_ms());
+        DeadlineRegister::written(Tag::new(self.deadline_stamp(), self.deadline_writer(me)), at_ms)
     }
 
     /// Merges a plain state into an entry that is not due, by raising its counter. Returns false,
@@ -155,11 +157,11 @@ impl Entry {
     /// Forgets everything that this node has seen of the key (DEL).
     pub fn delete(&mut self, me: Replica, write: &Write) {
         // The entry keeps the deadline's stamp in the name of this replica.
-        let is_own = !self.is_past(write.now_ms) && self.ends_writer(me) == me;
+        let is_own = !self.is_past(write.now_ms) && self.deadline_writer(me) == me;
         if let Some(state) = self.state.deleted().filter(|_| is_own) {
-            let ends = self.ends(me);
+            let deadline = self.deadline(me);
             *self.state = state;
-            return self.set_ends(ends.tag().stamp, ends.at_ms());
+            return self.set_deadline(deadline.tag().stamp, deadline.at_ms());
         }
         let mut whole = self.take_key(me);
         whole.delete(write);
@@ -198,9 +200,9 @@ impl Entry {
     /// soon: merging one member into a packed collection takes time for all of its members.
     pub fn set_key_in_use(&mut self, mut key: Key, me: Replica, now_ms: u64) {
         match compact(&mut key, me) {
-            Some(Compacted { state, ends, writer, ends_writer }) => {
+            Some(Compacted { state, deadline, writer, deadline_writer }) => {
                 (*self.state, self.writer) = (state, writer);
-                self.set_ends_of(ends_writer, ends.tag().stamp, ends.at_ms());
+                self.set_deadline_of(deadline_writer, deadline.tag().stamp, deadline.at_ms());
             }
             None => self.set_whole(key, me, now_ms),
         }
@@ -220,9 +222,9 @@ impl Entry {
     /// Replaces the state by a whole key as it stands.
     fn set_whole(&mut self, key: Key, me: Replica, now_ms: u64) {
         self.writer = None;
-        self.set_ends(Stamp::NEVER, key.deadline_ms(now_ms));
-        let (start, due_ms) = (countable(&key, me, now_ms), key.next_due_ms(now_ms));
-        let whole = Whole::new(key, due_ms.unwrap_or(NEVER_DUE));
+        self.set_deadline(Stamp::NEVER, key.deadline_ms(now_ms));
+        let (start, first_expiry_ms) = (countable(&key, me, now_ms), key.next_due_ms(now_ms));
+        let whole = Whole::new(key, first_expiry_ms.unwrap_or(NEVER_EXPIRES));
         *self.state = match start {
             Some(start) => State::Counted(Box::new(Counted::new(start, whole))),
             None => State::Whole(Box::new(whole)),

@@ -33,7 +33,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Poll interval while waiting for a script to release its locks.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long [`WaitPolicy::Briefly`] waits.
 const BRIEF: Duration = Duration::from_millis(1);
 
@@ -69,7 +69,7 @@ pub enum ScriptLockGuard<'k> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitPolicy {
     Endless,
-    UntilHeldUp,
+    UntilBusy,
     /// The thread serves others too, so it gives up after [`BRIEF`] and tries again after them.
     Briefly,
     /// The thread does not wait at all.
@@ -187,15 +187,15 @@ impl LockManager {
             let held = attempt(BRIEF);
             if held.is_none() {
                 // Threads that wait for a script have to check whether it takes too long.
-                let _is_held_up = self.overrun.look();
+                let _is_busy = self.overrun.look();
             }
             return held;
         }
         loop {
-            if let Some(held) = attempt(LOOK) {
+            if let Some(held) = attempt(POLL_INTERVAL) {
                 return Some(held);
             }
-            if wait == WaitPolicy::UntilHeldUp && self.overrun.look() {
+            if wait == WaitPolicy::UntilBusy && self.overrun.look() {
                 return None;
             }
         }

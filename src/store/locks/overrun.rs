@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Flag in the field `due` of an [`Overrun`]: the script has exceeded its limit.
+/// Flag in the field `limit_word` of an [`Overrun`]: the script has exceeded its limit.
 const RAISED: u64 = 1 << 63;
 
 /// The time limit of the running script, and whether the script has exceeded it.
@@ -15,12 +15,12 @@ const RAISED: u64 = 1 << 63;
 pub struct Overrun {
     started: Instant,
     /// The limit in milliseconds after `started`, and the flag [`RAISED`]; 0 if there is no limit.
-    due: AtomicU64,
+    limit_word: AtomicU64,
 }
 
 impl Default for Overrun {
     fn default() -> Overrun {
-        Overrun { started: Instant::now(), due: AtomicU64::new(0) }
+        Overrun { started: Instant::now(), limit_word: AtomicU64::new(0) }
     }
 }
 
@@ -29,37 +29,37 @@ impl Overrun {
     pub fn begin(&self, now: Instant, limit: Option<Duration>) {
         let ms =
             |limit: Duration| (now + limit).saturating_duration_since(self.started).as_millis();
-        let due = limit.map_or(0, |limit| u64::try_from(ms(limit)).unwrap_or(0).max(1));
-        self.due.store(due & !RAISED, Ordering::Release);
+        let limit_word = limit.map_or(0, |limit| u64::try_from(ms(limit)).unwrap_or(0).max(1));
+        self.limit_word.store(limit_word & !RAISED, Ordering::Release);
     }
 
     /// Stops the timer at the end of the script.
     pub fn end(&self) {
-        self.due.store(0, Ordering::Release);
+        self.limit_word.store(0, Ordering::Release);
     }
 
     /// Whether the limit had been exceeded when a thread last checked the clock.
     #[inline]
     pub fn is_raised(&self) -> bool {
-        self.due.load(Ordering::Relaxed) & RAISED != 0
+        self.limit_word.load(Ordering::Relaxed) & RAISED != 0
     }
 
     /// Identifies the script that has exceeded its limit; `None` if there is none.
     #[inline]
     pub fn raised_by(&self) -> Option<u64> {
-        Some(self.due.load(Ordering::Acquire)).filter(|due| due & RAISED != 0)
+        Some(self.limit_word.load(Ordering::Acquire)).filter(|limit_word| limit_word & RAISED != 0)
     }
 
     /// Checks the clock, and returns whether the limit is exceeded.
     pub fn look(&self) -> bool {
-        let due = self.due.load(Ordering::Acquire);
-        if due == 0 || due & RAISED != 0 {
-            return due != 0;
+        let limit_word = self.limit_word.load(Ordering::Acquire);
+        if limit_word == 0 || limit_word & RAISED != 0 {
+            return limit_word != 0;
         }
-        let is_past = self.started.elapsed() >= Duration::from_millis(due);
+        let is_past = self.started.elapsed() >= Duration::from_millis(limit_word);
         // The exchange fails if the script has ended meanwhile.
-        let (new, success, failure) = (due | RAISED, Ordering::AcqRel, Ordering::Acquire);
-        is_past && self.due.compare_exchange(due, new, success, failure).is_ok()
+        let (new, success, failure) = (limit_word | RAISED, Ordering::AcqRel, Ordering::Acquire);
+        is_past && self.limit_word.compare_exchange(limit_word, new, success, failure).is_ok()
     }
 }
 

@@ -6,12 +6,12 @@
 //! scope.
 
 use super::guards::{Guard, Guards};
-use super::outcome::Outcome;
+use super::outcome::ChangeOutcome;
 use crate::forms::{AccessError, Entry, State, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
 use crate::locks::sync::RwLockReadGuard;
-use crate::table::{AT_ONCE, Account, Garbage, Keyspace, Shard, load_entries};
+use crate::table::{AT_ONCE, EntrySummary, Garbage, Keyspace, Shard, load_entries};
 use headcount_base::{Name, Replica};
 use headcount_crdt::{Deadline, Kind, Write};
 use std::cell::{Cell, RefCell};
@@ -61,7 +61,7 @@ pub struct Keys<'k> {
     /// Whether a background thread frees `trash`.
     frees_later: bool,
     /// Whether expired members of a key are still to be purged, so that the scope must not be used.
-    pub(crate) is_behind: bool,
+    pub(crate) needs_purge: bool,
 }
 
 impl<'k> Keys<'k> {
@@ -88,7 +88,7 @@ impl<'k> Keys<'k> {
             script_guard,
             trash: Vec::new(),
             frees_later: false,
-            is_behind: false,
+            needs_purge: false,
         }
     }
 
@@ -99,8 +99,8 @@ impl<'k> Keys<'k> {
 
     /// Whether the scope must not be used yet: see [`Keyspace::try_open_once`].
     #[inline]
-    pub fn is_behind(&self) -> bool {
-        self.is_behind
+    pub fn needs_purge(&self) -> bool {
+        self.needs_purge
     }
 
     /// Whether all shards of the scope are locked exclusively.
@@ -156,7 +156,7 @@ impl<'k> Keys<'k> {
             let visible = kind.is_some_and(|kind| kind.rules().takes_deadline);
             if visible && entry.is_compact() {
                 entry.writer = None;
-                entry.set_ends(write.stamp(), at_ms);
+                entry.set_deadline(write.stamp(), at_ms);
             } else if visible {
                 let mut whole = entry.take_key(me);
                 whole.set_deadline(write, at_ms);
@@ -234,7 +234,7 @@ impl<'k> Keys<'k> {
             return Ok(None);
         };
         let Some(entry) = guard.shard().find(key.hash, key.name) else { return Ok(None) };
-        if entry.due_ms() > self.now_ms {
+        if entry.first_expiry_ms() > self.now_ms {
             return Ok(self.is_seen(entry).then_some(entry));
         }
         let is_past = entry.is_past(self.now_ms);
@@ -280,8 +280,8 @@ impl<'k> Keys<'k> {
     }
 
     /// Changes an existing entry, visible or not, after purging its expired data, and removes the
-    /// entry if nothing remains. The [`Outcome`] of `change` tells whether users see a difference.
-    pub(crate) fn change<R: Outcome>(
+    /// entry if nothing remains. The [`ChangeOutcome`] of `change` tells whether users see a difference.
+    pub(crate) fn change<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
         change: impl FnOnce(&mut Entry, &Write) -> R,
@@ -291,7 +291,7 @@ impl<'k> Keys<'k> {
         let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
         let shard = self.shard_by_lock(lock);
         let (mut entry, mut dirty) = shard.find_to_change(key.hash, key.name)?;
-        if entry.due_ms() <= now_ms {
+        if entry.first_expiry_ms() <= now_ms {
             keyspace.purge_expired(shard, key, now_ms);
             (entry, dirty) = shard.find_to_change(key.hash, key.name)?;
         }
@@ -305,13 +305,13 @@ impl<'k> Keys<'k> {
             keyspace.group(lock, key.hash, entry);
         }
         entry.make_changeable(keyspace.me(), now_ms);
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         let result = change(entry, &keyspace.write(now_ms));
         if !no_touch {
             entry.usage.note(keyspace.access_clock.time(now_ms));
         }
         keyspace.account(key.db, entry, &before, now_ms);
-        let (gone, after) = (keyspace.is_gone(entry, now_ms), Account::of(entry));
+        let (gone, after) = (keyspace.is_gone(entry, now_ms), EntrySummary::of(entry));
         shard.note_change(key.hash, before, after, now_ms);
         let has_changed = result.has_changed() && !is_quiet;
         if has_changed {
@@ -336,11 +336,17 @@ impl<'k> Keys<'k> {
     }
 
     /// Inserts an entry for a key that has none.
-    pub(crate) fn put_new(&mut self, key: KeyRef<'_>, state: State, ends: Deadline, write: &Write) {
+    pub(crate) fn put_new(
+        &mut self,
+        key: KeyRef<'_>,
+        state: State,
+        deadline: Deadline,
+        write: &Write,
+    ) {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let mut entry = keyspace.new_entry(key.name, state);
-        entry.write_ends(write, ends);
-        if entry.ends_ms() <= now_ms && !keyspace.history.keeps_invisible_entries() {
+        entry.write_deadline(write, deadline);
+        if entry.expires_at_ms() <= now_ms && !keyspace.history.keeps_invisible_entries() {
             return;
         }
         entry.usage.begin(keyspace.access_clock.time(now_ms));
@@ -355,10 +361,10 @@ impl<'k> Keys<'k> {
         if is_grouped {
             keyspace.group(lock, key.hash, &entry);
         }
-        keyspace.account(key.db, &mut entry, &Account::NOTHING, now_ms);
-        let after = Account::of(&entry);
+        keyspace.account(key.db, &mut entry, &EntrySummary::NOTHING, now_ms);
+        let after = EntrySummary::of(&entry);
         shard.insert(key.hash, entry);
-        shard.note_change(key.hash, Account::NOTHING, after, now_ms);
+        shard.note_change(key.hash, EntrySummary::NOTHING, after, now_ms);
         if !self.is_quiet {
             self.notify_watchers(key);
         }

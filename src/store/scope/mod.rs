@@ -12,5 +12,5 @@ mod watching;
 pub use guards::Guards;
 pub use keys::{Keys, Mode};
 pub use open::Scope;
-pub use outcome::{Edited, Outcome};
+pub use outcome::{ChangeOutcome, Edited};
 pub use removal::LoggedRemovals;

@@ -55,7 +55,7 @@ impl Keyspace {
         let scope = scope.into();
         loop {
             let keys = self.open_within(scope, mode, WaitPolicy::Endless, now_ms);
-            if let Some(keys) = keys.filter(|keys| !keys.is_behind) {
+            if let Some(keys) = keys.filter(|keys| !keys.needs_purge) {
                 return keys;
             }
         }
@@ -71,8 +71,8 @@ impl Keyspace {
     ) -> Option<Keys<'_>> {
         let scope = scope.into();
         loop {
-            let keys = self.open_within(scope, mode, WaitPolicy::UntilHeldUp, now_ms)?;
-            if !keys.is_behind {
+            let keys = self.open_within(scope, mode, WaitPolicy::UntilBusy, now_ms)?;
+            if !keys.needs_purge {
                 return Some(keys);
             }
         }
@@ -80,7 +80,7 @@ impl Keyspace {
 
     /// As [`Keyspace::try_open`], for a thread that serves others too. It must not wait for long
     /// while another thread holds a shard, or until thousands of expired members are purged. So the
-    /// result may be `None`, or a scope that [`Keys::is_behind`] and must not be used. The caller
+    /// result may be `None`, or a scope that [`Keys::needs_purge`] and must not be used. The caller
     /// then tries again after the others.
     #[inline]
     pub fn try_open_once<'n>(
@@ -100,7 +100,7 @@ impl Keyspace {
         now_ms: u64,
     ) -> Option<Keys<'_>> {
         let keys = self.open_within(scope.into(), mode, WaitPolicy::Never, now_ms);
-        keys.filter(|keys| !keys.is_behind)
+        keys.filter(|keys| !keys.needs_purge)
     }
 
     /// Locks keys for a caller that blocks scripts already.
@@ -113,7 +113,7 @@ impl Keyspace {
     ) -> Keys<'_> {
         loop {
             let scope = self.open_keys(keys, mode, WaitPolicy::Beside, now_ms);
-            if let Some(scope) = scope.filter(|scope| !scope.is_behind) {
+            if let Some(scope) = scope.filter(|scope| !scope.needs_purge) {
                 return scope;
             }
         }
@@ -161,7 +161,7 @@ impl Keyspace {
         let guards = Guards::one(self, self.lock_of(key), mode, wait)?;
         let mut scope = Keys::new(self, guards, None, now_ms);
         if mode == Mode::Exclusive {
-            scope.is_behind = scope.purge_opened_step(key);
+            scope.needs_purge = scope.purge_opened_step(key);
         }
         Some(scope)
     }
@@ -187,7 +187,7 @@ impl Keyspace {
             scope.load_entries(keys);
         }
         if mode == Mode::Exclusive {
-            scope.is_behind = keys.iter().any(|key| scope.purge_opened_step(*key));
+            scope.needs_purge = keys.iter().any(|key| scope.purge_opened_step(*key));
         }
         Some(scope)
     }
@@ -269,12 +269,12 @@ impl Keys<'_> {
         self.release_script(false);
     }
 
-    /// Releases the keys of a script, which either `ends` or continues with other keys.
-    pub(crate) fn release_script(&mut self, ends: bool) {
+    /// Releases the keys of a script, which either `deadline` or continues with other keys.
+    pub(crate) fn release_script(&mut self, is_last: bool) {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
         self.guards.release();
-        if ends {
+        if is_last {
             keyspace.locks.end_script();
         }
     }

@@ -1,7 +1,7 @@
 //! Whether an operation has changed what users see.
 
 /// The result of an operation on an entry, which tells whether users see a change.
-pub trait Outcome {
+pub trait ChangeOutcome {
     fn has_changed(&self) -> bool;
 }
 
@@ -11,47 +11,47 @@ pub struct Edited<R> {
     pub changed: bool,
 }
 
-impl<R> Outcome for Edited<R> {
+impl<R> ChangeOutcome for Edited<R> {
     fn has_changed(&self) -> bool {
         self.changed
     }
 }
 
 /// An operation without a result always counts as a change.
-impl Outcome for () {
+impl ChangeOutcome for () {
     fn has_changed(&self) -> bool {
         true
     }
 }
 
 /// True if the operation found something to change.
-impl Outcome for bool {
+impl ChangeOutcome for bool {
     fn has_changed(&self) -> bool {
         *self
     }
 }
 
 /// The new value of a counter, which always counts as a change.
-impl Outcome for i64 {
+impl ChangeOutcome for i64 {
     fn has_changed(&self) -> bool {
         true
     }
 }
 
 /// The new length of a text, which always counts as a change.
-impl Outcome for usize {
+impl ChangeOutcome for usize {
     fn has_changed(&self) -> bool {
         true
     }
 }
 
-impl<T: Outcome> Outcome for Option<T> {
+impl<T: ChangeOutcome> ChangeOutcome for Option<T> {
     fn has_changed(&self) -> bool {
         self.as_ref().is_some_and(T::has_changed)
     }
 }
 
-impl<T: Outcome, E> Outcome for Result<T, E> {
+impl<T: ChangeOutcome, E> ChangeOutcome for Result<T, E> {
     fn has_changed(&self) -> bool {
         self.as_ref().is_ok_and(T::has_changed)
     }

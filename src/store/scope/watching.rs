@@ -30,7 +30,7 @@ impl Keys<'_> {
     pub fn unwatch(&mut self, keys: &[WatchedKey], watch: &Arc<Watch>) {
         for key in keys.iter().map(WatchedKey::key) {
             let watcher = Watcher::Watches(watch.clone());
-            self.shard_mut(key).forget_watcher(key.hash, &watcher);
+            self.shard_mut(key).remove_watcher(key.hash, &watcher);
         }
     }
 
@@ -64,7 +64,7 @@ impl Keys<'_> {
 
     /// Removes a client from those blocked on a key that the scope holds exclusively.
     pub fn stop_waiting(&mut self, key: KeyRef<'_>, waiter: &Waiter) {
-        self.shard_mut(key).forget_watcher(key.hash, &Watcher::Waits(waiter.number()));
+        self.shard_mut(key).remove_watcher(key.hash, &Watcher::Waits(waiter.number()));
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
     use headcount_resp::{Protocol, Words};
 
     #[test]
-    fn what_a_script_holds_is_forgotten_later() {
+    fn watchers_of_a_key_that_a_script_holds_are_removed_later() {
         let keyspace = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::None, 1);
         let (key, watch) = (KeyRef::new(0, b"k"), Arc::default());
         let mut keys = keyspace.open(key, Mode::Exclusive, 1);

@@ -1,8 +1,8 @@
 //! Bookkeeping of every change to an entry: its write stamp, its visibility, and its tombstones.
 
 use super::keyspace::Keyspace;
-use super::shard::Account;
-use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, State, VISIBLE};
+use super::shard::EntrySummary;
+use crate::forms::{EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
 use crate::key::TOKENS;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
@@ -28,7 +28,7 @@ impl Keyspace {
     /// Updates flags and tombstones of an entry after a change at `now_ms`. `before` is what its
     /// shard had counted about the entry before the change. The caller continues with
     /// [`Shard::note_change`](super::shard::Shard::note_change).
-    pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &Account, now_ms: u64) {
+    pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &EntrySummary, now_ms: u64) {
         if db == TOKENS {
             self.note_replies(entry, now_ms);
         }
@@ -39,7 +39,7 @@ impl Keyspace {
         }
         let (visible, past) = (entry.kind(now_ms).is_some(), entry.is_past(now_ms));
         entry.flags.put(VISIBLE, visible);
-        entry.flags.put(PAST, past);
+        entry.flags.put(EXPIRED, past);
         entry.mark_tombstones(now_ms);
         let (tombstones, has_member_tombstones) =
             (entry.tombstones_noted(), entry.has_member_tombstones());
@@ -69,10 +69,10 @@ impl Entry {
     /// A digest of what is forgotten or expired, as of the last [`Keyspace::account`]; 0 for
     /// nothing. Removed members are left out, because they carry GC epochs of their own.
     pub fn tombstones_noted(&self) -> u64 {
-        let is_past = self.flags.has(PAST) && self.is_compact();
-        let past = if is_past { self.ends_stamp().0 << 1 | 1 } else { 0 };
+        let is_past = self.flags.has(EXPIRED) && self.is_compact();
+        let past = if is_past { self.deadline_stamp().0 << 1 | 1 } else { 0 };
         // To forget the deadline of a removed key is one more change that peers have to confirm.
-        let has_unused_deadline = !self.flags.has(VISIBLE) && self.ends_ms() != NEVER_DUE;
+        let has_unused_deadline = !self.flags.has(VISIBLE) && self.expires_at_ms() != NEVER_EXPIRES;
         match self.state.tombstones() ^ past {
             0 => 0,
             hash => (hash ^ self.writers_hash()).wrapping_add(has_unused_deadline.into()).max(1),
@@ -86,7 +86,7 @@ impl Entry {
         match self.is_compact() {
             true => {
                 let (writer, of_deadline) =
-                    (self.writer(Replica::NOBODY), self.ends_writer(Replica::NOBODY));
+                    (self.writer(Replica::NOBODY), self.deadline_writer(Replica::NOBODY));
                 bits(writer) ^ bits(of_deadline).rotate_left(17)
             }
             false => 0,

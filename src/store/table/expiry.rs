@@ -11,9 +11,9 @@
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};
-use super::shard::{Account, Shard};
-use super::stats::Counts;
-use crate::forms::{DIRTY, Entry, PAST, VISIBLE};
+use super::shard::{EntrySummary, Shard};
+use super::stats::RemovalCounts;
+use crate::forms::{DIRTY, EXPIRED, Entry, VISIBLE};
 use crate::key::KeyRef;
 use headcount_config::EventClasses;
 use headcount_crdt::Kind;
@@ -100,7 +100,12 @@ impl Keyspace {
         let mut done = 0;
         while done < budget {
             // Most shards have nothing due, and a shared lock is enough to find that out.
-            if self.shard(lock).read().next_due_ms().is_none_or(|due_ms| due_ms > now_ms) {
+            if self
+                .shard(lock)
+                .read()
+                .next_due_ms()
+                .is_none_or(|first_expiry_ms| first_expiry_ms > now_ms)
+            {
                 break;
             }
             let mut shard = self.shard(lock).write();
@@ -123,9 +128,9 @@ impl Keyspace {
         now_ms: u64,
         max: usize,
     ) -> usize {
-        let Some((name, due_ms)) = shard.due_of(hash) else { return 1 };
-        if due_ms > now_ms {
-            shard.note_again(hash, due_ms);
+        let Some((name, first_expiry_ms)) = shard.next_expiry_of(hash) else { return 1 };
+        if first_expiry_ms > now_ms {
+            shard.note_again(hash, first_expiry_ms);
             return 1;
         }
         let key = KeyRef { db: db_of(lock), name: &name, hash };
@@ -138,7 +143,7 @@ impl Keyspace {
             return 1 + expired;
         }
         // A collection with more expired members comes up again at once.
-        shard.note_again(hash, due_ms);
+        shard.note_again(hash, first_expiry_ms);
         max
     }
 
@@ -162,14 +167,15 @@ impl Keyspace {
     /// Purges the expired data of a key in steps, between which others can lock its shard.
     pub fn purge_in_steps(&self, key: KeyRef<'_>, now_ms: u64) {
         let shard = self.shard(self.lock_of(key));
-        let is_due = shard.read().next_due_ms().is_some_and(|due_ms| due_ms <= now_ms);
-        while is_due && self.purge_step(&mut shard.write(), key, now_ms) {}
+        let has_expired =
+            shard.read().next_due_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms);
+        while has_expired && self.purge_step(&mut shard.write(), key, now_ms) {}
     }
 
     /// Whether expired members of a key wait to be purged.
     pub fn has_due_members(&self, key: KeyRef<'_>, now_ms: u64) -> bool {
         let shard = self.shard(self.lock_of(key)).read();
-        shard.next_due_ms().is_some_and(|due_ms| due_ms <= now_ms)
+        shard.next_due_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms)
             && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_due_members(now_ms))
     }
 
@@ -186,14 +192,14 @@ impl Keyspace {
     ) -> Option<usize> {
         let position = shard.position(key.hash, key.name)?;
         let entry = shard.at_mut(position)?;
-        if entry.due_ms() > now_ms {
+        if entry.first_expiry_ms() > now_ms {
             return None;
         }
-        let (is_past, known_past) = (entry.is_past(now_ms), entry.flags.has(PAST));
-        if is_past && known_past {
+        let (is_past, was_processed) = (entry.is_past(now_ms), entry.flags.has(EXPIRED));
+        if is_past && was_processed {
             return None;
         }
-        let before = Account::of(entry);
+        let before = EntrySummary::of(entry);
         let kind = self.observed.reports_events().then(|| entry.kind(now_ms)).flatten();
         let expired = if is_past { 0 } else { purge_members(entry) };
         let gone = entry.kind(now_ms).is_none();
@@ -206,28 +212,28 @@ impl Keyspace {
         } else {
             self.account(key.db, entry, &before, now_ms);
         }
-        let after = Account::of(entry);
+        let after = EntrySummary::of(entry);
         if self.history.keeps_digests() && !entry.flags.has(DIRTY) {
             self.refresh_digest(key.db, shard, position, now_ms);
         }
         shard.note_change(key.hash, before, after, now_ms);
-        Counts::add(&self.counts.expired_members, expired);
-        Counts::add(&self.counts.expired_keys, usize::from(gone && before.visible));
-        let ended = gone && before.visible;
-        if expired > 0 || ended {
+        RemovalCounts::add(&self.counts.expired_members, expired);
+        RemovalCounts::add(&self.counts.expired_keys, usize::from(gone && before.visible));
+        let key_expired = gone && before.visible;
+        if expired > 0 || key_expired {
             self.notify_change(shard, key, 0);
         }
         if is_spent || gone && !self.history.keeps_invisible_entries() {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());
         }
-        self.notify_expired(key, kind.filter(|_| expired > 0), ended);
+        self.notify_expired(key, kind.filter(|_| expired > 0), key_expired);
         Some(expired)
     }
 
     /// Publishes the events of an expiry. `members` is the type of a key of which members have
-    /// expired; `ended` means that the key is no longer visible.
-    fn notify_expired(&self, key: KeyRef<'_>, members: Option<Kind>, ended: bool) {
+    /// expired; `key_expired` means that the key is no longer visible.
+    fn notify_expired(&self, key: KeyRef<'_>, members: Option<Kind>, key_expired: bool) {
         let members = members.filter(|kind| kind.rules().announces_expired_members);
         match members {
             Some(Kind::Hash) => self.observed.event(EventClasses::HASH, "hexpired", key),
@@ -237,7 +243,7 @@ impl Keyspace {
             Some(_) => self.observed.event(EventClasses::SET, "sexpired", key),
             None => {}
         }
-        match (ended, members) {
+        match (key_expired, members) {
             (true, Some(_)) => self.observed.event(EventClasses::GENERIC, "del", key),
             (true, None) => self.observed.event(EventClasses::EXPIRED, "expired", key),
             (false, _) => {}

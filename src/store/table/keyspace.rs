@@ -10,12 +10,12 @@ use super::removals::Removals;
 use super::retried::Retried;
 use super::shard::Shard;
 use super::slots::SlotDigests;
-use super::stats::{Counts, DatabaseStats, KeyspaceStats};
-use crate::forms::{AccessClock, Entry, NEVER_DUE, VISIBLE};
+use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
+use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;
 use crate::locks::sync::{self, RwLock};
-use crate::watchers::{LeftBehind, Observed, Wakeups};
+use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
 use headcount_base::{Name, Replica, Stamp};
@@ -62,7 +62,7 @@ pub struct Keyspace {
     /// What the node remembers of its changes.
     pub(crate) history: HistoryPolicy,
     /// Whether the data may have writes of a guest.
-    pub(crate) has_guests: AtomicBool,
+    pub(crate) has_external_writers: AtomicBool,
     /// The current GC epoch, in which new tombstones are noted.
     pub(crate) gc_epoch: AtomicU32,
     /// What is known of removals, beside the shards.
@@ -85,7 +85,7 @@ pub struct Keyspace {
     pub locks: LockManager,
     /// Entries written by commands on several keys since the last drain: lock numbers and hashes.
     pub(crate) grouped: sync::Mutex<Vec<(u32, u64)>>,
-    pub(crate) counts: Counts,
+    pub(crate) counts: RemovalCounts,
     /// Read on every change, so it has a cache line apart from fields that are written often.
     pub observed: CachePadded<Observed>,
     /// How far expiry has come, and whether it is paused.
@@ -98,7 +98,7 @@ pub struct Keyspace {
     pub access_clock: AccessClock,
     /// Keys that have changed while clients were blocked on them.
     pub(crate) wakeups: Arc<Wakeups>,
-    pub(crate) left_behind: LeftBehind,
+    pub(crate) stale_watchers: StaleWatchers,
 }
 
 impl Keyspace {
@@ -113,7 +113,7 @@ impl Keyspace {
             clock: Clock::default(),
             me: AtomicU64::new(pack(me)),
             history: HistoryPolicy::new(history),
-            has_guests: AtomicBool::new(false),
+            has_external_writers: AtomicBool::new(false),
             gc_epoch: AtomicU32::new(1),
             removals: Removals::default(),
             noted: Mutex::default(),
@@ -125,14 +125,14 @@ impl Keyspace {
             gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),
-            counts: Counts::default(),
+            counts: RemovalCounts::default(),
             observed: CachePadded::default(),
             sweep: ExpirySweep::default(),
             deferred_frees: DeferredFrees::default(),
             eviction: EvictionState::default(),
             access_clock: AccessClock::new(now_ms),
             wakeups: Arc::default(),
-            left_behind: LeftBehind::default(),
+            stale_watchers: StaleWatchers::default(),
         }
     }
 
@@ -188,7 +188,7 @@ impl Keyspace {
 
     /// Creates those of the databases that do not exist yet.
     pub(crate) fn create_databases(&self, named: &[u16]) {
-        for db in named.iter().filter_map(|db| self.place_of(usize::from(*db))) {
+        for db in named.iter().filter_map(|db| self.database_cell(usize::from(*db))) {
             self.create_database(db);
         }
     }
@@ -257,10 +257,13 @@ impl Keyspace {
             stats.keys += shard.visible();
             stats.with_deadline += shard.with_deadline();
             if sampled < SAMPLE as u64 && shard.with_deadline() > 0 {
-                let ends = |entry: &Entry| entry.ends_ms() != NEVER_DUE && entry.flags.has(VISIBLE);
-                for entry in shard.iter().filter(|entry| ends(entry)).take(8) {
+                let has_deadline = |entry: &Entry| {
+                    entry.expires_at_ms() != NEVER_EXPIRES && entry.flags.has(VISIBLE)
+                };
+                for entry in shard.iter().filter(|entry| has_deadline(entry)).take(8) {
                     sampled += 1;
-                    ttl_sum_ms = ttl_sum_ms.saturating_add(entry.ends_ms().saturating_sub(now_ms));
+                    ttl_sum_ms =
+                        ttl_sum_ms.saturating_add(entry.expires_at_ms().saturating_sub(now_ms));
                 }
             }
         }
@@ -278,15 +281,15 @@ impl Keyspace {
         let (db, shard) = (lock as usize / SHARDS, lock as usize % SHARDS);
         // SELECT, MOVE, COPY and SWAPDB refuse unknown databases; the last one is only a fallback.
         let last = || &self.databases[self.databases.len() - 1];
-        &self.create_database(self.place_of(db).unwrap_or_else(last)).shards[shard]
+        &self.create_database(self.database_cell(db).unwrap_or_else(last)).shards[shard]
     }
 
     /// A database, or `None` if it was never written to.
     pub(crate) fn database(&self, db: usize) -> Option<&Database> {
-        self.place_of(db).and_then(OnceLock::get)
+        self.database_cell(db).and_then(OnceLock::get)
     }
 
-    fn place_of(&self, db: usize) -> Option<&OnceLock<Database>> {
+    fn database_cell(&self, db: usize) -> Option<&OnceLock<Database>> {
         self.databases.get(db).or_else(|| match u16::try_from(db) {
             Ok(FUNCTIONS) => Some(&self.functions),
             Ok(TOKENS) => Some(&self.tokens),

@@ -95,7 +95,7 @@ impl Keyspace {
     /// Accounts for a key in the database of tokens, after any change of it.
     pub(super) fn note_replies(&self, entry: &Entry, now_ms: u64) {
         let size = |record: &[u8]| if is_large_record(record) { record.len() as u64 } else { 0 };
-        let bytes = match entry.text(now_ms) {
+        let bytes = match entry.string(now_ms) {
             Ok(record) => record.map_or(0, |record| size(&record)),
             Err(_) => {
                 let mut bytes = 0;
@@ -105,6 +105,6 @@ impl Keyspace {
                 bytes
             }
         };
-        self.large_replies.note(&entry.name, bytes, entry.due_ms());
+        self.large_replies.note(&entry.name, bytes, entry.first_expiry_ms());
     }
 }

@@ -31,6 +31,6 @@ pub use mark::Dirty;
 pub use prefetch::{AT_ONCE, load_entries};
 pub use removals::{Removal, Removals};
 pub use retried::may_show_retry;
-pub use shard::{Account, Shard};
+pub use shard::{EntrySummary, Shard};
 pub use slots::SlotSet;
-pub use stats::{Counts, DatabaseStats, KeyspaceStats};
+pub use stats::{DatabaseStats, KeyspaceStats, RemovalCounts};

@@ -17,10 +17,10 @@ pub fn load_entries<'s>(
     keys: impl Iterator<Item = (&'s Shard, u64)> + Clone,
 ) -> SmallVec<[&'s Entry; AT_ONCE]> {
     keys.clone().for_each(|(shard, hash)| shard.load_bucket(hash));
-    let places: SmallVec<_> = keys.filter_map(|(shard, hash)| shard.place(hash)).collect();
-    places.iter().for_each(|entry: &&Entry| entry.load());
-    places.iter().for_each(|entry| entry.load_state());
-    places
+    let entries: SmallVec<_> = keys.filter_map(|(shard, hash)| shard.probe(hash)).collect();
+    entries.iter().for_each(|entry: &&Entry| entry.load());
+    entries.iter().for_each(|entry| entry.load_state());
+    entries
 }
 
 impl Keyspace {
@@ -44,9 +44,9 @@ impl Keyspace {
             }
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
             held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).try_read()?, hash))));
-            let places = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
+            let entries = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
             if self.history.keeps_invisible_entries() {
-                places.iter().for_each(|entry| entry.load_parts());
+                entries.iter().for_each(|entry| entry.load_parts());
             }
         }
     }

@@ -65,12 +65,12 @@ impl Keyspace {
     }
 
     /// Removes a key with all its state, when the log is replayed.
-    pub fn forget(&self, db: u16, name: &[u8]) {
+    pub fn drop_key(&self, db: u16, name: &[u8]) {
         let key = KeyRef::new(db, name);
         self.forget_locked(&mut self.shard(self.lock_of(key)).write(), key);
     }
 
-    /// As [`Keyspace::forget`], for a caller that holds the key's shard.
+    /// As [`Keyspace::drop_key`], for a caller that holds the key's shard.
     pub(crate) fn forget_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
         if let Some(position) = shard.position(key.hash, key.name) {
             // The node may have got peers since the log was written.

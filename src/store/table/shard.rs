@@ -4,7 +4,7 @@ use super::fingerprints::Fingerprints;
 use super::mark::{Dirty, DirtyList};
 use super::prefetch::AT_ONCE;
 use super::removals::Removal;
-use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_DUE, PAST, VISIBLE};
+use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::watchers::WatchTable;
 use headcount_base::expiry_queue::ExpiryQueue;
 use headcount_base::hash::hash_name;
@@ -36,7 +36,7 @@ pub struct Shard {
     pub flushed: Vec<Shard>,
     /// Deadlines of incarnations that every member knows to have expired, by the hash of the key's
     /// name.
-    pub sealed: BTreeMap<u64, SmallVec<[Tag; 1]>>,
+    pub stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
     /// [`watch`](crate::watchers::watch).
     pub watched: Option<Box<WatchTable>>,
@@ -77,10 +77,10 @@ impl Shard {
 
     /// Prefetches several entries at once, so that their cache misses overlap.
     pub fn load(&self, hashes: &[u64]) {
-        let mut places: SmallVec<[&Entry; 16]> = SmallVec::new();
-        places.extend(hashes.iter().filter_map(|hash| self.place(*hash)));
-        places.iter().for_each(|entry| entry.load());
-        places.iter().for_each(|entry| entry.load_state());
+        let mut entries: SmallVec<[&Entry; 16]> = SmallVec::new();
+        entries.extend(hashes.iter().filter_map(|hash| self.probe(*hash)));
+        entries.iter().for_each(|entry| entry.load());
+        entries.iter().for_each(|entry| entry.load_state());
     }
 
     /// The list of entries changed since the last drain.
@@ -111,21 +111,21 @@ impl Shard {
 
     /// Deadlines of a key's incarnations that every member knows to have expired.
     pub fn sealed_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
-        self.sealed.get(&hash).cloned().unwrap_or_default()
+        self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
     }
 
     /// Forgets the sealed deadlines of a key that are not among those still `held`.
     pub fn keep_sealed(&mut self, hash: u64, held: &[Tag]) {
-        if let Some(sealed) = self.sealed.get_mut(&hash) {
-            sealed.retain(|tag| held.contains(tag));
-            if sealed.is_empty() {
-                self.sealed.remove(&hash);
+        if let Some(stable_deadlines) = self.stable_deadlines.get_mut(&hash) {
+            stable_deadlines.retain(|tag| held.contains(tag));
+            if stable_deadlines.is_empty() {
+                self.stable_deadlines.remove(&hash);
             }
         }
     }
 
     /// The first entry whose hash may match, which is nearly always the right one.
-    pub fn place(&self, hash: u64) -> Option<&Entry> {
+    pub fn probe(&self, hash: u64) -> Option<&Entry> {
         self.table.iter_hash(hash).next()
     }
 
@@ -136,7 +136,7 @@ impl Shard {
 
     /// Looks up an entry so that a later lookup finds the table in the cache.
     pub fn touch(&self, hash: u64) {
-        black_box(self.place(hash).is_some());
+        black_box(self.probe(hash).is_some());
     }
 
     /// Reserves capacity for this number of entries in total.
@@ -153,9 +153,9 @@ impl Shard {
         let position = self.position(hash, name)?;
         let entry = self.table.take(hash, position)?;
         self.fingerprints.remove(position, self.table.len());
-        let account = Account::of(&entry);
+        let account = EntrySummary::of(&entry);
         self.visible -= usize::from(account.visible);
-        self.with_deadline -= usize::from(account.ends);
+        self.with_deadline -= usize::from(account.has_deadline);
         self.key_tombstones -= usize::from(account.key_tombstones);
         self.table.shrink_if_sparse();
         match self.table.is_empty() {
@@ -205,12 +205,12 @@ impl Shard {
 
     /// The first entry accepted by `wanted`, starting at a random place in the table. Only entries
     /// that DBSIZE counts are considered.
-    pub fn sample(&self, place: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
+    pub fn sample(&self, start: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
         if self.visible == 0 {
             return None;
         }
         let len = self.table.len();
-        let entries = (0..len).filter_map(|at| self.table.at((place + at) % len));
+        let entries = (0..len).filter_map(|at| self.table.at((start + at) % len));
         entries.filter(|entry| entry.flags.has(VISIBLE)).find(|entry| wanted(entry))
     }
 
@@ -249,16 +249,16 @@ impl Shard {
     }
 
     /// Finds an entry by its hash alone; returns its name, and when something in it may expire.
-    pub fn due_of(&self, hash: u64) -> Option<(Name, u64)> {
+    pub fn next_expiry_of(&self, hash: u64) -> Option<(Name, u64)> {
         let position = self.table.position(hash, |entry| hash_name(&entry.name) == hash)?;
         let entry = self.table.at(position)?;
-        Some((entry.name.clone(), entry.due_ms()))
+        Some((entry.name.clone(), entry.first_expiry_ms()))
     }
 
     /// Queues an entry again that came up before it was due because its deadline had been extended.
-    pub fn note_again(&mut self, hash: u64, due_ms: u64) {
-        if due_ms != NEVER_DUE {
-            self.expiry_queue.note(due_ms, hash);
+    pub fn note_again(&mut self, hash: u64, first_expiry_ms: u64) {
+        if first_expiry_ms != NEVER_EXPIRES {
+            self.expiry_queue.note(first_expiry_ms, hash);
         }
     }
 
@@ -266,20 +266,26 @@ impl Shard {
     ///
     /// The queue holds each entry at its due time or earlier, until it comes up. An entry that
     /// stays due, hidden and kept only for peers, need not come up again.
-    pub fn note_change(&mut self, hash: u64, before: Account, after: Account, now_ms: u64) {
+    pub fn note_change(
+        &mut self,
+        hash: u64,
+        before: EntrySummary,
+        after: EntrySummary,
+        now_ms: u64,
+    ) {
         let count = |counter: &mut usize, before: bool, after: bool| {
             *counter += usize::from(after);
             *counter -= usize::from(before);
         };
         count(&mut self.visible, before.visible, after.visible);
-        count(&mut self.with_deadline, before.ends, after.ends);
+        count(&mut self.with_deadline, before.has_deadline, after.has_deadline);
         count(&mut self.key_tombstones, before.key_tombstones, after.key_tombstones);
         // An entry that had expired before the clock was set back has already left the queue.
-        let is_noted = !before.past && before.due_ms > now_ms;
-        let held = is_noted && before.due_ms <= after.due_ms;
-        let stays_due = before.due_ms <= now_ms && after.due_ms <= now_ms;
-        if after.due_ms != NEVER_DUE && !held && !stays_due {
-            self.expiry_queue.note(after.due_ms, hash);
+        let is_noted = !before.expired && before.first_expiry_ms > now_ms;
+        let held = is_noted && before.first_expiry_ms <= after.first_expiry_ms;
+        let stays_expired = before.first_expiry_ms <= now_ms && after.first_expiry_ms <= now_ms;
+        if after.first_expiry_ms != NEVER_EXPIRES && !held && !stays_expired {
+            self.expiry_queue.note(after.first_expiry_ms, hash);
             self.tidy_expiry_queue();
         }
     }
@@ -288,45 +294,47 @@ impl Shard {
     /// pay for the pass over all entries.
     fn tidy_expiry_queue(&mut self) {
         if self.expiry_queue.is_overgrown(self.table.len()) {
-            let dues = self.table.iter().map(|entry| (entry.due_ms(), hash_name(&entry.name)));
-            self.expiry_queue.rebuild(dues.filter(|(due_ms, _)| *due_ms != NEVER_DUE));
+            let expiries =
+                self.table.iter().map(|entry| (entry.first_expiry_ms(), hash_name(&entry.name)));
+            self.expiry_queue
+                .rebuild(expiries.filter(|(first_expiry_ms, _)| *first_expiry_ms != NEVER_EXPIRES));
         }
     }
 }
 
 /// What the shard counts about an entry, taken before and after a change.
 #[derive(Clone, Copy, Debug)]
-pub struct Account {
-    pub due_ms: u64,
+pub struct EntrySummary {
+    pub first_expiry_ms: u64,
     pub visible: bool,
     /// Whether the key is visible and has a deadline.
-    pub ends: bool,
+    pub has_deadline: bool,
     pub key_tombstones: bool,
-    pub past: bool,
+    pub expired: bool,
     /// Digest of the noted tombstones, which changes with each new one.
     pub tombstones: u64,
 }
 
-impl Account {
+impl EntrySummary {
     /// Account of a key without an entry.
-    pub const NOTHING: Account = Account {
-        due_ms: NEVER_DUE,
+    pub const NOTHING: EntrySummary = EntrySummary {
+        first_expiry_ms: NEVER_EXPIRES,
         visible: false,
-        ends: false,
+        has_deadline: false,
         key_tombstones: false,
-        past: false,
+        expired: false,
         tombstones: 0,
     };
 
     /// Account of an entry as of the last `Keyspace::account`.
-    pub fn of(entry: &Entry) -> Account {
+    pub fn of(entry: &Entry) -> EntrySummary {
         let visible = entry.flags.has(VISIBLE);
-        Account {
-            due_ms: entry.due_ms(),
+        EntrySummary {
+            first_expiry_ms: entry.first_expiry_ms(),
             visible,
-            ends: visible && entry.ends_ms() != NEVER_DUE,
+            has_deadline: visible && entry.expires_at_ms() != NEVER_EXPIRES,
             key_tombstones: entry.flags.has(HAS_TOMBSTONES),
-            past: entry.flags.has(PAST),
+            expired: entry.flags.has(EXPIRED),
             tombstones: entry.tombstones_noted(),
         }
     }

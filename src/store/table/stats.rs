@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Counters that are updated only on exclusive paths and for missing keys.
 #[derive(Debug, Default)]
-pub struct Counts {
+pub struct RemovalCounts {
     pub expired_keys: AtomicU64,
     pub expired_members: AtomicU64,
     pub evicted_keys: AtomicU64,
 }
 
-impl Counts {
+impl RemovalCounts {
     pub fn add(counter: &AtomicU64, by: usize) {
         if by > 0 {
             counter.fetch_add(by as u64, Ordering::Relaxed);

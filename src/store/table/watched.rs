@@ -33,7 +33,7 @@ impl Shard {
     }
 
     /// Removes a watcher from the table.
-    pub fn forget_watcher(&mut self, hash: u64, watcher: &Watcher) {
+    pub fn remove_watcher(&mut self, hash: u64, watcher: &Watcher) {
         let Some(watched) = &mut self.watched else { return };
         watched.remove(hash, watcher);
         if watched.is_empty() {
@@ -57,28 +57,28 @@ impl Keyspace {
     /// watched for a while, which only sets a `watch` that nobody reads any more.
     pub fn unwatch(&self, keys: &[WatchedKey], watch: &Arc<Watch>) {
         for key in keys {
-            self.forget_watcher(key.key(), Watcher::Watches(watch.clone()));
+            self.remove_watcher(key.key(), Watcher::Watches(watch.clone()));
         }
     }
 
     /// Removes a watcher now, or leaves it to [`Keyspace::forget_left_behind`] if a script holds
     /// the shard.
-    pub(crate) fn forget_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
+    pub(crate) fn remove_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
         let lock = self.lock_of(key);
-        match self.locks.write(self.shard(lock), WaitPolicy::UntilHeldUp) {
-            Some(mut shard) => shard.forget_watcher(key.hash, &watcher),
-            None => self.left_behind.lock().push((lock, key.hash, watcher)),
+        match self.locks.write(self.shard(lock), WaitPolicy::UntilBusy) {
+            Some(mut shard) => shard.remove_watcher(key.hash, &watcher),
+            None => self.stale_watchers.lock().push((lock, key.hash, watcher)),
         }
     }
 
     /// Removes the watchers that had to stay because a script held their shards, where none does
     /// any more.
     pub fn forget_left_behind(&self) {
-        let left = std::mem::take(&mut *self.left_behind.lock());
+        let left = std::mem::take(&mut *self.stale_watchers.lock());
         for (lock, hash, watcher) in left {
             match self.shard(lock).try_write() {
-                Some(mut shard) => shard.forget_watcher(hash, &watcher),
-                None => self.left_behind.lock().push((lock, hash, watcher)),
+                Some(mut shard) => shard.remove_watcher(hash, &watcher),
+                None => self.stale_watchers.lock().push((lock, hash, watcher)),
             }
         }
     }
@@ -99,7 +99,7 @@ impl Keyspace {
     /// finds that its stage is `Over`.
     pub fn stop_waiting(&self, waiter: &Waiter) {
         for key in waiter.keys() {
-            self.forget_watcher(key, Watcher::Waits(waiter.number()));
+            self.remove_watcher(key, Watcher::Waits(waiter.number()));
         }
     }
 }

@@ -26,9 +26,9 @@ pub enum BlockedOperation {
     /// BLMOVE, BRPOPLPUSH.
     Move { from: End, to: End, destination: Name },
     /// BZPOPMIN, BZPOPMAX.
-    PopScored { edge: Edge },
+    PopScored { edge: ScoreEnd },
     /// BZMPOP.
-    PopManyScored { edge: Edge, count: usize },
+    PopManyScored { edge: ScoreEnd, count: usize },
     /// XREAD, XREADGROUP.
     Read(Box<BlockedRead>),
 }
@@ -41,12 +41,12 @@ pub struct BlockedRead {
     /// Maximum number of entries.
     pub count: Option<usize>,
     /// The consumer as which the client reads, if it does.
-    pub reader: Option<Reader>,
+    pub reader: Option<BlockedConsumer>,
 }
 
 /// A consumer of a group that reads new entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reader {
+pub struct BlockedConsumer {
     pub group: Name,
     pub consumer: Name,
     /// NOACK: the entries count as acknowledged.
@@ -58,7 +58,7 @@ pub struct Reader {
 
 /// The end of a sorted set from which members are popped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Edge {
+pub enum ScoreEnd {
     Min,
     Max,
 }
@@ -84,7 +84,7 @@ pub struct Requester {
 
 /// The state of a blocked client.
 #[derive(Debug)]
-pub enum Stage {
+pub enum WaitState {
     Waits(Option<Waker>),
     Served(Served),
     /// The client does not wait any more.
@@ -103,7 +103,7 @@ pub struct Waiter {
     wakeups: Arc<Wakeups>,
     pub requester: Requester,
     pub operation: BlockedOperation,
-    stage: Mutex<Stage>,
+    stage: Mutex<WaitState>,
 }
 
 impl Waiter {
@@ -115,7 +115,7 @@ impl Waiter {
         requester: Requester,
     ) -> Waiter {
         let number = wakeups.last_number.fetch_add(1, Ordering::Relaxed) + 1;
-        let stage = Mutex::new(Stage::Waits(None));
+        let stage = Mutex::new(WaitState::Waits(None));
         let claims = matches!(&operation, BlockedOperation::Read(read)
             if read.reader.as_ref().is_some_and(|reader| reader.claims_after_ms.is_some()));
         let claims_at_ms = keys.iter().filter(|_| claims).map(|_| AtomicU64::new(0)).collect();
@@ -141,26 +141,26 @@ impl Waiter {
 
     /// Locks the stage, so that it cannot change meanwhile. This lock is taken last, with or
     /// without keys.
-    pub fn stage(&self) -> MutexGuard<'_, Stage> {
+    pub fn stage(&self) -> MutexGuard<'_, WaitState> {
         self.stage.lock()
     }
 
     /// Ready when the client has been served, or has stopped waiting.
     pub fn poll_served(&self, context: &mut Context<'_>) -> Poll<()> {
         match &mut *self.stage.lock() {
-            Stage::Waits(waker) => {
+            WaitState::Waits(waker) => {
                 *waker = Some(context.waker().clone());
                 Poll::Pending
             }
-            Stage::Served(_) | Stage::Over => Poll::Ready(()),
+            WaitState::Served(_) | WaitState::Over => Poll::Ready(()),
         }
     }
 
     /// Ends the waiting, and returns the result if the client was served.
     pub fn leave(&self) -> Option<Served> {
-        match std::mem::replace(&mut *self.stage.lock(), Stage::Over) {
-            Stage::Served(served) => Some(served),
-            Stage::Waits(_) | Stage::Over => None,
+        match std::mem::replace(&mut *self.stage.lock(), WaitState::Over) {
+            WaitState::Served(served) => Some(served),
+            WaitState::Waits(_) | WaitState::Over => None,
         }
     }
 
@@ -191,11 +191,11 @@ impl Waiter {
 pub struct Wakeups {
     last_number: AtomicU64,
     has_any: AtomicBool,
-    changed: Mutex<Changed>,
+    changed: Mutex<ChangedKeys>,
 }
 
 #[derive(Debug, Default)]
-struct Changed {
+struct ChangedKeys {
     keys: IndexSet<(u16, Name)>,
     waker: Option<Waker>,
 }

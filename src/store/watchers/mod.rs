@@ -7,7 +7,8 @@ mod observer;
 mod watch;
 
 pub use blocked::{
-    BlockedOperation, BlockedRead, Edge, Reader, Requester, Served, Stage, Waiter, Wakeups,
+    BlockedConsumer, BlockedOperation, BlockedRead, Requester, ScoreEnd, Served, WaitState, Waiter,
+    Wakeups,
 };
 pub use observer::{Observed, Observer};
-pub use watch::{LeftBehind, Watch, WatchTable, WatchedKey, Watcher};
+pub use watch::{StaleWatchers, Watch, WatchTable, WatchedKey, Watcher};

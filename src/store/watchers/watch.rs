@@ -62,7 +62,7 @@ pub enum Watcher {
 
 /// Watchers still to be removed from shards that a script held for too long: lock numbers and
 /// hashes.
-pub type LeftBehind = Mutex<Vec<(u32, u64, Watcher)>>;
+pub type StaleWatchers = Mutex<Vec<(u32, u64, Watcher)>>;
 
 /// The clients that watch keys of a shard or are blocked on them, by the hashes of the keys' names.
 #[derive(Debug, Default)]

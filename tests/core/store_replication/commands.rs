@@ -116,7 +116,7 @@ impl Command {
             }
             Command::Append(place, text) => {
                 let mut keys = exclusive(*place);
-                let len = keys.text(key(*place)).ok().flatten().map_or(0, |text| text.len());
+                let len = keys.string(key(*place)).ok().flatten().map_or(0, |text| text.len());
                 let _ = keys.overwrite(key(*place), len, text.as_bytes());
             }
             Command::ExpireMember(place, member, ends) => {

@@ -302,7 +302,7 @@ fn execute_on(keys: &mut Keys<'_>, command: &Command, intents: &Intents) -> Resu
             keys.replace_set(key_of(key_id), names.iter().map(|name| &name[..]));
         }
         Command::Append { key_id } => {
-            let text = keys.text(key_of(key_id)).ok().flatten();
+            let text = keys.string(key_of(key_id)).ok().flatten();
             let len = text.map_or(0, |text| text.len());
             let written = keys.overwrite(key_of(key_id), len, APPENDED);
             done = written == Ok(len + APPENDED.len());

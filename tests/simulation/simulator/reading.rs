@@ -21,7 +21,7 @@ pub fn look(keyspace: &Keyspace, key_id: KeyId, now_ms: u64) -> Result<View, Str
     match keys.kind(key).map_err(refused)? {
         None => Ok(View::Nothing),
         Some(Kind::String) => {
-            let text = keys.text(key).map_err(refused)?;
+            let text = keys.string(key).map_err(refused)?;
             Ok(View::Text(text.map(|text| text.to_vec()).unwrap_or_default(), ends_ms))
         }
         Some(Kind::Set) => {

@@ -228,7 +228,7 @@ fn peers_hear_of_all_of_a_transaction_or_of_nothing() {
             there.merge_delta(db, &name, &state, NOW_MS);
         }
         let keys = there.open(&pair, Mode::Exclusive, NOW_MS);
-        pair.map(|key| keys.text(key).expect("a string").map(|text| text.to_vec()))
+        pair.map(|key| keys.string(key).expect("a string").map(|text| text.to_vec()))
     };
     std::thread::scope(|scope| {
         scope.spawn(|| {

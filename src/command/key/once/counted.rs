@@ -8,24 +8,24 @@ use headcount_base::Name;
 use headcount_base::double::parse_f64;
 use headcount_base::number::parse_i64;
 use headcount_resp::items;
-use headcount_store::Amount;
+use headcount_store::Increment;
 
 /// Returns the increment that a command has made, if it is a command that increments.
-pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Amount> {
+pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Increment> {
     let number = |at| parse_i64(request.get(at)?);
     let word = |at| Some(Name::from_slice(request.get(at)?));
     Some(match name {
-        "incr" => Amount::Text(1),
-        "decr" => Amount::Text(-1),
-        "incrby" => Amount::Text(number(2)?),
-        "decrby" => Amount::Text(number(2)?.checked_neg()?),
+        "incr" => Increment::String(1),
+        "decr" => Increment::String(-1),
+        "incrby" => Increment::String(number(2)?),
+        "decrby" => Increment::String(number(2)?.checked_neg()?),
         // The reply is an array of the new value and what was added.
-        "increx" => Amount::Text(integer(items(reply).nth(1)?)?),
-        "hincrby" => Amount::Field(word(2)?, number(3)?),
-        "zincrby" => Amount::Score(word(3)?, parse_f64(request.get(2)?)?),
+        "increx" => Increment::String(integer(items(reply).nth(1)?)?),
+        "hincrby" => Increment::Field(word(2)?, number(3)?),
+        "zincrby" => Increment::Score(word(3)?, parse_f64(request.get(2)?)?),
         "zadd" if has_incremented(request, reply) => {
             let last = request.len() - 1;
-            Amount::Score(word(last)?, parse_f64(request.get(last - 1)?)?)
+            Increment::Score(word(last)?, parse_f64(request.get(last - 1)?)?)
         }
         _ => return None,
     })

@@ -40,7 +40,7 @@ impl<'a> UserToken<'a> {
         if let Some(own) = self.user.and_then(|user| of_users.as_ref()?.get(user)) {
             return if is_same(&own) { Ok(Some(own.to_vec())) } else { Err(ANOTHER_COMMAND) };
         }
-        let Some(shared) = keys.text(once_tokens::shared(self.token))? else { return Ok(None) };
+        let Some(shared) = keys.string(once_tokens::shared(self.token))? else { return Ok(None) };
         if is_same(&shared) {
             return Ok(Some(shared.to_vec()));
         }

@@ -30,7 +30,7 @@ pub fn lookup(
         keys.purge_expired(key);
     }
     let string = match field {
-        None => keys.text(key).map(|string| string.map(|string| string.to_vec())),
+        None => keys.string(key).map(|string| string.map(|string| string.to_vec())),
         Some(field) => keys.hash(key).map(|hash| hash?.get(field).map(|string| string.to_vec())),
     };
     match string {

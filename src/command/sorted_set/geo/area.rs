@@ -1,7 +1,8 @@
 //! The area of a search, and the cells of a grid that cover it.
 
 use super::geohash::{
-    Area, Cell, Degrees, FINEST, Point, degrees_of_m, latitude_distance_m, longitude_degrees_of_m,
+    Area, Degrees, FINEST, GridCell, Point, degrees_of_m, latitude_distance_m,
+    longitude_degrees_of_m,
 };
 
 /// Half of the length of the equator on a Mercator map, in meters.
@@ -47,13 +48,13 @@ impl SearchArea {
     }
 
     /// Returns cells that cover the area: at most nine, each of them once.
-    pub fn cells(&self) -> impl Iterator<Item = Cell> {
+    pub fn cells(&self) -> impl Iterator<Item = GridCell> {
         let bounds = self.bounds();
         let mut steps = self.steps();
-        let mut middle = Cell::at(self.center, steps);
+        let mut middle = GridCell::at(self.center, steps);
         if steps > 1 && !reaches(middle, &bounds) {
             steps -= 1;
-            middle = Cell::at(self.center, steps);
+            middle = GridCell::at(self.center, steps);
         }
         let area = middle.area();
         // With a single step, neighbours on both sides are the same cell.
@@ -113,7 +114,7 @@ impl SearchArea {
 }
 
 /// Whether a cell and its neighbours cover the bounds.
-fn reaches(middle: Cell, bounds: &Area) -> bool {
+fn reaches(middle: GridCell, bounds: &Area) -> bool {
     let area = |east, north| middle.neighbour(east, north).area();
     area(0, 1).latitudes.max >= bounds.latitudes.max
         && area(0, -1).latitudes.min <= bounds.latitudes.min

@@ -57,7 +57,7 @@ impl Point {
 
     /// The place that a score stands for: the middle of a cell of the finest grid.
     pub fn of_score(score: f64) -> Point {
-        let Area { longitudes, latitudes } = Cell { bits: score as u64, steps: FINEST }.area();
+        let Area { longitudes, latitudes } = GridCell { bits: score as u64, steps: FINEST }.area();
         let middle =
             |part: Degrees, all: Degrees| ((part.min + part.max) / 2.0).clamp(all.min, all.max);
         Point { longitude: middle(longitudes, LONGITUDES), latitude: middle(latitudes, LATITUDES) }
@@ -65,7 +65,7 @@ impl Point {
 
     /// The score that stands for the place.
     pub fn score(self) -> f64 {
-        Cell::at(self, FINEST).bits as f64
+        GridCell::at(self, FINEST).bits as f64
     }
 
     /// The distance in meters along the surface, by the haversine formula.
@@ -128,17 +128,17 @@ pub struct Area {
 
 /// A cell of the grid of so many steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cell {
+pub struct GridCell {
     bits: u64,
     steps: u32,
 }
 
-impl Cell {
+impl GridCell {
     /// The cell that covers a place.
-    pub fn at(point: Point, steps: u32) -> Cell {
+    pub fn at(point: Point, steps: u32) -> GridCell {
         let latitude = LATITUDES.part(point.latitude, steps);
         let bits = interleave(latitude, LONGITUDES.part(point.longitude, steps));
-        Cell { bits, steps }
+        GridCell { bits, steps }
     }
 
     pub fn area(self) -> Area {
@@ -150,7 +150,7 @@ impl Cell {
     }
 
     /// The cell so many columns further east and rows further north. Both wrap around.
-    pub fn neighbour(self, east: i32, north: i32) -> Cell {
+    pub fn neighbour(self, east: i32, north: i32) -> GridCell {
         let (latitude, longitude) = separate(self.bits);
         // The edge at 180° has a number of its own, beyond that of the last column. As in Redis,
         // only a move wraps it around.
@@ -158,7 +158,7 @@ impl Cell {
             0 => part,
             _ => part.wrapping_add_signed(by) & ((1 << self.steps) - 1),
         };
-        Cell { bits: interleave(moved(latitude, north), moved(longitude, east)), ..self }
+        GridCell { bits: interleave(moved(latitude, north), moved(longitude, east)), ..self }
     }
 
     /// The scores of all places in the cell: from the first number up to, but not including, the
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn neighbours_wrap_around() {
-        let cell = Cell::at(Point { longitude: 179.9, latitude: 10.0 }, 4);
+        let cell = GridCell::at(Point { longitude: 179.9, latitude: 10.0 }, 4);
         let east = cell.neighbour(1, 0).area();
         assert_eq!(east.longitudes.min, -180.0);
         assert_eq!(east.latitudes, cell.area().latitudes);
@@ -250,7 +250,7 @@ mod tests {
         #[test]
         fn each_place_lies_in_its_cells(longitude in -180.0..180.0, latitude in -85.0..85.0, steps in 1_u32..=26) {
             let point = Point { longitude, latitude };
-            let (min, end) = Cell::at(point, steps).scores();
+            let (min, end) = GridCell::at(point, steps).scores();
             prop_assert!((min..end).contains(&point.score()));
             prop_assert!(Point::of_score(point.score()).distance_m(point) < 1.0);
         }

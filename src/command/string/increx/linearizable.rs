@@ -7,7 +7,7 @@ use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, deadline,
 };
 use headcount_base::long_double::LongDouble;
-use headcount_paxos::bounded::Bounds;
+use headcount_paxos::bounded::SumBounds;
 use headcount_paxos::operation::{AddWithin, Operation};
 
 pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
@@ -25,7 +25,7 @@ pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, 
 
 fn add<A: Counted>(options: &Options<'_>, now_ms: u64) -> Result<AddWithin<A>, CommandError> {
     let by = options.increment()?;
-    let Bounds { lower, upper } = options.bounds()?;
+    let SumBounds { lower, upper } = options.bounds()?;
     Ok(AddWithin {
         by,
         lower,

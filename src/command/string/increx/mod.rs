@@ -8,7 +8,7 @@ use crate::shared::key_deadline::end_at;
 use crate::{Call, CommandError};
 use amount::Counted;
 use headcount_base::long_double::LongDouble;
-use headcount_paxos::bounded::{Step, add_within};
+use headcount_paxos::bounded::{BoundedSum, add_within};
 use headcount_store::{Deadline, EventClasses};
 use options::{Kind, Options};
 
@@ -29,19 +29,19 @@ fn run<A: Counted>(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(),
     let current = current(call)?;
     let step = add_within(current, by, bounds, options.saturate).ok_or(A::APPLIED_OVERFLOW)?;
     match step {
-        Step::To { value, applied } => {
+        BoundedSum::To { value, applied } => {
             A::store(call.keys, call.key(1), value, applied)?;
             call.keys.notify(EventClasses::STRING, A::EVENT, call.key(1));
             apply_deadline(call, deadline, options.only_without_deadline)?;
             reply(call, value, applied);
         }
-        Step::Refused => reply(call, current, A::from_integer(0)),
+        BoundedSum::Refused => reply(call, current, A::from_integer(0)),
     }
     Ok(())
 }
 
 fn current<A: Counted>(call: &Call<'_, '_>) -> Result<A, CommandError> {
-    match call.keys.text(call.key(1))? {
+    match call.keys.string(call.key(1))? {
         Some(string) => amount::parse_stored(&string),
         None => Ok(A::from_integer(0)),
     }

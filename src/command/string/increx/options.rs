@@ -4,7 +4,7 @@
 use super::amount::{Counted, parse_named};
 use crate::string::expiry_options::ExpiryOptions;
 use crate::{Args, CommandError};
-use headcount_paxos::bounded::Bounds;
+use headcount_paxos::bounded::SumBounds;
 
 const ENX_WITHOUT_EXPIRATION: CommandError =
     CommandError::fixed("ERR ENX flag requires an expiration");
@@ -96,11 +96,11 @@ impl<'a> Options<'a> {
     }
 
     /// Returns the bounds, which by default are the limits of the number type.
-    pub(super) fn bounds<A: Counted>(&self) -> Result<Bounds<A>, CommandError> {
+    pub(super) fn bounds<A: Counted>(&self) -> Result<SumBounds<A>, CommandError> {
         let (least, greatest) = A::limits();
         let lower = self.lower.map_or(Ok(least), |text| parse_named("LBOUND", text))?;
         let upper = self.upper.map_or(Ok(greatest), |text| parse_named("UBOUND", text))?;
-        if lower > upper { Err(BOUNDS_CROSSED) } else { Ok(Bounds { lower, upper }) }
+        if lower > upper { Err(BOUNDS_CROSSED) } else { Ok(SumBounds { lower, upper }) }
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
     /// the order in which the command does.
     fn numbers<A: Counted>(options: &Options<'_>) -> Result<Numbers<A>, CommandError> {
         let by = options.increment()?;
-        let bounds: Bounds<A> = options.bounds()?;
+        let bounds: SumBounds<A> = options.bounds()?;
         Ok((by, bounds.lower, bounds.upper, options.expiry.deadline("increx", 1000)?))
     }
 

@@ -64,8 +64,8 @@ impl Wanted {
 
 /// Implements LCS. As in Redis, the keys are checked before the options.
 pub(super) fn lcs(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let a = call.keys.text(call.key(1)).map_err(wrong_type)?;
-    let b = call.keys.text(call.key(2)).map_err(wrong_type)?;
+    let a = call.keys.string(call.key(1)).map_err(wrong_type)?;
+    let b = call.keys.string(call.key(2)).map_err(wrong_type)?;
     let a: &[u8] = a.as_deref().unwrap_or_default();
     let b: &[u8] = b.as_deref().unwrap_or_default();
     let wanted = Wanted::parse(call.args.from(3))?;

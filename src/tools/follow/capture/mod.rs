@@ -268,7 +268,7 @@ impl Changed<'_, '_> {
                 edits.change(self.of, request.name, &words);
             }
             Touch::Text => {
-                if let Ok(Some(text)) = self.keys.text(self.key) {
+                if let Ok(Some(text)) = self.keys.string(self.key) {
                     edits.change(self.of, "set", &[&text]);
                 }
             }

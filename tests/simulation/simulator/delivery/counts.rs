@@ -7,7 +7,7 @@ use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
 use headcount_base::Name;
 use headcount_crdt::Deadline;
-use headcount_store::{Amount, KeyRef, Keys, Missing, once_tokens};
+use headcount_store::{Increment, KeyRef, Keys, Missing, once_tokens};
 
 pub(super) const TOKENS: [&str; 12] =
     ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11"];
@@ -31,20 +31,20 @@ impl Deliveries {
         let (name, keys) = (TOKENS[token as usize], &mut *turn.keys);
         let record = once_tokens::shared(name.as_bytes());
         let runs = self.counts.entry(token).or_default();
-        if runs.len() == RUNS_MAX || keys.text(record).map_err(text)?.is_some() {
+        if runs.len() == RUNS_MAX || keys.string(record).map_err(text)?.is_some() {
             return Ok(false);
         }
         let (key, by) = (key_of(token), amount_of(token));
         let amount = match token % 3 {
-            0 => keys.add(key, by).map(|_| Amount::Text(by)),
+            0 => keys.add(key, by).map(|_| Increment::String(by)),
             1 => keys
                 .edit_hash(key, Missing::Create, |hash| hash.add(MEMBER, by))
-                .map(|_| Amount::Field(Name::from_slice(MEMBER), by)),
+                .map(|_| Increment::Field(Name::from_slice(MEMBER), by)),
             _ => keys
                 .edit_sorted(key, Missing::Create, |set| {
                     set.count_to(MEMBER, set.score(MEMBER).unwrap_or_default() + by as f64);
                 })
-                .map(|_| Amount::Score(Name::from_slice(MEMBER), by as f64)),
+                .map(|_| Increment::Score(Name::from_slice(MEMBER), by as f64)),
         };
         let expires_at_ms = keys.now_ms() + NEVER_REACHED_MS;
         keys.set_text(record, b"reply", Deadline::At(expires_at_ms));
@@ -109,7 +109,7 @@ impl World<'_> {
 /// The sum of the string, the field and the score.
 fn sum(keys: &Keys<'_>) -> Result<i64, String> {
     let number = |text: &[u8]| String::from_utf8_lossy(text).parse::<i64>();
-    let string = keys.text(key_of(0)).map_err(text)?.map_or(Ok(0), |it| number(&it));
+    let string = keys.string(key_of(0)).map_err(text)?.map_or(Ok(0), |it| number(&it));
     let hash = keys.hash(key_of(1)).map_err(text)?;
     let field = hash.as_ref().and_then(|hash| hash.get(MEMBER)).map_or(Ok(0), |it| number(&it));
     let score = keys.sorted(key_of(2)).map_err(text)?.and_then(|set| set.score(MEMBER));

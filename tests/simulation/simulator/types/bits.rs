@@ -22,7 +22,7 @@ pub fn look_at_flags(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
 
 /// The bits that are set.
 fn key_ids(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Vec<u32>, String> {
-    let text = keys.text(key).map_err(|error| format!("{error:?}"))?;
+    let text = keys.string(key).map_err(|error| format!("{error:?}"))?;
     let text = text.map(|text| text.to_vec()).unwrap_or_default();
     let set = (0..text.len() * 8).filter(|key_id| text[key_id / 8] & 0x80 >> (key_id % 8) != 0);
     Ok(set.map(|key_id| key_id as u32).collect())

@@ -14,7 +14,7 @@ pub fn tokens() -> impl Iterator<Item = KeyRef<'static>> {
 }
 
 pub fn act(task: &mut Task<'_, '_>) -> Acted {
-    let record = task.keys.text(task.token).map_err(|error| format!("{error:?}"))?;
+    let record = task.keys.string(task.token).map_err(|error| format!("{error:?}"))?;
     if let Some(record) = record {
         let record = str::from_utf8(&record).ok().and_then(|record| record.parse().ok());
         task.answered = Some(record.ok_or("a record that nobody wrote")?);

@@ -14,7 +14,7 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
 fn raised(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<BTreeSet<Atom>, String> {
     let ranks = match keys.held_ranks(key).map_err(|error| format!("{error:?}"))? {
         Some(ranks) => ranks,
-        None => match keys.text(key).map_err(|error| format!("{error:?}"))? {
+        None => match keys.string(key).map_err(|error| format!("{error:?}"))? {
             None => return Ok(BTreeSet::new()),
             Some(text) => hll::ranks(&text).map_err(|error| format!("{error:?}"))?,
         },

@@ -13,7 +13,7 @@ pub fn value_in(keys: &Keys<'_>, key: KeyRef<'_>) -> String {
     let value = match kind {
         None => return "nothing".to_owned(),
         Some(Kind::String) => keys
-            .text(key)
+            .string(key)
             .ok()
             .flatten()
             .map(|text| text.escape_ascii().to_string())
