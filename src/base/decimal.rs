@@ -12,7 +12,7 @@ use std::ops::{AddAssign, Sub};
 const PLACES: usize = 17;
 /// Units of a whole one.
 const ONE: u64 = 10u64.pow(PLACES as u32);
-/// Longest text that is parsed. The largest x87 long double has 4932 digits before the point.
+/// Longest string that is parsed. The largest x87 long double has 4932 digits before the point.
 const MAX_TEXT_LEN: usize = 5_000;
 /// Any number of this many digits fits into 64 bits.
 const U64_DIGITS: usize = 19;
@@ -204,7 +204,7 @@ impl fmt::Display for Decimal {
     }
 }
 
-/// Writes a sign, the digits before the point, and the 10⁻¹⁷ths behind it.
+/// Writes a sign, the digits before the point, and the 17 digits after it.
 fn write_parts(
     f: &mut fmt::Formatter<'_>,
     is_negative: bool,

@@ -8,14 +8,14 @@ use smallvec::SmallVec;
 use super::number::parse_i64;
 use super::strtod::{self, Literal};
 
-/// The text of a double, which is short enough to need no heap.
+/// The string of a double, which is short enough to need no heap.
 pub type DoubleText = SmallVec<[u8; 32]>;
 
 /// Whole numbers up to this magnitude (`LLONG_MAX / 2`) are written as integers.
 const MAX_WRITTEN_AS_INTEGER: f64 = (i64::MAX / 2) as f64;
 
 /// Parses a double as Redis parses scores and timeouts: whatever C's `strtod` reads to the end of
-/// the text, infinity included, but no NaN, no leading blanks, no overflow, and no underflow to
+/// the string, infinity included, but no NaN, no leading blanks, no overflow, and no underflow to
 /// zero.
 pub fn parse_f64(text: &[u8]) -> Option<f64> {
     let literal = strtod::read(text)?;
@@ -30,7 +30,7 @@ pub fn parse_f64(text: &[u8]) -> Option<f64> {
 }
 
 /// Parses a bound of a range of scores, as C's `strtod` reads a C string: blanks may come first, a
-/// number out of range is an infinity, and an empty text is 0.
+/// number out of range is an infinity, and an empty string is 0.
 pub fn parse_bound(text: &[u8]) -> Option<f64> {
     let text = text.split(|byte| *byte == 0).next()?;
     if text.is_empty() {
@@ -289,7 +289,7 @@ mod tests {
         }
     }
 
-    /// Expected texts are those of `ZADD z <value> m` and `ZSCAN z 0` on Redis 7.0.15 with
+    /// Expected strings are those of `ZADD z <value> m` and `ZSCAN z 0` on Redis 7.0.15 with
     /// `zset-max-listpack-entries 0`.
     #[test]
     fn writes_as_printf_does() {

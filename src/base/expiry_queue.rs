@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// A lazy heap of (due ms, hash of the name).
+/// A lazy heap of expiry times, each with the hash of its owner's name.
 ///
-/// The deadline itself is stored with its owner; the queue only promises an entry that is due no
-/// later. So a heartbeat that extends a deadline costs nothing here: when the old entry comes up,
-/// the caller looks at the owner's present deadline and adds an entry for that.
+/// The deadline itself is stored with its owner, and the queue only guarantees an entry that is no
+/// later. So extending a deadline costs nothing here: when the old entry is popped, the caller
+/// reads the owner's current deadline and queues that.
 #[derive(Clone, Debug, Default)]
 pub struct ExpiryQueue {
     due: BinaryHeap<Reverse<(u64, u64)>>,
@@ -29,7 +29,7 @@ impl ExpiryQueue {
         self.due.peek().map(|Reverse((at_ms, _))| *at_ms)
     }
 
-    /// Takes out an entry that is due at `now_ms`, and returns its hash.
+    /// Pops an entry whose time has come at `now_ms`, and returns its hash.
     pub fn pop_due(&mut self, now_ms: u64) -> Option<u64> {
         if self.next_ms()? > now_ms {
             return None;
@@ -50,7 +50,8 @@ impl ExpiryQueue {
         self.due.len() > 2 * living + SLACK
     }
 
-    /// Replaces all entries by those of the live owners, given as (due ms, hash).
+    /// Replaces all entries by those of the live owners, each given as its expiry time and its
+    /// hash.
     pub fn rebuild(&mut self, living: impl Iterator<Item = (u64, u64)>) {
         self.due = living.map(Reverse).collect();
     }

@@ -9,14 +9,14 @@
 /// recursion. A star at the end does not count.
 const MAX_STARS: usize = 1000;
 
-/// Whether the pattern matches the whole text.
+/// Whether the pattern matches the whole string.
 ///
 /// The work is bounded by the product of the two lengths: only the latest star is ever retried,
 /// because whatever an earlier star could still reach, the latest one reaches too.
 pub fn matches(pattern: &[u8], text: &[u8], ignore_case: bool) -> bool {
     if text.is_empty() {
-        // As in Redis, not even `*` matches an empty text. Stars match nothing only after something
-        // else has matched.
+        // As in Redis, not even `*` matches an empty string. Stars match nothing only after
+        // something else has matched.
         return pattern.is_empty();
     }
     GlobMatcher { pattern, text, ignore_case, stars: 0, retry: None }.run()
@@ -27,7 +27,7 @@ struct GlobMatcher<'a> {
     text: &'a [u8],
     ignore_case: bool,
     stars: usize,
-    /// The pattern after the latest star, and the text on which it is tried next.
+    /// The pattern after the latest star, and the string on which it is tried next.
     retry: Option<(&'a [u8], &'a [u8])>,
 }
 
@@ -57,7 +57,7 @@ impl<'a> GlobMatcher<'a> {
         }
     }
 
-    /// Lets the latest star match one more byte. Fails at the end of the text, because every
+    /// Lets the latest star match one more byte. Fails at the end of the string, because every
     /// element after the star needs a byte, except further stars.
     fn retry_star(&mut self) -> bool {
         let Some((pattern, text)) = self.retry else {
@@ -221,8 +221,8 @@ mod tests {
         assert!(!matches(b"**", b"", false));
     }
 
-    /// Redis has the same limit. The last pattern ends in a byte that the text lacks, so a matcher
-    /// that retried every star would not finish.
+    /// Redis has the same limit. The last pattern ends in a byte that the string lacks, so a
+    /// matcher that retried every star would not finish.
     #[test]
     fn many_stars_are_bounded() {
         let text = vec![b'a'; 10_000];

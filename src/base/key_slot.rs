@@ -1,9 +1,9 @@
-//! Key slots: the 16384 parts of the key space in Redis Cluster. They say which group of nodes has
+//! Hash slots: the 16384 parts of the key space in Redis Cluster. They say which group of nodes has
 //! a key, and group keys for the comparison of nodes and for the ballots of linearizable keys.
 
-/// Number of key slots.
+/// Number of hash slots.
 pub const KEY_SLOTS: usize = 16_384;
-/// The name of the group of nodes that has all key slots at first.
+/// The name of the group of nodes that has all hash slots at first.
 pub const FIRST_GROUP: &str = "main";
 
 /// The slot of a key: the CRC16 of its name or, if the name has a hash tag `{tag}` that is not
@@ -12,7 +12,7 @@ pub fn key_slot(name: &[u8]) -> u16 {
     crc16(hash_tag(name).unwrap_or(name)) % KEY_SLOTS as u16
 }
 
-/// The text between the first `{` and the first `}` after it, unless that is empty.
+/// The string between the first `{` and the first `}` after it, unless that is empty.
 pub fn hash_tag(name: &[u8]) -> Option<&[u8]> {
     let open = memchr::memchr(b'{', name)?;
     let inside = &name[open + 1..];

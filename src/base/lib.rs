@@ -1,4 +1,4 @@
-//! What every other layer may use: ids, stamps, key slots, binary encoding, numbers as Redis reads
+//! What every other layer may use: ids, stamps, hash slots, binary encoding, numbers as Redis reads
 //! and writes them, and globs.
 
 pub mod chunks;

@@ -1,8 +1,8 @@
 //! Decides whether a limit lets a request pass, and computes the reply. Ordinary and linearizable
 //! keys share these rules, and differ in how they store what was taken.
 
-/// Up to this maximum, each amount counts for its time to the millisecond. Above, amounts that end
-/// nearly together end together, so that there are at most about this many ends.
+/// If a limit's maximum is at most this, reservations expire to the millisecond. Otherwise their
+/// expiry times are rounded up, so that there are at most about this many different ones.
 const PARTS: u64 = 64;
 
 /// An amount that counts until a time.
@@ -14,7 +14,7 @@ pub struct Portion {
 }
 
 impl Portion {
-    /// Whether the portion counts at `now_ms`.
+    /// Whether the reservation still counts at `now_ms`.
     pub fn is_live(&self, now_ms: u64) -> bool {
         self.ends_ms > now_ms && self.amount > 0
     }
@@ -37,7 +37,7 @@ pub struct LimitRequest {
 pub struct LimitUsage {
     /// What others have taken.
     pub others: u128,
-    /// When the last of that ends; 0 if there is none.
+    /// When the last reservation of the others expires; 0 if they have none.
     pub others_end_ms: u64,
     /// What the name in the request holds so far.
     pub own: Portion,
@@ -66,7 +66,8 @@ impl LimitAnswer {
 }
 
 impl LimitRequest {
-    /// When an amount that is taken now ends. It never counts for a shorter time than the period.
+    /// The expiry time of an amount that is taken now. It is never earlier than one period from
+    /// now.
     pub fn ends_ms(&self, now_ms: u64) -> u64 {
         let step_ms = if self.max <= PARTS { 1 } else { (self.period_ms / PARTS).max(1) };
         now_ms.saturating_add(self.period_ms).div_ceil(step_ms).saturating_mul(step_ms)
@@ -81,7 +82,7 @@ impl LimitRequest {
 }
 
 impl LimitUsage {
-    /// Adds up portions at `now_ms`. `own`, which is among them, is left out.
+    /// Adds up the reservations that are live at `now_ms`, except `own`, the requester's.
     pub fn of(
         reservations: impl Iterator<Item = Portion>,
         own: Portion,
@@ -150,7 +151,7 @@ impl LimitUsage {
     }
 }
 
-/// The live portions without `own`, which may be part of a larger one.
+/// The live reservations without `own`, the requester's, which may be part of a larger one.
 fn others(
     reservations: impl Iterator<Item = Portion>,
     own: Portion,
@@ -206,12 +207,12 @@ mod tests {
 
     #[test]
     fn a_name_replaces_what_it_holds() {
-        // The second portion is the sum of the own one and another one.
+        // The second reservation is the sum of the requester's and another one.
         let reservations = reservations(&[(10, 1), (20, 7)]);
         let own = Portion { ends_ms: NOW_MS + 20, amount: 5 };
         let usage = LimitUsage::of(reservations.into_iter(), own, NOW_MS);
         assert_eq!((usage.others, usage.own.amount), (3, 5));
-        // Others have taken so much that the name could not take it anew.
+        // Others have taken so much that the name could not take its amount again.
         assert!([0, 1, 5].iter().all(|amount| request(4, *amount).passes(&usage)));
         assert!(!request(4, 6).passes(&usage) && request(9, 6).passes(&usage));
         let lowered = usage.granted(&request(4, 1), NOW_MS);

@@ -11,10 +11,10 @@ use rustc_apfloat::{Float, ieee::X87DoubleExtended};
 use super::decimal::Decimal;
 use super::strtod::{self, Literal};
 
-/// Redis does not parse a text of this many bytes as a number (`MAX_LONG_DOUBLE_CHARS`).
+/// Redis does not parse a string of this many bytes as a number (`MAX_LONG_DOUBLE_CHARS`).
 const MAX_TEXT_LEN: usize = 5 * 1024;
 
-/// Texts up to this length have at most 19 digits, which fit into 64 bits.
+/// Strings up to this length have at most 19 digits, which fit into 64 bits.
 const SHORT_MAX_LEN: usize = 19;
 
 /// Redis writes 17 digits after the point, before it trims zeros.
@@ -29,7 +29,7 @@ pub struct LongDouble(X87DoubleExtended);
 
 impl LongDouble {
     /// Parses a number as Redis's `string2ld` does: whatever C's `strtold` reads to the end of the
-    /// text, infinity included, but no NaN, no leading blanks, no overflow, no underflow to zero,
+    /// string, infinity included, but no NaN, no leading blanks, no overflow, no underflow to zero,
     /// and no more than 5119 bytes.
     pub fn parse(text: &[u8]) -> Option<LongDouble> {
         if let Some(number) = parse_short(text) {
@@ -77,7 +77,7 @@ impl LongDouble {
         self.0.is_finite()
     }
 
-    /// The text that Redis stores and replies (`ld2string` in its human-readable form): `%.17Lf`
+    /// The string that Redis stores and replies (`ld2string` in its human-readable form): `%.17Lf`
     /// without trailing zeros, with up to 4932 digits.
     pub fn to_redis_string(self) -> String {
         match (self.0.is_nan(), self.0.is_infinite(), self.0.is_negative()) {
@@ -141,10 +141,10 @@ fn scaled_fraction(significand: u64, shift: u32) -> u128 {
 }
 
 /// Parses `[-]digits[.digits]` of up to 19 bytes, as nearly all numbers are written. Returns `None`
-/// for other texts.
+/// for other strings.
 ///
 /// The quotient of the digits and a power of ten is rounded to nearest, ties to even. Reading any
-/// other text takes ten times as many instructions.
+/// other string takes ten times as many instructions.
 fn parse_short(text: &[u8]) -> Option<LongDouble> {
     let (negative, text) = match text {
         [b'-', text @ ..] => (true, text),
@@ -263,7 +263,7 @@ mod tests {
         assert_eq!(sum("-inf", "inf"), "nan");
     }
 
-    /// INCRBYFLOAT of Redis 7.0.15 refuses these texts with "value is not a valid float".
+    /// INCRBYFLOAT of Redis 7.0.15 refuses these strings with "value is not a valid float".
     #[test]
     fn refuses_what_redis_refuses() {
         let refused = [
@@ -314,7 +314,7 @@ mod tests {
             if point < text.len() {
                 text.insert(point.max(1), '.');
             }
-            // Zeros in front make a text too long for the short way, and change nothing else.
+            // Zeros in front make a string too long for the short way, and change nothing else.
             let (sign, rest) = text.split_at(usize::from(text.starts_with('-')));
             let long = format!("{sign}{}{rest}", "0".repeat(SHORT_MAX_LEN + 1));
             let bits = |text: &str| LongDouble::parse(text.as_bytes()).map(LongDouble::to_bits);

@@ -1,7 +1,7 @@
 //! A hash table of named entries that takes little memory besides them.
 //!
-//! The entries stand one behind the other, in chunks, and the hash table holds the position of each
-//! in 2 or 4 bytes. When an entry is removed, the last one takes its place.
+//! The entries are stored contiguously, in chunks, and the hash table holds the position of each in
+//! 2 or 4 bytes. When an entry is removed, the last one takes its position.
 
 use super::chunks::Chunks;
 use super::hash::hash_name;
@@ -73,9 +73,8 @@ impl<T: Named> NameTable<T> {
         self.position_index.iter_hash(hash).filter_map(|position| self.at(position))
     }
 
-    /// Reads the bucket where the search for an entry begins. The entry's place is nearly always
-    /// there or close to it, so that a later search finds it in the processor's cache. Unlike a
-    /// search, this does not wait for the memory.
+    /// Prefetches the bucket where the search for an entry begins. The entry's position is nearly
+    /// always in or near that bucket, so a later search finds it in the CPU's cache.
     pub fn load_bucket(&self, hash: u64) {
         self.position_index.load_bucket(hash);
     }
@@ -125,7 +124,7 @@ impl<T: Named> NameTable<T> {
         }
     }
 
-    /// Makes room for so many entries in total.
+    /// Reserves capacity for this number of entries in total.
     pub fn reserve(&mut self, entries: usize) {
         if !self.position_index.has_room_for(entries) {
             self.position_index = PositionIndex::of(&self.entries, entries);

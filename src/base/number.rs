@@ -1,7 +1,7 @@
 //! Integers as Redis parses them: in canonical decimal form only.
 //!
-//! A text is an integer only if writing that integer gives the same text back. So `+1`, `01`, ` 1`
-//! and `-0` are not integers (`string2ll` in Redis).
+//! A string is an integer only if writing that integer gives the same string back. So `+1`, `01`, `
+//! 1` and `-0` are not integers (`string2ll` in Redis).
 
 /// Number of digits of `u64::MAX`.
 const MAX_DIGITS: usize = 20;

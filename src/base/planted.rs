@@ -6,19 +6,19 @@ use std::cell::Cell;
 /// A defect that can be planted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// Slots merge by the last write instead of the maximum.
+    /// Counter cells merge by the last write instead of the maximum.
     LastWriteMerge,
-    /// Slots merge without regard to which of them was opened later.
+    /// Counter cells merge without regard to which of them was opened later.
     OpeningIgnored,
     /// A node that lost its state keeps writing in its old epoch.
     EpochReused,
     /// A node keeps writing in an epoch of which its peers may have more than the node itself.
     EpochNotHeard,
-    /// A node is admitted although the members have met a later run of the same replica state.
+    /// A node is admitted although the cluster has met a later boot of the same replica state.
     RunNotAsked,
     /// A tombstone is collected once most members have confirmed it.
     MajorityCollects,
-    /// DEL writes the base register instead of forgetting it.
+    /// DEL writes the base register instead of resetting it.
     DelWritesBase,
     /// A key has a single incarnation, whatever its deadlines.
     SingleIncarnation,
@@ -80,7 +80,7 @@ pub enum Bug {
     /// After a restart, a node continues from the last stamp that it had reserved, not from the
     /// last one that it had used.
     ReservedStampsUsed,
-    /// Key slots are handed over before all members have exchanged their keys.
+    /// Hash slots are handed over before all members have exchanged their keys.
     MovedWithoutConsent,
     /// Tombstones are collected although members may still hold keys of slots that have moved.
     CollectsDuringMoves,

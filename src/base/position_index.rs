@@ -44,8 +44,8 @@ impl PositionIndex {
         let hashes = entries.iter().map(|entry| hash_name(entry.name())).enumerate();
         if capacity <= FEW_MAX {
             let mut position_index = HashTable::with_capacity(capacity);
-            // The names are read as they stand in memory. A table that grows by itself reads them
-            // in the order of their hashes.
+            // Rebuilding reads the names in memory order. A table that grew by itself would read
+            // them in hash order, with a cache miss for each.
             for (position, hash) in hashes {
                 position_index
                     .insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
@@ -59,7 +59,7 @@ impl PositionIndex {
         position_index
     }
 
-    /// Whether there is room for another position without building the table anew.
+    /// Whether there is room for another position without a rebuild.
     pub fn has_room(&self) -> bool {
         match self {
             PositionIndex::Few(position_index) => {
@@ -69,7 +69,7 @@ impl PositionIndex {
         }
     }
 
-    /// Whether there is room for so many positions in total.
+    /// Whether there is room for this number of positions in total.
     pub fn has_room_for(&self, entries: usize) -> bool {
         match self {
             PositionIndex::Few(position_index) => entries <= position_index.capacity().min(FEW_MAX),

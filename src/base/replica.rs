@@ -23,9 +23,9 @@ impl Replica {
     /// No replica. It sorts before all others and never writes.
     pub const NOBODY: Replica = Replica { node: 0, epoch: 0 };
 
-    /// The replica as which this one merges the writes of a guest (see `crdt/key/external.rs`). Nobody
-    /// else writes as it. So a node that has all that this replica wrote also has all of the
-    /// guest's part.
+    /// The replica under which this one merges the writes of an external writer. No other node
+    /// writes under it. So a node that has all of this replica's writes also has all that it merged
+    /// for the external writer.
     pub fn of_guest(self, node: u32) -> Replica {
         let seed = (u64::from(self.node) << 32 | u64::from(self.epoch)).to_le_bytes();
         Replica { node, epoch: xxh3_64(&seed) as u32 }
@@ -47,8 +47,8 @@ impl Replica {
         writer == self || writer.is_for_deadlines() && writer == self.for_deadlines()
     }
 
-    /// Whether peers learn from this replica what `writer` has written: it is this one, or a guest
-    /// of it.
+    /// Whether peers learn of the writes of `writer` from this replica: `writer` is this replica,
+    /// or one of its external writers.
     pub fn reports(self, writer: Replica) -> bool {
         writer == self || writer == self.of_guest(writer.node)
     }

@@ -4,16 +4,16 @@ use super::Replica;
 use std::num::NonZeroU16;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A replica's place in a table that lasts as long as the process. It must not be stored or sent.
+/// A replica's index in a table that lasts as long as the process. It must not be stored or sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaIndex(NonZeroU16);
 
-/// A hash table of all replicas that were ever given an index. Free places hold 0, and an index
+/// A hash table of all replicas that were ever given an index. Free buckets hold 0, and an index
 /// never changes, so that threads need no lock.
 static REPLICAS: [AtomicU64; PLACES] = [const { AtomicU64::new(0) }; PLACES];
 
 const PLACES: usize = 1 << 16;
-/// Maximum number of places that a search tries.
+/// Maximum number of buckets that a search tries.
 const TRIES: usize = 64;
 
 impl ReplicaIndex {

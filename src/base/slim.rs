@@ -1,5 +1,5 @@
-//! Boxes that are aligned to 4 bytes instead of 8. An enum that holds them needs less padding
-//! behind its tag, so the state of a key takes 16 bytes instead of 24.
+//! Boxes that are aligned to 4 bytes instead of 8. An enum that holds them needs less padding after
+//! its tag, so the state of a key takes 16 bytes instead of 24.
 //!
 //! Both types own one allocation and behave as the `Box` from which they are made. The pointer in
 //! them may be unaligned, so it is only ever copied out, never borrowed. What it points to is

@@ -1,4 +1,4 @@
-//! The grammar of C's `strtod` (C11, 7.22.1.3), for whole strings: a text with anything left over
+//! The grammar of C's `strtod` (C11, 7.22.1.3), for whole strings: a string with anything left over
 //! is rejected.
 //!
 //! Redis parses floats with `strtod` and `strtold`, so it accepts hexadecimal floats, `infinity`
@@ -9,7 +9,7 @@ use std::borrow::Cow;
 /// A binary exponent beyond this is an overflow or an underflow in every type that is parsed here.
 const MAX_BINARY_EXPONENT: i64 = 30_000;
 
-/// A text that `strtod` would read to its end, not yet rounded to a type.
+/// A string that `strtod` would read to its end, not yet rounded to a type.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Literal<'a> {
     /// A decimal number, unchanged.
@@ -34,7 +34,7 @@ impl Literal<'_> {
     }
 }
 
-/// Parses the whole text. Returns `None` if it is not a number.
+/// Parses the whole string. Returns `None` if it is not a number.
 pub(super) fn read(text: &[u8]) -> Option<Literal<'_>> {
     let (negative, unsigned) = match text {
         [b'-', rest @ ..] => (true, rest),
@@ -52,7 +52,7 @@ pub(super) fn read(text: &[u8]) -> Option<Literal<'_>> {
     std::str::from_utf8(text).ok().map(Literal::Decimal)
 }
 
-/// The digits before and after the point, at least one in all, and the text that follows them.
+/// The digits before and after the point, at least one in all, and the string that follows them.
 struct Mantissa<'a> {
     whole: &'a [u8],
     fraction: &'a [u8],

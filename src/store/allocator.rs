@@ -1,8 +1,8 @@
 //! The memory that the process has allocated, in requested bytes.
 //!
-//! `maxmemory` is compared with this number, so it must be accurate, and mimalloc only reports what
-//! it holds of the system. So a wrapper around the allocator counts every allocation. Each thread
-//! adds to its own cell and moves the sum to the global total when it reaches `FLUSH_BYTES`, which
+//! `maxmemory` is compared with this number, so it must be accurate, but mimalloc only reports what
+//! it has taken from the system. So a wrapper around the allocator counts every allocation. Each
+//! thread keeps its own sum, and moves it to the global total when it reaches `FLUSH_BYTES`, which
 //! is therefore the largest error per thread. A thread that reads the total adds its own sum first.
 #![allow(unsafe_code)]
 
@@ -17,7 +17,7 @@ static USED: AtomicI64 = AtomicI64::new(0);
 static PEAK: AtomicI64 = AtomicI64::new(0);
 
 thread_local! {
-    // A constant without a destructor, so that it may be used while memory is being allocated.
+    // The thread-local has no lazy initialiser and no destructor, so the allocator may use it.
     static UNFLUSHED: Cell<i64> = const { Cell::new(0) };
 }
 

@@ -20,10 +20,10 @@ impl<'a> KeyRef<'a> {
 /// select it, and its number is above all others on every node, however many databases a node has.
 pub const TOKENS: u16 = u16::MAX;
 
-/// The name of the set of repeated counts in [`TOKENS`]. No token can have it, because it is the
-/// name of the hash of a reserved one.
+/// The name of the set of duplicate increments in [`TOKENS`]. No token can collide with it, because
+/// it is the name of a reserved token's hash.
 pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
-/// Hidden database of function libraries: its keys are their names, its texts their code.
+/// Hidden database of function libraries: each key is a library's name, and its value is the code.
 pub const FUNCTIONS: u16 = u16::MAX - 1;
 
 /// Whether clients cannot select the database. Hidden databases appear in no key count and no

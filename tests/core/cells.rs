@@ -16,7 +16,7 @@ fn on<R>(node: &Node, name: &[u8], ms: u64, act: impl FnOnce(&mut Keys<'_>, KeyR
 }
 
 fn set_bit(node: &Node, name: &[u8], place: u32, bit: bool, ms: u64) {
-    on(node, name, ms, |keys, key| keys.put_bits(key, [(place, bit)].into_iter())).expect("a text");
+    on(node, name, ms, |keys, key| keys.put_bits(key, [(place, bit)].into_iter())).expect("a string");
 }
 
 fn add(node: &Node, name: &[u8], element: &[u8], ms: u64) {
@@ -24,7 +24,7 @@ fn add(node: &Node, name: &[u8], element: &[u8], ms: u64) {
 }
 
 fn text(node: &Node, name: &[u8], ms: u64) -> Option<Vec<u8>> {
-    on(node, name, ms, |keys, key| keys.string(key).expect("a text").map(|text| text.to_vec()))
+    on(node, name, ms, |keys, key| keys.string(key).expect("a string").map(|text| text.to_vec()))
 }
 
 fn mesh() -> Mesh {
@@ -178,10 +178,10 @@ fn the_cardinality_follows_each_register_that_rises() {
     }
 }
 
-/// Reading a range of a text with bits over it returns the same bytes as reading the whole text, in
-/// one piece or in several.
+/// Reading a range of a string with bits over it returns the same bytes as reading the whole
+/// string, in one piece or in several.
 #[test]
-fn a_part_is_read_as_it_is_in_the_whole_text() {
+fn a_substring_equals_that_range_of_the_whole_string() {
     let node = Node::new(1, 1, WINDOW_BYTES);
     let base: Vec<u8> = (0..9_001_u32).map(|at| (at * at % 251) as u8).collect();
     on(&node, b"k", 1_000, |keys, key| keys.set_text(key, &base, Deadline::Keep));
@@ -189,7 +189,7 @@ fn a_part_is_read_as_it_is_in_the_whole_text() {
         set_bit(&node, b"k", place, place.is_multiple_of(3), 1_000);
     }
     set_bit(&node, b"k", 160_003, true, 1_000);
-    let whole = text(&node, b"k", 1_000).expect("a text");
+    let whole = text(&node, b"k", 1_000).expect("a string");
     assert_eq!(whole.len(), 20_001);
     let starts = [0, 1, 7, 8, 509, 512, 4_095, 4_096, 9_000, 9_001, 12_499, 19_999];
     for (start, len) in starts.into_iter().flat_map(|at| [0, 1, 9, 700, 9_000].map(|len| (at, len)))
@@ -198,8 +198,8 @@ fn a_part_is_read_as_it_is_in_the_whole_text() {
         let want = &whole[range.clone()];
         let (mut at, mut pieces) = (vec![0xaa; range.len()], Vec::new());
         on(&node, b"k", 1_000, |keys, key| {
-            keys.read_at(key, start, &mut at).expect("a text");
-            let part = keys.text_part(key, |_| range.clone()).expect("a text");
+            keys.read_at(key, start, &mut at).expect("a string");
+            let part = keys.text_part(key, |_| range.clone()).expect("a string");
             assert_eq!(&*part.expect("a key"), want, "{range:?}");
             let is_there = keys.read_pieces(
                 key,
@@ -210,16 +210,16 @@ fn a_part_is_read_as_it_is_in_the_whole_text() {
                     ControlFlow::Continue(())
                 },
             );
-            assert!(is_there.expect("a text"));
+            assert!(is_there.expect("a string"));
         });
         assert_eq!((&at[..], &pieces[..]), (want, want), "{range:?}");
     }
 }
 
-/// A node without a log or peers must keep merged state that another text hides at the moment,
-/// because a later text may reveal it again.
+/// A node without a log or peers must keep merged state that another string hides at the moment,
+/// because a later string may reveal it again.
 #[test]
-fn what_a_text_hides_is_not_lost_where_nothing_is_told() {
+fn what_a_string_hides_is_not_lost_without_log_or_peers() {
     for is_bit in [true, false] {
         let (mut counted, mut over) = (Key::default(), Key::default());
         counted.add(&write(0, 1), 5);

@@ -221,7 +221,7 @@ fn no_request_reads_all_holders() {
 }
 
 #[test]
-fn a_large_limit_ends_with_its_last_name_even_if_that_has_given_back() {
+fn a_large_limit_expires_with_its_last_name_even_if_that_has_given_back() {
     let node = with_holders(1_000);
     let last_ms = ends_ms(&node, START_MS).expect("a limit");
     assert!(last_ms >= START_MS + 1_063_000);

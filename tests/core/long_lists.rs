@@ -90,7 +90,7 @@ impl<L: Held> Lists<L> {
     }
 
     fn put_as(&mut self, write: &Write, index: usize, name: &[u8]) {
-        // Now and then a text is longer than a chunk.
+        // Now and then an element is longer than a chunk.
         let text = "x".repeat(if index % 500 == 7 { 3000 } else { index % 40 });
         if self.list.insert_at(write, index, name, text.as_bytes()) {
             self.full.put_in(write, name, text.as_bytes());

@@ -5,7 +5,7 @@ use headcount_base::Replica;
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, MemberDeadline, Missing, Mode, PURGE_STEP};
 
 const MEMBERS: usize = 20_000;
-const DUE_MS: u64 = 2_000;
+const EXPIRY_MS: u64 = 2_000;
 const ONLINE: &[u8] = b"online";
 
 fn key() -> KeyRef<'static> {
@@ -13,7 +13,7 @@ fn key() -> KeyRef<'static> {
 }
 
 /// Creates a keyspace at time 1000 with one set, in which one member stays and [`MEMBERS`] members
-/// are due at [`DUE_MS`].
+/// expire at [`EXPIRY_MS`].
 fn keyspace() -> Keyspace {
     keyspace_with(ChangeHistory::None)
 }
@@ -25,7 +25,7 @@ fn keyspace_with(history: ChangeHistory) -> Keyspace {
         set.insert(b"here to stay", MemberDeadline::Keep);
         for number in 0..MEMBERS {
             let name = format!("user:{number}");
-            assert!(set.insert(name.as_bytes(), MemberDeadline::Set(Some(DUE_MS))));
+            assert!(set.insert(name.as_bytes(), MemberDeadline::Set(Some(EXPIRY_MS))));
         }
     })
     .expect("a set");
@@ -39,16 +39,16 @@ fn count(keyspace: &Keyspace, now_ms: u64) -> usize {
 }
 
 fn expired_members(keyspace: &Keyspace) -> u64 {
-    keyspace.stats(DUE_MS).expired_members
+    keyspace.stats(EXPIRY_MS).expired_members
 }
 
 #[test]
 fn a_tick_reclaims_no_more_than_its_budget() {
     let keyspace = keyspace();
-    assert_eq!(keyspace.expire(DUE_MS - 1, 500), 0);
+    assert_eq!(keyspace.expire(EXPIRY_MS - 1, 500), 0);
     let mut ticks = 0;
     let mut before = 0;
-    while keyspace.expire(DUE_MS, 500) >= 500 {
+    while keyspace.expire(EXPIRY_MS, 500) >= 500 {
         ticks += 1;
         let now = expired_members(&keyspace);
         assert!(now - before <= 500, "{} members in one tick", now - before);
@@ -56,17 +56,17 @@ fn a_tick_reclaims_no_more_than_its_budget() {
     }
     assert!(ticks >= MEMBERS / 500 - 1, "{ticks}");
     assert_eq!(expired_members(&keyspace), MEMBERS as u64);
-    assert_eq!(count(&keyspace, DUE_MS), 1);
+    assert_eq!(count(&keyspace, EXPIRY_MS), 1);
 }
 
 #[test]
-fn who_looks_while_much_is_due_sees_none_of_it() {
+fn a_reader_sees_none_of_many_expired_members() {
     let keyspace = keyspace();
-    keyspace.expire(DUE_MS, 100);
-    assert_eq!(count(&keyspace, DUE_MS), 1);
+    keyspace.expire(EXPIRY_MS, 100);
+    assert_eq!(count(&keyspace, EXPIRY_MS), 1);
     assert_eq!(expired_members(&keyspace), MEMBERS as u64);
-    assert_eq!(keyspace.expire(DUE_MS, 100), 1, "the entry alone comes up once more");
-    assert_eq!(keyspace.expire(DUE_MS, 100), 0);
+    assert_eq!(keyspace.expire(EXPIRY_MS, 100), 1, "the entry alone comes up once more");
+    assert_eq!(keyspace.expire(EXPIRY_MS, 100), 0);
 }
 
 /// Opens the set like a connection, which lets others have their turn after each step. Returns the
@@ -74,7 +74,7 @@ fn who_looks_while_much_is_due_sees_none_of_it() {
 fn open_in_steps(keyspace: &Keyspace) -> (usize, usize) {
     let mut before = expired_members(keyspace);
     for steps in 0.. {
-        let keys = keyspace.try_open_once(key(), Mode::Exclusive, DUE_MS).expect("no script runs");
+        let keys = keyspace.try_open_once(key(), Mode::Exclusive, EXPIRY_MS).expect("no script runs");
         if !keys.needs_purge() {
             return (steps, keys.set(key()).expect("a set").map_or(0, |set| set.len()));
         }
@@ -124,7 +124,7 @@ fn members_renewed_meanwhile_stay_and_end_later() {
     })
     .expect("a set");
     drop(keys);
-    assert_eq!(count(&keyspace, DUE_MS), MEMBERS / 2 + 1);
+    assert_eq!(count(&keyspace, EXPIRY_MS), MEMBERS / 2 + 1);
     assert_eq!(count(&keyspace, 2_999), MEMBERS / 2 + 1);
     for late_ms in 0..7 {
         let left = (0..MEMBERS).step_by(2).filter(|number| *number as u64 % 7 > late_ms).count();
@@ -141,7 +141,7 @@ fn a_set_that_has_become_small_gives_its_memory_back() {
     };
     let before = bytes(1_000);
     assert!(before > MEMBERS * 30, "{before}");
-    let after = bytes(DUE_MS);
+    let after = bytes(EXPIRY_MS);
     assert!(after < before / 50, "{after} of {before} bytes are kept for one member");
 }
 
@@ -153,8 +153,8 @@ fn player(number: usize) -> Vec<u8> {
     format!("player:{number:05}").into_bytes()
 }
 
-/// Creates a sorted set with [`MEMBERS`] numbered members, of which those with odd numbers are due
-/// at [`DUE_MS`].
+/// Creates a sorted set with [`MEMBERS`] numbered members, of which those with odd numbers expire
+/// at [`EXPIRY_MS`].
 fn leaderboard(history: ChangeHistory) -> Keyspace {
     let keyspace = Keyspace::new(1, Replica::default(), history, 1_000);
     let mut keys = keyspace.open(board(), Mode::Exclusive, 1_000);
@@ -162,7 +162,7 @@ fn leaderboard(history: ChangeHistory) -> Keyspace {
         for number in 0..MEMBERS {
             set.write(&player(number), number as f64);
             if number % 2 == 1 {
-                assert!(set.set_deadline(&player(number), Some(DUE_MS)));
+                assert!(set.set_deadline(&player(number), Some(EXPIRY_MS)));
             }
         }
     })
@@ -175,16 +175,16 @@ fn leaderboard(history: ChangeHistory) -> Keyspace {
 fn who_looks_at_a_sorted_set_sees_nobody_that_has_expired() {
     for history in [ChangeHistory::None, ChangeHistory::Replicated] {
         let keyspace = leaderboard(history);
-        let keys = keyspace.open(board(), Mode::Exclusive, DUE_MS - 1);
+        let keys = keyspace.open(board(), Mode::Exclusive, EXPIRY_MS - 1);
         let set = keys.sorted(board()).expect("a sorted set").expect("a sorted set");
         assert_eq!(set.len(), MEMBERS);
-        assert_eq!(set.deadline(&player(1)), Some(Some(DUE_MS)));
+        assert_eq!(set.deadline(&player(1)), Some(Some(EXPIRY_MS)));
         drop(set);
         drop(keys);
-        // Only some of the due members have been removed, and the others must not be visible
+        // Only some of the expired members have been removed, and the others must not be visible
         // either.
-        keyspace.expire(DUE_MS, 100);
-        let keys = keyspace.open(board(), Mode::Exclusive, DUE_MS);
+        keyspace.expire(EXPIRY_MS, 100);
+        let keys = keyspace.open(board(), Mode::Exclusive, EXPIRY_MS);
         let set = keys.sorted(board()).expect("a sorted set").expect("a sorted set");
         assert_eq!(set.len(), MEMBERS / 2);
         assert_eq!(set.range(0..set.len()).len(), MEMBERS / 2);
@@ -196,7 +196,7 @@ fn who_looks_at_a_sorted_set_sees_nobody_that_has_expired() {
 }
 
 #[test]
-fn a_score_leaves_the_deadline_and_a_member_that_is_back_begins_anew() {
+fn a_score_keeps_the_deadline_and_a_member_added_again_starts_from_scratch() {
     let keyspace = leaderboard(ChangeHistory::Replicated);
     let ends = |now_ms, name: &[u8]| {
         let keys = keyspace.open(board(), Mode::Exclusive, now_ms);
@@ -209,21 +209,21 @@ fn a_score_leaves_the_deadline_and_a_member_that_is_back_begins_anew() {
     };
     edit(1_500, &|set| set.write(&player(1), 70.0));
     edit(1_500, &|set| set.count_to(&player(3), 80.0));
-    assert_eq!(ends(1_500, &player(1)), (Some(70.0), Some(Some(DUE_MS))));
-    assert_eq!(ends(1_500, &player(3)), (Some(80.0), Some(Some(DUE_MS))));
-    assert_eq!(ends(DUE_MS, &player(3)), (None, None));
-    edit(DUE_MS, &|set| set.count_to(&player(3), 1.0));
-    assert_eq!(ends(DUE_MS, &player(3)), (Some(1.0), Some(None)));
+    assert_eq!(ends(1_500, &player(1)), (Some(70.0), Some(Some(EXPIRY_MS))));
+    assert_eq!(ends(1_500, &player(3)), (Some(80.0), Some(Some(EXPIRY_MS))));
+    assert_eq!(ends(EXPIRY_MS, &player(3)), (None, None));
+    edit(EXPIRY_MS, &|set| set.count_to(&player(3), 1.0));
+    assert_eq!(ends(EXPIRY_MS, &player(3)), (Some(1.0), Some(None)));
 }
 
 #[test]
-fn a_copy_of_a_sorted_set_ends_with_its_members() {
+fn a_copy_of_a_sorted_set_expires_with_its_members() {
     let keyspace = leaderboard(ChangeHistory::Replicated);
     let copy = KeyRef::new(0, b"copy");
     let mut keys = keyspace.open(&[board(), copy], Mode::Exclusive, 1_500);
     assert!(keys.copy(board(), copy));
     drop(keys);
-    for (now_ms, len) in [(DUE_MS - 1, MEMBERS), (DUE_MS, MEMBERS / 2)] {
+    for (now_ms, len) in [(EXPIRY_MS - 1, MEMBERS), (EXPIRY_MS, MEMBERS / 2)] {
         let keys = keyspace.open(copy, Mode::Exclusive, now_ms);
         let set = keys.sorted(copy).expect("a sorted set").expect("a sorted set");
         assert_eq!(set.len(), len);

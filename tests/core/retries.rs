@@ -180,7 +180,7 @@ proptest! {
 }
 
 #[test]
-fn any_number_of_repeated_counts_takes_one_slot() {
+fn any_number_of_duplicate_increments_takes_one_cell() {
     let mut world = World::new(Counted::String);
     for token in 0..200 {
         for node in 0..2 {

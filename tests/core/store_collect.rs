@@ -145,9 +145,9 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
 }
 
 /// A deadline that another node wrote is a different one, even if the stamps differ only in their
-/// last bit. Its expiry must be confirmed anew.
+/// last bit. Its expiry must be confirmed again.
 #[test]
-fn what_is_past_by_another_word_is_confirmed_anew() {
+fn an_expiry_by_another_deadline_is_confirmed_again() {
     let (a, b, c) = (node(1), node(2), node(3));
     for name in [b"k1", b"k2", b"k3", b"k4"] {
         set(&b, name, b"1", Deadline::At(START_MS + 20));
@@ -234,7 +234,7 @@ fn an_end_that_was_not_noted_is_not_collected() {
 
 /// A has collected an expired incarnation and started a new one, while B still has the expired one.
 #[test]
-fn what_is_begun_anew_is_not_taken_for_what_has_ended() {
+fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
     for ends in [None, Some(LATER_MS + 500)] {
         let (a, b) = (node(1), node(2));
         set(&a, b"k", b"100", Deadline::At(START_MS + 10));
@@ -338,7 +338,7 @@ fn a_key_that_was_emptied_begins_again_without_a_deadline() {
 /// If the clock is set back, expired data is visible again. It must expire again, also in counts
 /// and digests.
 #[test]
-fn what_comes_back_with_the_clock_ends_with_it() {
+fn a_key_revived_by_a_clock_set_back_expires_again() {
     let a = node(1);
     let count = |now_ms| (a.open(Scope::Scan, Mode::Shared, now_ms).len(0), a.root(0) == 0);
     let add_shared = |now_ms| a.open(key(b"k"), Mode::Shared, now_ms).add(key(b"k"), 1);
@@ -374,10 +374,10 @@ fn what_expires_while_an_epoch_is_closed_belongs_to_the_next_one() {
     assert_eq!(a.expire(START_MS + 20, 1_000), 0);
 }
 
-/// A node that has dropped an expired field can no longer say what to forget of it, so the node
+/// A node that has dropped an expired field can no longer say what to reset of it, so the node
 /// must have sent that before.
 #[test]
-fn a_field_that_expired_is_counted_anew_wherever_it_was_dropped() {
+fn an_expired_field_counts_from_zero_wherever_it_was_dropped() {
     for rounds in 0..3 {
         let (a, b) = (node(1), node(2));
         let count = |on: &Keyspace, by: i64, now_ms: u64| {
@@ -408,7 +408,7 @@ fn a_field_that_expired_is_counted_anew_wherever_it_was_dropped() {
     }
 }
 
-/// A peer deletes a counter without having seen its deadline, which ends the key once more.
+/// A peer deletes a counter without having seen its deadline, which expires the key once more.
 #[test]
 fn the_end_of_a_counter_that_a_peer_has_deleted_is_noted() {
     let (a, b) = (node(1), node(2));
@@ -429,7 +429,7 @@ fn the_end_of_a_counter_that_a_peer_has_deleted_is_noted() {
 
 /// The peers of a node that has crashed may know more of its counts than the node itself.
 #[test]
-fn a_deleted_counter_is_noted_again_when_more_of_it_is_forgotten() {
+fn a_deleted_counter_is_queued_again_when_more_of_it_is_reset() {
     let (a, before_the_crash) = (node(1), node(1));
     for keyspace in [&a, &before_the_crash] {
         assert_eq!(add(keyspace, b"k", 5, START_MS), Ok(5));

@@ -15,7 +15,7 @@ fn open(mesh: &Mesh, node: usize) -> Keys<'_> {
 }
 
 fn deadlines(mesh: &Mesh) -> [Option<Option<u64>>; 3] {
-    [0, 1, 2].map(|node| open(mesh, node).deadline(key()).expect("a key that is not due"))
+    [0, 1, 2].map(|node| open(mesh, node).deadline(key()).expect("a key that has not expired"))
 }
 
 /// A write of each type, which the number makes different from the others. None sets a deadline.

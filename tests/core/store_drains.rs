@@ -138,9 +138,9 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
     drain();
 }
 
-/// The text takes the place of the set, which is freed later, and the log gets no tombstones.
+/// The string takes the place of the set, which is freed later, and the log gets no tombstones.
 #[test]
-fn a_text_replaces_a_large_set_whatever_its_size() {
+fn a_string_replaces_a_large_set_whatever_its_size() {
     let me = Replica { node: 1, epoch: 1 };
     let [keyspace, replayed] = [0, 1].map(|_| Keyspace::new(1, me, ChangeHistory::Logged, NOW_MS));
     keyspace.note_unshared();
@@ -181,7 +181,7 @@ fn a_text_replaces_a_large_set_whatever_its_size() {
         assert!(drain() < 100);
         for node in [&keyspace, &replayed] {
             let keys = node.open(key, Mode::Shared, NOW_MS);
-            assert_eq!(keys.string(key).expect("a text").as_deref(), Some(&b"text"[..]));
+            assert_eq!(keys.string(key).expect("a string").as_deref(), Some(&b"text"[..]));
             assert_eq!(keys.deadline(key), Ok(Some(left)));
         }
     }

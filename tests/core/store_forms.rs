@@ -115,18 +115,18 @@ impl Model {
         let kind = key.kind(now_ms);
         match op {
             Op::Add { by, .. } => {
-                let visible = text_of(key, now_ms)?;
+                let visible = string_of(key, now_ms)?;
                 let value = match visible {
                     None => 0,
                     Some(text) => parse_i64(text.as_bytes()).ok_or(AccessError::NotInteger)?,
                 };
                 value.checked_add(*by).ok_or(AccessError::Overflow)?;
                 key.add(write, i128::from(*by));
-                let after = text_of(key, now_ms)?.unwrap_or_default();
+                let after = string_of(key, now_ms)?.unwrap_or_default();
                 Ok(Reply::Integer(after.parse().expect("an integer")))
             }
             Op::AddFloat(by) => {
-                let text = text_of(key, now_ms)?.unwrap_or("0".into());
+                let text = string_of(key, now_ms)?.unwrap_or("0".into());
                 let Some(to) = float_sum(&text, by) else { return Ok(Reply::Done) };
                 let number = Decimal::parse(to.as_bytes()).expect("a decimal");
                 match key.move_number_to(write, &number, to.as_bytes()) {
@@ -139,7 +139,7 @@ impl Model {
                 Ok(Reply::Done)
             }
             Op::Overwrite(at, bytes) => {
-                let mut text = text_of(key, now_ms)?.unwrap_or_default().into_bytes();
+                let mut text = string_of(key, now_ms)?.unwrap_or_default().into_bytes();
                 text.resize(text.len().max(at + bytes.len()), 0);
                 text[*at..at + bytes.len()].copy_from_slice(bytes.as_bytes());
                 key.set_text(write, &text, Deadline::Keep);
@@ -209,7 +209,7 @@ fn show(text: Option<Visible<'_>>) -> String {
     }
 }
 
-fn text_of(key: &Key, now_ms: u64) -> Result<Option<String>, AccessError> {
+fn string_of(key: &Key, now_ms: u64) -> Result<Option<String>, AccessError> {
     match key.kind(now_ms) {
         None => Ok(None),
         Some(Kind::String) => Ok(Some(show(key.string(now_ms)))),
@@ -404,7 +404,7 @@ impl Bench {
         Ok(())
     }
 
-    /// Compares the counts in INFO with the visible keys, after everything that is due has been
+    /// Compares the counts in INFO with the visible keys, after all expired data has been
     /// reclaimed.
     fn compare_counts(&self) -> Result<(), TestCaseError> {
         self.keyspace.expire(self.now_ms, 1_000);

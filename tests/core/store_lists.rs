@@ -39,7 +39,7 @@ enum Op {
 }
 
 fn ops() -> impl Strategy<Value = Op> {
-    // Long texts have longer heads, and a list with many of them is stored in another form.
+    // Long elements have longer headers, and a list with many of them is stored in another form.
     let len = prop_oneof![20 => 0usize..40, 1 => 250usize..260, 1 => 3000usize..3001];
     let text = move || len.clone().prop_flat_map(|len| prop::collection::vec(any::<u8>(), len));
     prop_oneof![
@@ -133,8 +133,8 @@ proptest! {
 }
 
 /// A node without peers saves one list at two times. Each state encodes different elements, and one
-/// position must never have two texts, or nodes that merge the states in different orders would not
-/// converge.
+/// position must never have two elements, or nodes that merge the states in different orders would
+/// not converge.
 #[test]
 fn two_states_of_one_list_come_together_in_either_order() {
     let store = store(ChangeHistory::None);
@@ -157,9 +157,9 @@ fn two_states_of_one_list_come_together_in_either_order() {
     );
 }
 
-/// A million jobs should take little more memory than their texts, and so should a list of five.
+/// A million jobs should take little more memory than their elements, and so should a list of five.
 #[test]
-fn a_list_of_a_node_alone_takes_little_more_than_its_texts() {
+fn a_list_without_peers_takes_little_more_than_its_elements() {
     [ChangeHistory::None, ChangeHistory::Logged].map(store).iter().for_each(fill_and_empty);
 }
 

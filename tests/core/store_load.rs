@@ -240,7 +240,7 @@ impl Reading {
     }
 
     /// Checks that a node without peers drains to its log what it would send to peers, but for
-    /// deltas without news.
+    /// deltas without updates.
     fn check_drained(alone: &Keyspace, other: &Keyspace, now_ms: u64) -> Result<(), TestCaseError> {
         let (mut sent, mut expected) = (Vec::new(), Vec::new());
         alone.drain_deltas(&mut |db, name, delta| {
@@ -334,7 +334,7 @@ fn plain_states() -> impl Strategy<Value = Vec<State>> {
         plain.prop_filter("empty", |(.., base, counted)| base.is_some() || counted.is_some());
     let state = (0..DATABASES, 0usize..2, plain).prop_map(
         |(db, name, (deadline, replica, created, base, counted))| {
-            // A counter without a written base is as old as its slot.
+            // A counter without a written base is as old as its cell.
             let created =
                 if base.is_some() { created } else { counted.map_or(created, |slot| slot.opened) };
             let base = base.map(str::as_bytes);
@@ -371,7 +371,7 @@ proptest! {
 }
 
 #[test]
-fn a_counter_that_had_ended_by_a_clock_that_was_set_back_is_noted_anew() {
+fn a_counter_that_expired_before_the_clock_was_set_back_is_queued_again() {
     let deadline = DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + 100));
     let counted = Some(PlainSlot { opened: Stamp(5), added: 3, subtracted: 1 });
     let plain = Plain { deadline, replica: replica(1), created: Stamp(5), base: None, counted };
@@ -384,7 +384,7 @@ fn a_counter_that_had_ended_by_a_clock_that_was_set_back_is_noted_anew() {
     }
 }
 
-/// Texts, and counters that a single replica counts on, are decoded without creating a [`Key`].
+/// Strings, and counters that a single replica increments, are decoded without creating a [`Key`].
 #[test]
 fn the_commonest_shapes_are_read_without_making_keys_of_them() {
     let node = keyspace(1);

@@ -32,7 +32,7 @@ enum Step {
     Reclaim {
         node: usize,
     },
-    /// Delivers everything, seals what is deleted on every node, and has the chosen nodes collect
+    /// Delivers everything, confirms deletions on every node, and has the chosen nodes collect
     /// it.
     Collect {
         nodes: [bool; 3],
@@ -124,7 +124,7 @@ proptest! {
     }
 }
 
-/// A peer that compares a few key slots must not make this node go through all of its keys in one
+/// A peer that compares a few hash slots must not make this node go through all of its keys in one
 /// step.
 #[test]
 fn a_page_is_bounded_by_what_was_looked_at() {

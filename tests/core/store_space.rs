@@ -233,7 +233,7 @@ fn eviction_takes_what_its_policy_names_until_nothing_is_left() {
 /// With as many samples as there are keys, the key that expires first is evicted first, or nearly
 /// so.
 #[test]
-fn volatile_ttl_prefers_what_ends_first() {
+fn volatile_ttl_prefers_what_expires_first() {
     let keyspace = keyspace(1, ChangeHistory::None);
     for number in 0..100 {
         let ends = Deadline::At(START_MS + 1_000 * (1 + number as u64));
@@ -261,7 +261,7 @@ enum Op {
     Flush(u16),
 }
 
-/// A text, or the members of a set with their deadlines.
+/// A string, or the members of a set with their deadlines.
 #[derive(Clone, Debug, PartialEq)]
 enum Value {
     Text(u8),
@@ -298,7 +298,7 @@ fn run(keyspace: &Keyspace, op: &Op) {
             let add = |set: &mut headcount_store::SetEdit<'_>| {
                 set.insert(&member, MemberDeadline::Set(*ends))
             };
-            // SADD on a text is refused, as in the model.
+            // SADD on a string is refused, as in the model.
             let _ = open(&[key]).edit_set(key, Missing::Create, add);
         }
         Op::Copy((from_db, from), (to_db, to)) | Op::Rename((from_db, from), (to_db, to)) => {
@@ -422,7 +422,7 @@ fn heartbeats_do_not_pile_up() {
 }
 
 #[test]
-fn what_was_due_is_forgotten_with_its_keys() {
+fn expiry_queue_entries_go_with_their_keys() {
     let keyspace = keyspace(1, ChangeHistory::None);
     for number in 0..200_000 {
         set(&keyspace, 0, &name("k", number), b"1", Deadline::At(START_MS + 1_000_000_000));

@@ -1,4 +1,4 @@
-//! Changes of long texts, of which a log gets only the parts that have changed.
+//! Changes of long strings, of which a log gets only the parts that have changed.
 
 use crate::drains::Drains;
 use headcount_base::{Replica, Stamp};
@@ -16,12 +16,12 @@ fn keyspace(me: u32) -> Keyspace {
 
 /// A snapshot that is written while the node works may have changes which the log repeats.
 #[test]
-fn a_change_of_a_long_text_is_logged_alone_and_loaded_onto_any_later_snapshot() {
+fn a_change_of_a_long_string_is_logged_alone_and_loaded_onto_any_later_snapshot() {
     let key = KeyRef::new(0, b"a");
     let node = keyspace(1);
     let write = |offset, bytes: &[u8], now_ms| {
         let mut keys = node.open(key, Mode::Exclusive, now_ms);
-        keys.overwrite(key, offset, bytes).expect("a text");
+        keys.overwrite(key, offset, bytes).expect("a string");
     };
     let drained = || {
         let mut batch = Encoder::new(Stamp::at_ms(START_MS));
@@ -67,26 +67,26 @@ fn load_all(keyspace: &Keyspace, key: KeyRef<'_>, batch: &[u8]) {
 }
 
 #[derive(Clone, Debug)]
-enum TextStep {
+enum StringStep {
     Overwrite(usize, usize),
     Bits(u32, u32),
     Drain,
 }
 
-fn text_steps() -> impl Strategy<Value = Vec<TextStep>> {
+fn string_steps() -> impl Strategy<Value = Vec<StringStep>> {
     let step = prop_oneof![
-        2 => (0usize..3_000, 1usize..300).prop_map(|(at, len)| TextStep::Overwrite(at, len)),
-        9 => (0u32..40_000, 1u32..20).prop_map(|(at, len)| TextStep::Bits(at, len)),
-        1 => Just(TextStep::Drain),
+        2 => (0usize..3_000, 1usize..300).prop_map(|(at, len)| StringStep::Overwrite(at, len)),
+        9 => (0u32..40_000, 1u32..20).prop_map(|(at, len)| StringStep::Bits(at, len)),
+        1 => Just(StringStep::Drain),
     ];
     prop::collection::vec(step, 1..100)
 }
 
 proptest! {
-    /// However the changes of a text are divided among the batches of the log: those that were
+    /// However the changes of a string are divided among the batches of the log: those that were
     /// drained after a snapshot had begun bring it up to date.
     #[test]
-    fn parts_of_a_text_are_loaded_onto_any_snapshot_since_the_last_drain(steps in text_steps()) {
+    fn patches_are_loaded_onto_any_snapshot_since_the_last_drain(steps in string_steps()) {
         let key = KeyRef::new(0, b"a");
         let node = keyspace(1);
         node.note_unshared();
@@ -99,14 +99,14 @@ proptest! {
         for (nth, step) in (0u8..).zip(&steps) {
             let open = || node.open(key, Mode::Exclusive, START_MS + u64::from(nth) / 7);
             match step {
-                TextStep::Overwrite(at, len) => {
-                    open().overwrite(key, *at, &vec![nth; *len]).expect("a text");
+                StringStep::Overwrite(at, len) => {
+                    open().overwrite(key, *at, &vec![nth; *len]).expect("a string");
                 }
-                TextStep::Bits(at, len) => {
+                StringStep::Bits(at, len) => {
                     let bits = (*at..at + len).map(|place| (place, nth.is_multiple_of(3)));
-                    open().put_bits(key, bits).expect("a text");
+                    open().put_bits(key, bits).expect("a string");
                 }
-                TextStep::Drain => {
+                StringStep::Drain => {
                     let batch = drain();
                     snapshots.iter().for_each(|snapshot| check_brought_up(&node, snapshot, &batch));
                     snapshots.clear();

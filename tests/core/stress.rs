@@ -56,7 +56,7 @@ fn no_increment_is_lost_and_no_reply_is_given_twice() {
     const NAMES: [&[u8]; 3] = [b"hot", b"warm", b"a key with a name that is long"];
     for history in [ChangeHistory::None, ChangeHistory::Replicated] {
         let keyspace = keyspace(history);
-        // One key starts as a text, which the first INCR turns into a counter.
+        // One key starts as a string, which the first INCR turns into a counter.
         let warm = KeyRef::new(0, NAMES[1]);
         keyspace.open(warm, Mode::Exclusive, START_MS).set_text(warm, b"0", Deadline::Clear);
         let replies = in_threads(|thread| {
@@ -107,7 +107,7 @@ fn steps_up_and_down_can_be_put_in_an_order() {
     // The state that a peer would be sent has the same sum.
     let state = keyspace.open(key, Mode::Exclusive, START_MS).state(key).expect("it is there");
     let slot =
-        state.incarnations()[0].counter().cells().next().expect("this replica's slot").1.clone();
+        state.incarnations()[0].counter().cells().next().expect("this replica's cell").1.clone();
     assert_eq!(slot.value(), i128::from(last));
     assert_eq!(slot.added() + slot.subtracted(), 20_000 * THREADS as u128);
 }
@@ -139,7 +139,7 @@ fn nobody_sees_half_of_a_write_to_two_keys() {
     });
 }
 
-/// A merge from a peer changes the base and the slots together, and a reader must see both changes
+/// A merge from a peer changes the base and the cells together, and a reader must see both changes
 /// or neither. Every complete value here is a multiple of 1001, and its parts are not.
 #[test]
 fn a_merge_does_not_tear_a_reader() {
@@ -253,7 +253,7 @@ fn anything(keyspace: &Keyspace, random: &mut SmallRng) {
         }
         70..80 => {
             let keys = keyspace.open(&*refs, Mode::Shared, now_ms);
-            // Access is refused while members are due.
+            // Access is refused while expired members remain.
             all().for_each(|key| assert!(keys.kind(key) != Err(AccessError::WrongType)));
         }
         80..90 => drop(keyspace.expire(now_ms, 100)),

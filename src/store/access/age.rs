@@ -5,18 +5,18 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 
 impl Keys<'_> {
-    /// Notes an access; returns false if there is no such key.
+    /// Records an access; returns false if there is no such key.
     pub fn touch(&self, key: KeyRef<'_>) -> Result<bool, AccessError> {
         Ok(self.entry_touched(key)?.is_some())
     }
 
-    /// Milliseconds since the last access, in steps of 100.
+    /// Milliseconds since the key was last accessed, rounded down to a multiple of 100.
     pub fn idle_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
         let now = self.keyspace.access_clock.time(self.now_ms);
         Ok(self.entry(key)?.map(|entry| u64::from(entry.usage.idle_tenths(now)) * 100))
     }
 
-    /// How often the key is used, by the logarithmic counter of the LFU policies.
+    /// How often the key is used, as the logarithmic counter of the LFU policies.
     pub fn frequency(&self, key: KeyRef<'_>) -> Result<Option<u8>, AccessError> {
         let now = self.keyspace.access_clock.time(self.now_ms);
         Ok(self.entry(key)?.map(|entry| entry.usage.frequency(now)))
@@ -47,8 +47,8 @@ impl Keys<'_> {
         result
     }
 
-    /// Runs `look` with expired keys still visible, as far as they are not yet reclaimed. On a node
-    /// that retains tombstones, `look` sees what users see.
+    /// Runs `look` so that it also sees expired keys that are not reclaimed yet. On a node with a
+    /// log or peers, expired keys stay invisible.
     pub fn before_expiry<R>(&mut self, look: impl FnOnce(&mut Keys<'_>) -> R) -> R {
         let now_ms = self.now_ms;
         if !self.keyspace.history.keeps_invisible_entries() {

@@ -1,7 +1,8 @@
 //! Access to parts of a string, and to its bits.
 //!
-//! If no other node has the data, bits are changed in place. Otherwise they are cells layered over
-//! the text, which merge one by one. So are the [registers](super::registers) of HyperLogLogs.
+//! If no other node has the data, bits are changed in place. Otherwise each written bit is an
+//! overlay cell, which lies over the string and merges by itself. The same goes for the
+//! [registers](super::registers) of HyperLogLogs.
 
 use crate::forms::{AccessError, Entry, State, StringChange, StringValue, TextForm, extend};
 use crate::key::KeyRef;
@@ -10,11 +11,11 @@ use headcount_base::Tag;
 use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
 use std::ops::{ControlFlow, Range};
 
-/// How much of a text is read at once: a piece fits into the L1 cache.
+/// Number of bytes of a string that are read at once, so that a piece fits into the L1 cache.
 const PIECE_BYTES: usize = 4_096;
 
 impl Keys<'_> {
-    /// The length of the visible text in bytes; `None` if there is no such key.
+    /// The length of the visible string in bytes; `None` if there is no such key.
     pub fn text_len(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
         match entry.layered(self.now_ms) {
@@ -23,7 +24,7 @@ impl Keys<'_> {
         }
     }
 
-    /// A bit of the visible text; `None` beyond its end, and if there is no such key.
+    /// A bit of the visible string; `None` if the string is shorter or the key does not exist.
     pub fn bit(&self, key: KeyRef<'_>, offset: u32) -> Result<Option<bool>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
         let (at, mut byte) = (offset as usize / 8, [0]);
@@ -41,7 +42,7 @@ impl Keys<'_> {
         Ok(is_there.then_some(byte[0] >> (7 - offset % 8) & 1 != 0))
     }
 
-    /// Reads the visible text from `offset` on. Bytes beyond its end, or of a missing key, are
+    /// Reads the visible string from `offset` on. Bytes beyond its end, or of a missing key, are
     /// zeros.
     pub fn read_at(
         &self,
@@ -62,7 +63,7 @@ impl Keys<'_> {
         Ok(())
     }
 
-    /// The part of the visible text that `window` selects, given the length in bytes.
+    /// A substring of the visible string. `window` gets the string's length and returns the range.
     pub fn text_part(
         &self,
         key: KeyRef<'_>,
@@ -78,9 +79,9 @@ impl Keys<'_> {
         Ok(entry.string(self.now_ms)?.map(|string| string.part(window)))
     }
 
-    /// Passes the part of the visible text that `window` selects, given the length in bytes, to
-    /// `look`: piece by piece, each with its offset, until `look` breaks. So a long text with
-    /// layered bits is never built as a whole. Returns whether the key exists.
+    /// Passes a substring of the visible string to `look` in pieces, each with its offset, until
+    /// `look` breaks. `window` gets the string's length and returns the range. Reading in pieces
+    /// avoids building a long string from its overlay cells. Returns whether the key exists.
     pub fn read_pieces(
         &self,
         key: KeyRef<'_>,
@@ -106,9 +107,9 @@ impl Keys<'_> {
         Ok(true)
     }
 
-    /// SETBIT, BITFIELD: writes bits of a text, or of a missing key, and keeps the deadline. The
-    /// caller has checked the type and the size. A bit that has its value already is reported all
-    /// the same, because it may have to win over an earlier write on another node.
+    /// SETBIT, BITFIELD: writes bits of a string, creating a missing key, and keeps the deadline.
+    /// The caller has checked the type and the size. A bit that already has the value is still
+    /// replicated, because it may have to win over an earlier write on another node.
     pub fn put_bits(
         &mut self,
         key: KeyRef<'_>,
@@ -123,7 +124,7 @@ impl Keys<'_> {
         self.edit_string(key, |string| put_bits(string, bits)).map(|_| ())
     }
 
-    /// BITFIELD: appends zeros to a text until it includes this bit. A missing key is created. As
+    /// BITFIELD: appends zeros to a string until it includes this bit. A missing key is created. As
     /// in Redis, this alone does not abort the transactions of clients that watch the key.
     pub fn extend_to(&mut self, key: KeyRef<'_>, bit: u32) -> Result<(), AccessError> {
         self.is_quiet = true;
@@ -132,7 +133,7 @@ impl Keys<'_> {
         extended
     }
 
-    /// BITFIELD: Redis encodes a text as `raw` even if the write fails on overflow. Clients that
+    /// BITFIELD: Redis encodes a string as `raw` even if the write fails on overflow. Clients that
     /// watch the key are not notified.
     pub fn make_raw(&mut self, key: KeyRef<'_>) {
         self.change(key, |entry, _| {
@@ -141,7 +142,7 @@ impl Keys<'_> {
         });
     }
 
-    /// BITOP: replaces the key by this text without a deadline, as SET does. Redis encodes it as
+    /// BITOP: replaces the key by this string without a deadline, as SET does. Redis encodes it as
     /// `raw`.
     pub fn put_raw(&mut self, key: KeyRef<'_>, string: &[u8]) {
         self.set_text(key, string, Deadline::Clear);
@@ -153,7 +154,8 @@ impl Keys<'_> {
         self.keyspace.history.merges_overlay_cells()
     }
 
-    /// Writes cells over the text by `put`. `is_seen` tells whether users will see a change.
+    /// Calls `put` to write overlay cells into the key, creating it if it is missing. `is_seen`
+    /// tells whether users will see a change.
     pub(super) fn put_cells(
         &mut self,
         key: KeyRef<'_>,
@@ -186,7 +188,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Changes a text in place. A missing key counts as an empty text. The deadline stays.
+    /// Changes a string in place. A missing key counts as an empty string. The deadline stays.
     pub(super) fn edit_string<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
@@ -226,7 +228,8 @@ impl Keys<'_> {
 }
 
 impl Entry {
-    /// The string of a whole form, with its layers not yet combined.
+    /// The string of an entry that holds a whole key, with its base and overlay cells not yet
+    /// combined.
     pub(super) fn reading(&self, now_ms: u64) -> Option<StringParts<'_>> {
         match &*self.state {
             State::Whole(whole) => whole.key.reading(now_ms),
@@ -234,7 +237,7 @@ impl Entry {
         }
     }
 
-    /// Whether writing these bits changes what users see; otherwise clients that watch the key are
+    /// Whether writing these bits changes what users see. If not, clients that watch the key are
     /// not notified.
     fn shows_other_bits(&self, now_ms: u64, mut bits: impl Iterator<Item = (u32, bool)>) -> bool {
         let layered = self.layered(now_ms);
@@ -251,14 +254,14 @@ impl Entry {
         })
     }
 
-    /// Bits layered over a base, of which a part can be read alone. Texts of all other forms are
-    /// short or can be borrowed.
+    /// The string as a base with bits over it, so that a range can be read without building all of
+    /// it. Returns `None` for other forms, whose strings are short or can be borrowed.
     fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
         self.reading(now_ms)?.layered()
     }
 }
 
-/// Writes bits; returns whether the text has changed.
+/// Writes bits; returns whether the string has changed.
 fn put_bits(string: &mut Vec<u8>, bits: impl Iterator<Item = (u32, bool)>) -> (bool, StringChange) {
     let (mut is_changed, mut part) = (false, string.len()..0);
     for (offset, bit) in bits {

@@ -1,7 +1,7 @@
-//! The notes of what ONCE has counted under a token, and the records of counts that were repeated.
+//! Records which increments ONCE has applied under a token, so that duplicates can be cancelled.
 //!
-//! Each replica that runs a counting command writes a note into the hash of the token, under the
-//! name `0, node id, epoch, user`. So both notes remain if two nodes have run the command.
+//! Each replica that runs an increment writes a *note* into the token's hash, in a field named `0,
+//! node id, epoch, user`. So both notes survive a merge if two nodes have run the command.
 
 use super::members::Missing;
 use super::once_tokens;
@@ -13,56 +13,58 @@ use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{Field, MemberDeadline, RepeatedSlot, Score, Value};
 use smallvec::SmallVec;
 
-/// The format of the notes of earlier releases, whose names have no epoch. There the node that has
-/// written a note cancels its count itself, and removes the note.
+/// The note format of earlier releases, whose field names have no epoch. The node that wrote such a
+/// note cancels its increment itself, and removes the note.
 const CANCELLED_BY_WRITER: u8 = 1;
 /// The format of the notes that this release writes.
 const CANCELLED_BY_ALL: u8 = 2;
-/// Kinds of amounts.
+/// The tags of the kinds of [`Increment`] in a note.
 const STRING: u8 = 0;
 const FIELD: u8 = 1;
 const SCORE: u8 = 2;
 
-/// The repeated counts whose tokens expire on one day are cancelled in one slot.
+/// Duplicate increments whose tokens expire within one such period are cancelled in one counter
+/// cell.
 const PERIOD_MS: u64 = 86_400_000;
-/// How long after its period a repeated count is kept, so that all nodes receive it.
+/// How long the record of a duplicate increment is kept after its period, so that all nodes receive
+/// it.
 const MARGIN_MS: u64 = 3_600_000;
 
-/// What a command has added.
+/// What a command has added, and to what.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Increment {
-    /// To a string (INCRBY).
+    /// An increment of a string (INCRBY).
     String(i64),
-    /// To a field of a hash (HINCRBY).
+    /// An increment of a hash field (HINCRBY).
     Field(Name, i64),
-    /// To the score of a member (ZINCRBY).
+    /// An increment of a member's score (ZINCRBY).
     Score(Name, f64),
 }
 
-/// An amount, and where its writer has counted it.
+/// An increment, its key, and its position in the counter cell of the replica that applied it.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Count {
     pub db: u16,
     pub key: Name,
     pub amount: Increment,
-    /// When the writer's slot was opened; `Stamp::NEVER` if it has none.
+    /// When the writer's counter cell was opened; `Stamp::NEVER` if it has none.
     pub opened: Stamp,
-    /// How far the slot had counted after the amount. Deletions forget a slot up to a position,
-    /// too, so this tells whether the amount still counts.
+    /// The total of the counter cell after the increment. A deletion resets a cell up to such a
+    /// total, so comparing the two tells whether the increment still counts.
     pub position: u128,
 }
 
-/// A note in the hash of a token.
+/// The record, in a token's hash, of an increment that one replica has applied under the token.
 pub(super) struct Note {
     tag: Tag,
-    /// The name of a user who may not write all keys; empty for all others.
+    /// The name of the user who ran the command; empty if that user may write all keys.
     user: Vec<u8>,
     format: u8,
     count: Count,
     expires_at_ms: u64,
 }
 
-/// A count that has to be cancelled, because the command has run again later.
+/// An increment that has to be cancelled, because its command ran again later.
 pub(super) struct Repeat {
     pub slot: RepeatedSlot,
     pub count: Count,
@@ -104,7 +106,7 @@ impl Count {
 }
 
 impl Note {
-    /// Reads a field of a token's hash. Returns `None` if it is no note that this release knows.
+    /// Parses a field of a token's hash. Returns `None` unless it is a note in a known format.
     pub fn read(name: &[u8], field: &Field, expires_at_ms: u64) -> Option<Note> {
         let counter = field.to_counter();
         let (tag, string) = counter.base().get()?;
@@ -119,7 +121,7 @@ impl Note {
         Some(Note { tag, user: user.to_vec(), format, count, expires_at_ms })
     }
 
-    /// Whether `other` is the note of a later run of the same command.
+    /// Whether `other` is the note of a later execution of the same command.
     pub fn is_repeated_by(&self, other: &Note) -> bool {
         let (mine, theirs) = (&self.count, &other.count);
         let is_same =
@@ -127,7 +129,8 @@ impl Note {
         other.tag > self.tag && (other.user == self.user || is_same)
     }
 
-    /// The count of a note that was repeated; `None` if the node `me` has nothing to cancel.
+    /// The increment to cancel for a note that has a later duplicate; `None` if the node `me` has
+    /// nothing to cancel.
     pub fn to_repeat(&self, me: Replica) -> Option<Repeat> {
         let is_left_to_writer =
             self.format == CANCELLED_BY_WRITER && self.tag.replica.node != me.node;
@@ -139,12 +142,13 @@ impl Note {
 }
 
 impl Repeat {
-    /// The time until which all nodes keep the record, and keep the count cancelled.
+    /// The time until which all nodes keep this record, and keep the increment cancelled.
     pub fn expires_at_ms(&self) -> u64 {
         self.slot.period.saturating_add(1).saturating_mul(PERIOD_MS).saturating_add(MARGIN_MS)
     }
 
-    /// The member of the set of repeated counts. It is the same on every node.
+    /// Encodes the record as a member of the set of duplicate increments. Every node computes the
+    /// same bytes.
     pub fn to_member(&self, token: &[u8]) -> Vec<u8> {
         let RepeatedSlot { writer, period, .. } = self.slot;
         let mut member = Vec::new();
@@ -152,7 +156,7 @@ impl Repeat {
             put_varint(&mut member, number);
         }
         self.count.put(&mut member);
-        // Counts that an earlier release has repeated after a rejoin may differ in nothing else.
+        // After a rejoin of an earlier release, two duplicates may differ only in their tokens.
         member.extend(xxhash_rust::xxh3::xxh3_64(token).to_le_bytes());
         member
     }
@@ -167,8 +171,8 @@ impl Repeat {
 }
 
 impl Keys<'_> {
-    /// Notes that a user's command has just added an amount to a key under a token. `user` is empty
-    /// for all users who may write all keys.
+    /// Records that a user's command has just added an amount to a key under a token. `user` is
+    /// empty for all users who may write all keys.
     pub fn note_count(
         &mut self,
         token: &[u8],
@@ -193,8 +197,8 @@ impl Keys<'_> {
         }
     }
 
-    /// This replica's slot and its position, now that it has added an amount; `None` if the amount
-    /// is not held as a count.
+    /// When this replica's counter cell was opened, and its total after the increment that was just
+    /// applied; `None` if no cell holds the increment.
     fn own_position(&self, key: KeyRef<'_>, amount: &Increment) -> Option<(Stamp, u128)> {
         let (me, entry) = (self.keyspace.me(), self.entry(key).ok()??);
         let (own, by) = match amount {

@@ -11,20 +11,19 @@ use headcount_crdt::Kind;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-/// Low bits of a SCAN cursor: the hash from which a shard is continued. With the shard's number
-/// above them a cursor stays below 2⁵³, so that clients may hold it in a double.
+/// Number of low bits of a SCAN cursor that hold the hash at which the scan of a shard continues.
+/// The shard's number is above them. A cursor stays below 2⁵³, so clients may hold it in a double.
 const POSITION_BITS: u32 = 42;
 const POSITION_MASK: u64 = (1 << POSITION_BITS) - 1;
 
 /// Number of random shards that RANDOMKEY tries before it goes through all of them.
 const SHARDS_DRAWN: usize = 256;
 
-/// Maximum number of pages that SCAN divides a shard into, whatever COUNT says: each page reads the
-/// whole shard.
+/// Maximum number of pages into which SCAN divides a shard, whatever COUNT says, because each page
+/// reads the whole shard.
 const PAGES_A_SHARD: usize = 32;
 
-/// Maximum number of deleted keys, kept for peers only, that one call of SCAN passes over before it
-/// replies.
+/// Maximum number of invisible entries (tombstones) that one call of SCAN skips before it replies.
 const HIDDEN_A_PAGE: usize = 10_000;
 
 /// One reply of SCAN.
@@ -116,7 +115,7 @@ impl Keys<'_> {
         self.for_each_entry(db, &mut |entry| visit(&entry.name));
     }
 
-    /// Visits every visible key of a database in a key slot.
+    /// Visits every visible key of a database in a hash slot.
     pub fn for_each_in_slot(&self, db: u16, slot: u16, visit: &mut dyn FnMut(&[u8])) {
         self.for_each_entry(db, &mut |entry| {
             if key_slot(&entry.name) == slot {
@@ -137,8 +136,8 @@ impl Keys<'_> {
     /// A visible key, chosen almost uniformly; `None` if there is none.
     pub fn random_name(&self, db: u16) -> Option<Vec<u8>> {
         let locks: Vec<u32> = self.keyspace.locks_of(db).collect();
-        // Shards are drawn independently: continuing from the first one would favour keys behind
-        // empty shards.
+        // Each shard is drawn independently. Walking on from the first one would favour keys that
+        // come after empty shards.
         let drawn = (0..SHARDS_DRAWN).filter_map(|_| locks.choose(&mut rand::rng()));
         let sample = |lock: &u32| {
             let position = rand::rng().random::<u32>() as usize;
@@ -150,8 +149,8 @@ impl Keys<'_> {
         drawn.chain(&locks).find_map(sample)
     }
 
-    /// FLUSHDB. The scope holds everything exclusively; the removed data is freed after the locks
-    /// are released.
+    /// FLUSHDB: deletes all keys of a database, whose shards the scope holds exclusively. The
+    /// removed data is freed after the locks are released.
     pub fn flush(&mut self, db: u16) {
         let needs_no_tombstones = self.needs_no_tombstones();
         for lock in self.locks_held(db) {
@@ -171,7 +170,7 @@ impl Keys<'_> {
             counted.map(|entry| (entry.name.clone(), entry.first_expiry_ms() <= now_ms)).collect();
         for (name, has_expired) in &names {
             let key = KeyRef::new(db, name);
-            // An expired key may still be counted, but must not be deleted as a live one.
+            // An expired key may not be reclaimed yet. It has to expire, not be deleted.
             if *has_expired {
                 self.purge_expired(key);
             }

@@ -1,8 +1,8 @@
-//! Direct access to the keys of a pipeline: up to 16 shards are locked shared at once, and each key
-//! is looked up once, for commands that only read it or count on it.
+//! Direct access to the keys of a pipeline, for commands that only read or increment one key. Up to
+//! 16 shards are locked shared at once, and each key is looked up once.
 //!
-//! A scope would do the same for one key at a time, at several times the cost. Whatever needs more,
-//! such as a missing counter or expired data, is left to a scope.
+//! A scope would do the same for one key at a time, at several times the cost. Requests that need
+//! more, because a counter is missing or data has expired, are left to a scope.
 
 use super::set::SetView;
 use crate::forms::{AccessError, AccessTime, Entry, StringValue};
@@ -13,7 +13,7 @@ use headcount_config::EventClasses;
 use smallvec::SmallVec;
 use std::hint::black_box;
 
-/// Maximum number of keys that are accessed together, which is enough to keep the memory busy.
+/// Maximum number of keys that are accessed together. More would not overlap more cache misses.
 pub const DIRECT_MAX_KEYS: usize = 16;
 
 /// The client and the time of a direct access.
@@ -23,11 +23,11 @@ pub struct DirectAccess {
     pub client: u64,
     /// CLIENT NO-TOUCH: accesses do not count for LRU and LFU.
     pub no_touch: bool,
-    /// Unix milliseconds at which the keys are seen.
+    /// The current time in Unix milliseconds, which decides what has expired.
     pub now_ms: u64,
 }
 
-/// What the keys of a group have in common.
+/// What all keys of one direct access have in common.
 struct DirectContext<'k> {
     keyspace: &'k Keyspace,
     access: DirectAccess,
@@ -43,7 +43,7 @@ pub struct DirectKey<'k> {
     key: KeyRef<'k>,
 }
 
-/// The shard of a key, its hash, and the first entry whose hash may match.
+/// A lookup in progress: the key's shard, its hash, and the first entry whose hash may match.
 type Probe<'k> = (&'k Shard, u64, Option<&'k Entry>);
 
 impl Keyspace {
@@ -59,7 +59,7 @@ impl Keyspace {
         mut run: impl FnMut(&T, &DirectKey<'_>) -> bool,
     ) -> usize {
         let shards = requests.first().map_or(&[][..], |(key, _)| self.shards_in_use(key.db));
-        // The model's lock does not support that one thread locks it shared twice.
+        // Under the model checker, a thread cannot take a shared lock twice.
         if shards.is_empty() || cfg!(feature = "model") {
             return 0;
         }
@@ -102,9 +102,9 @@ impl Keyspace {
     }
 }
 
-/// Finds the entries of all places. If there are several, they are loaded into the cache.
+/// Finds the candidate entry of each lookup, and prefetches the entries if there are several keys.
 ///
-/// Each loop that causes cache misses does nothing else. The processor executes a limited number of
+/// Each loop that causes cache misses does nothing else. The CPU executes a limited number of
 /// instructions ahead, so the shorter the loop, the more of its misses overlap.
 fn find(probes: &mut [Probe<'_>]) {
     let is_same = |two: &[Probe<'_>]| two[0].1 == two[1].1;
@@ -128,10 +128,11 @@ fn find(probes: &mut [Probe<'_>]) {
 }
 
 impl DirectKey<'_> {
-    /// The visible text of the key, for a command that reads it.
+    /// The visible string of the key, for a command that reads it.
     ///
     /// # Errors
-    /// [`AccessError::NeedsExclusive`], as for every access here, if the command needs a scope.
+    /// [`AccessError::NeedsExclusive`] if the command needs a scope. All methods of [`DirectKey`]
+    /// may return it.
     pub fn string(&self) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.entry_to_read()? {
             Some(entry) => entry.string(self.context.access.now_ms),
@@ -147,11 +148,11 @@ impl DirectKey<'_> {
         }
     }
 
-    /// Whether the visible set has all these members, so that adding them changes nothing.
+    /// Whether SADD of these members would change nothing, because the set has them all.
     ///
-    /// It does change something if the addition may have to win over a removal on another node.
-    /// `headcount follow` removes what other nodes have added, so this node must have added the
-    /// members itself.
+    /// Adding an existing member does matter if the addition may have to win over a removal
+    /// elsewhere. So this returns false on a node with peers, and for members that only an external
+    /// writer has added, which that writer may remove again.
     pub fn has_members<'m>(
         &self,
         mut members: impl Iterator<Item = &'m [u8]>,
@@ -209,7 +210,7 @@ impl DirectKey<'_> {
         }
     }
 
-    /// The entry of a visible key, whose use counts as an access.
+    /// The entry of the key if it is visible. The lookup counts as an access for eviction.
     fn entry(&self) -> Result<Option<&Entry>, AccessError> {
         let Some(entry) = self.found() else { return Ok(None) };
         let now_ms = self.context.access.now_ms;

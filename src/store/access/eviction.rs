@@ -17,8 +17,9 @@ fn only_volatile(policy: MaxmemoryPolicy) -> bool {
     matches!(policy, VolatileLru | VolatileLfu | VolatileRandom | VolatileTtl)
 }
 
-/// The policy that applies. With peers a deletion applies to all nodes, and takes memory until all
-/// have confirmed it: evicting until there is room would evict everything.
+/// The eviction policy in effect. A node with peers never evicts: a deletion reaches all nodes and
+/// takes memory until all have confirmed it, so evicting until there is room would evict
+/// everything.
 fn policy(config: &Config) -> MaxmemoryPolicy {
     match config.cluster_port {
         0 => config.maxmemory_policy.effective(),
@@ -52,8 +53,8 @@ impl Keyspace {
     /// scope.
     ///
     /// `is_needed` means that the caller depends on the answer. Other callers, such as reads, may
-    /// get the result of an earlier call in the same millisecond: finding that nothing can be
-    /// evicted takes a look at every shard.
+    /// get the result of an earlier call in the same millisecond, because finding that nothing can
+    /// be evicted means searching every shard.
     ///
     /// `uncounted_bytes` is memory that waits to be written to disk, which eviction cannot reduce.
     pub fn make_room(
@@ -126,8 +127,8 @@ impl Keyspace {
         true
     }
 
-    /// The databases whose keys may be evicted. Hidden ones are exempt: without its idempotency
-    /// token a command of ONCE could run again.
+    /// The databases whose keys may be evicted. Hidden databases are exempt: ONCE could run a
+    /// command again if its idempotency token were evicted.
     fn databases_to_evict(&self) -> Vec<u16> {
         self.databases_in_use().into_iter().filter(|db| !is_hidden(*db)).collect()
     }
@@ -151,7 +152,8 @@ impl Keyspace {
         }
     }
 
-    /// Finds the best of one key per shard, when random samples find none because few are eligible.
+    /// Takes one evictable key from every shard and returns the best. This is the fallback for when
+    /// so few keys are evictable that random samples find none.
     fn search(&self, criteria: &EvictionCriteria) -> Option<Candidate> {
         let start = rand::rng().random::<u32>() as usize;
         let of_shards = self.databases_to_evict().into_iter().flat_map(|db| {
@@ -163,8 +165,8 @@ impl Keyspace {
         of_shards.max_by_key(|candidate| candidate.rank)
     }
 
-    /// Whether an earlier candidate still exists and has not been used since, which would lower its
-    /// rank.
+    /// Whether a candidate from the pool is still evictable, and no access has lowered its rank
+    /// since.
     fn is_still_valid(&self, criteria: &EvictionCriteria, candidate: &Candidate) -> bool {
         let key = KeyRef::new(candidate.db, &candidate.name);
         let shard = self.shard(self.lock_of(key)).try_read();
@@ -176,8 +178,7 @@ impl Keyspace {
 }
 
 impl Keys<'_> {
-    /// Removes a key. If only a log records changes, the whole entry goes at once, without
-    /// tombstones.
+    /// Evicts a key; returns whether it was visible. Without peers, no tombstone is left.
     fn evict(&mut self, key: KeyRef<'_>) -> bool {
         if !self.keyspace.history.logs_evictions_by_name() {
             return self.delete(key);
@@ -191,7 +192,7 @@ impl Keys<'_> {
     }
 }
 
-/// The criteria by which a key is chosen.
+/// The policy and the time by which a key is chosen for eviction.
 struct EvictionCriteria {
     policy: MaxmemoryPolicy,
     me: Replica,

@@ -1,5 +1,5 @@
-//! Writes of guests: servers outside of the cluster, such as the Redis that `headcount follow`
-//! follows. `crdt/key/external.rs` has the rule by which they merge.
+//! Merges the changes of external writers: servers outside the cluster, such as the Redis that
+//! `headcount follow` follows. The merge rule is in `src/crdt/key`.
 
 use super::external_lists::{pop, put_element, splice};
 use super::external_names::{NameEdit, edit_names};
@@ -16,23 +16,23 @@ use headcount_crdt::{
 };
 use std::sync::atomic::Ordering;
 
-/// A guest that writes a key.
+/// A server outside the cluster that has written a key, and what is known about that write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExternalWriter {
-    /// The node id under which the guest's writes are merged.
+    /// The node id under which the server's writes are merged.
     pub node: u32,
-    /// The present deadline of the key on the guest. A key that is created here gets it. If it has
-    /// passed, the write came too late, unless the guest's part of the key is still alive.
+    /// The key's current deadline on the external server, which a key created here gets, too. If it
+    /// has passed, the write is ignored, unless that server's part of the key is still live.
     pub expires_at_ms: Option<u64>,
-    /// How long ago the guest may have written.
+    /// Upper bound of the time that has passed since the write on the external server.
     pub age_ms: u64,
 }
 
-/// What the guest's clients did to a key.
+/// A change that clients of an external writer have made to a key.
 #[derive(Clone, Debug, PartialEq)]
 pub enum GuestChange<'a> {
-    /// The key was deleted. With `unless_renewed` it had expired or was evicted, which does not end
-    /// a key whose deadline others have renewed.
+    /// The key was deleted. `unless_renewed` means that it expired or was evicted there. The key
+    /// then stays if another writer has renewed its deadline.
     Delete {
         unless_renewed: bool,
     },
@@ -40,11 +40,11 @@ pub enum GuestChange<'a> {
     Expire {
         at_ms: Option<u64>,
     },
-    /// A text was written.
+    /// A string was written.
     Write {
         value: &'a [u8],
     },
-    /// An integer was counted.
+    /// An integer was incremented.
     Count {
         by: i64,
     },
@@ -64,13 +64,14 @@ pub enum GuestChange<'a> {
     WriteScores {
         scores: Vec<(f64, &'a [u8])>,
     },
-    /// The score of a member rose on the guest from one value to another.
+    /// A member's score was incremented, so that it went from `from` to `to` on the external
+    /// server.
     CountScore {
         name: &'a [u8],
         from: f64,
         to: f64,
     },
-    /// Parts of a stream were written, which expire at a time.
+    /// Parts of a stream were written. They expire at `at_ms`, if that is set.
     WriteParts {
         at_ms: Option<u64>,
         parts: Vec<(&'a [u8], &'a [u8])>,
@@ -90,12 +91,13 @@ pub enum GuestChange<'a> {
         end: End,
         values: Vec<&'a [u8]>,
     },
-    /// Elements were taken from an end of a list, the outermost first.
+    /// Elements were popped from an end of a list, the outermost first.
     Pop {
         end: End,
         values: Vec<&'a [u8]>,
     },
-    /// Elements of a list were replaced by others, behind so many that stayed.
+    /// Elements of a list were replaced by others. The first `skipped` elements stayed as they
+    /// were.
     Splice {
         skipped: usize,
         removed: Vec<&'a [u8]>,
@@ -119,8 +121,8 @@ impl GuestChange<'_> {
 }
 
 impl<'a> GuestChange<'a> {
-    /// The changes that create a key with this value. An integer is an increment, which takes less
-    /// memory than a text once others count, too.
+    /// The changes that create a key with this value. An integer becomes an increment, which takes
+    /// less memory than a written string once other nodes increment it, too.
     pub fn creating(value: &'a Value) -> Vec<GuestChange<'a>> {
         let (mut changes, mut deadlines) = (Vec::new(), Vec::new());
         let kind = match value {
@@ -157,7 +159,7 @@ impl<'a> GuestChange<'a> {
                 };
                 return parts.iter().map(change).collect();
             }
-            // A guest is a Redis, which has no such types.
+            // External writers are Redis servers, which have no such types.
             Value::Members(_) => return changes,
         };
         let deadlines = deadlines.into_iter().filter(|(_, at_ms)| at_ms.is_some());
@@ -170,31 +172,31 @@ impl<'a> GuestChange<'a> {
     }
 }
 
-/// Who has written a string.
+/// Who has written a string besides a given external writer, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StringWriters {
-    /// The guest alone, or nobody.
+    /// Nobody else has written the string.
     ByGuest,
-    /// Others, as a whole.
+    /// Others have set or incremented the string.
     Whole,
-    /// Others have changed it in place, as SETBIT and PFADD do.
+    /// Others have changed the string in place, as SETBIT and PFADD do.
     InPlace,
 }
 
 impl Keys<'_> {
-    /// Whether anything that the guest has written is visible.
+    /// Whether any part of the key that the external writer `node` has written is visible.
     pub fn has_guest(&self, key: KeyRef<'_>, node: u32) -> bool {
         let look = |key: &Key| key.has_guest(node, self.now_ms);
         self.whole_or_string(key, look, |writer| writer.node == node).unwrap_or_default()
     }
 
-    /// Notes that nothing of a guest is left, after all databases were emptied. The scope holds
-    /// everything exclusively.
+    /// Records that no data of external writers is left. The caller has emptied all databases, and
+    /// the scope holds them exclusively.
     pub fn forget_guests(&self) {
         self.keyspace.has_external_writers.store(false, Ordering::Relaxed);
     }
 
-    /// Who has written a string besides the guest.
+    /// Who has written a string besides the external writer `node`.
     pub fn written(&self, key: KeyRef<'_>, node: u32) -> Result<StringWriters, AccessError> {
         let look = |key: &Key| {
             let counters = key.incarnations().iter().map(|incarnation| incarnation.counter());
@@ -213,8 +215,8 @@ impl Keys<'_> {
         })
     }
 
-    /// Passes the state of a key to `of_key`. For a plain text, which would have to be copied, only
-    /// its writer goes to `of_string`.
+    /// Passes the whole state of a key to `of_key`. To avoid copying a plain string, only its
+    /// writer is passed, to `of_string`.
     fn whole_or_string<R>(
         &self,
         key: KeyRef<'_>,
@@ -232,13 +234,14 @@ impl Keys<'_> {
         })
     }
 
-    /// Attributes the bits and registers that this scope writes from now on to a guest, or with
-    /// `None` to this node again.
+    /// Attributes the bits and registers that this scope writes from now on to an external writer.
+    /// `None` attributes them to this node again.
     pub fn write_cells_as(&mut self, external: Option<ExternalWriter>) {
         self.cell_writer = external.map(|external| self.keyspace.me().of_guest(external.node));
     }
 
-    /// Attributes to the guest a text that this node has just written for it, in place.
+    /// Attributes a string to an external writer, after this node has edited it in place on that
+    /// writer's behalf.
     pub fn give_text_to_guest(&mut self, key: KeyRef<'_>, external: ExternalWriter) {
         let me = self.keyspace.me();
         self.change(key, |entry, write| {
@@ -250,8 +253,8 @@ impl Keys<'_> {
         });
     }
 
-    /// Merges a change that clients of a guest have made. It leaves alone what others have written.
-    /// Returns whether it had any effect.
+    /// Merges a change of an external writer, without touching what others have written. Returns
+    /// whether the change had any effect.
     pub fn merge_guest(
         &mut self,
         key: KeyRef<'_>,
@@ -262,7 +265,7 @@ impl Keys<'_> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let me = keyspace.me();
         let is_late = external.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms);
-        // An entry with nothing but expired data would disappear instead of being changed.
+        // Purge first: `change` would remove a fully expired entry, and never run the edit.
         self.purge_expired(key);
         let exists = self.without_touching(|keys| keys.exists(key)) == Ok(true);
         if !exists && (is_late || !change.creates())
@@ -296,8 +299,8 @@ impl Keys<'_> {
         changed.unwrap_or(false)
     }
 
-    /// Applies a removal that finds nothing visible to the guest's fields that have expired here.
-    /// Otherwise its next write would count as a late one, and bring back their values.
+    /// Applies an external writer's deletion to its hash fields that have already expired here.
+    /// Otherwise its next write would look like a late renewal, and bring back their values.
     fn remove_expired_fields(&mut self, key: KeyRef<'_>, node: u32, change: &GuestChange<'_>) {
         let names = match change {
             GuestChange::Delete { .. } => None,
@@ -316,7 +319,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Creates a key of which nothing is known. Returns false if the change leaves nothing visible.
+    /// Creates a key that has no entry. Returns false if the change leaves nothing visible.
     fn create_external(
         &mut self,
         key: KeyRef<'_>,
@@ -353,8 +356,8 @@ impl Keys<'_> {
 }
 
 impl GuestChange<'_> {
-    /// A new key with this change, in the packed form that most collections have. Returns `None`
-    /// for types that need the general way.
+    /// The packed state of a new collection that has only this change. Returns `None` for changes
+    /// that have to be applied to a whole key.
     fn new_state(&self, write: &Write) -> Option<State> {
         fn packed<V: StoredType>(
             write: &Write,
@@ -466,13 +469,13 @@ impl GuestChange<'_> {
     }
 }
 
-/// Adds the guest's increment to its part of a score. If that part equals the guest's earlier
-/// score, it becomes the guest's new one, which avoids rounding twice.
+/// Adds the difference between `from` and `to` to an external writer's part of a score. If that
+/// part equals `from`, it is set to `to`, which avoids rounding twice.
 fn count_score(part: &mut Score, write: &Write, from: f64, to: f64) {
     let to = match part.get() {
         Some(known) if known == from => to,
         known => known.unwrap_or_default() + (to - from),
     };
-    // The difference of two infinite scores is no number.
+    // The difference of two infinite scores is NaN.
     part.count_to(write.tag, if to.is_nan() { 0.0 } else { to });
 }

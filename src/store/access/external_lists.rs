@@ -1,17 +1,18 @@
-//! What a guest does to the elements of its lists.
+//! Applies an external writer's changes to the list elements that it has written.
 
 use headcount_base::Replica;
 use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
 
-/// Adds an element at a place.
+/// Adds an element at a position of the list, for an external writer.
 pub fn put_element(list: &mut List, write: &Write, me: Replica, position: &[u8], element: &[u8]) {
     list.put_as_guest(write, me, position, MemberDeadline::Keep, |item: &mut ListElement| {
         item.write(element)
     });
 }
 
-/// Removes elements that the guest has taken from an end of its list. Of its elements that are left
-/// here, the outermost is the one that it took, or else somebody has taken that one here already.
+/// Removes the elements that an external writer has popped. Each is compared with the writer's
+/// outermost element here. If they differ, a client here has already popped it, and nothing is
+/// removed.
 pub fn pop(
     list: &mut Collection<ListElement>,
     write: &Write,
@@ -37,8 +38,9 @@ pub fn pop(
     }
 }
 
-/// Replaces elements of the guest by others. If none of its elements were taken here, the first to
-/// remove is behind `skipped` others. Otherwise it is the nearest equal one before that place.
+/// Replaces the external writer's elements `removed` by `inserted`. The first one to remove follows
+/// `skipped` of that writer's elements. If clients here have removed some of those, it is the
+/// nearest equal element before that position.
 pub fn splice(
     list: &mut Collection<ListElement>,
     write: &Write,
@@ -53,7 +55,7 @@ pub fn splice(
         list.is_of_guest(position, node).then(|| (index, position.clone()))
     });
     let own: Vec<_> = own.take(skipped + removed.len()).collect();
-    // The new elements go behind this one of the guest's elements.
+    // The index in `own` of the element after which the new ones are inserted.
     let mut after = skipped.min(own.len()).checked_sub(1);
     let mut from = None;
     for (nth, element) in removed.iter().enumerate() {
@@ -76,7 +78,7 @@ pub fn splice(
         }
     }
     let mut writer = ListWriter::new(*write);
-    // All removed elements were behind that one, so its index is still the same.
+    // Only later elements were removed, so the list index of that element is unchanged.
     let mut index = after.and_then(|at| own.get(at)).map(|(index, _)| *index);
     for element in inserted {
         let position = match index {

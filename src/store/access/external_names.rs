@@ -1,4 +1,4 @@
-//! What a guest does to members that it only names: it removes them, or changes their deadlines.
+//! Applies an external writer's changes that only name members: removals and new deadlines.
 
 use super::data_type::with_data_type;
 use headcount_base::Replica;

@@ -124,8 +124,8 @@ impl HashEdit<'_> {
             }
             EditTarget::Whole(key) => key.add_to_field(write, name, by),
         }
-        // The value may differ from the sum: where merges went past the 64-bit range, its bound
-        // stays visible.
+        // The visible value may differ from the sum: if merges have taken the counter beyond 64
+        // bits, the nearest 64-bit integer is shown.
         let seen = self.view().get(name).and_then(|value| parse_i64(&value));
         Ok(seen.unwrap_or(sum))
     }

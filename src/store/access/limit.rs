@@ -17,13 +17,13 @@ pub type LimitView<'a> = MembersView<'a, HeldAmounts>;
 /// A limit being changed.
 pub type LimitEdit<'e> = MembersEdit<'e, HeldAmounts>;
 
-/// What the nodes and names have taken from a limit.
+/// The reservations of a limit, summed up by node and by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LimitReport {
-    /// By node id, the sum of what requests without a name have taken through it and of what the
-    /// names hold that wrote last through it.
+    /// Each node's id and its total: what unnamed requests have taken on that node, and what the
+    /// names hold that were last written there.
     pub nodes: Vec<(u32, u128)>,
-    /// What each name holds, and the node through which it wrote last.
+    /// Each name, its reservation, and the node on which it was last written.
     pub names: Vec<(Vec<u8>, Portion, u32)>,
 }
 
@@ -33,7 +33,7 @@ impl Keys<'_> {
         self.members(key)
     }
 
-    /// What is in use of a limit, and what `name` holds of it.
+    /// How much of a limit is in use, and how much of it `name` holds.
     pub fn limit_usage(
         &self,
         key: KeyRef<'_>,
@@ -43,8 +43,8 @@ impl Keys<'_> {
         Ok(limit.map(|limit| limit.usage(name, self.now_ms)).unwrap_or_default())
     }
 
-    /// The reply to a request that has changed nothing. With `waits_for`, it says when that amount
-    /// can be taken.
+    /// The reply to a request that has taken nothing. If `waits_for` is an amount, the reply says
+    /// when that amount can be taken.
     pub fn refuse_from_limit(
         &self,
         key: KeyRef<'_>,
@@ -64,7 +64,8 @@ impl Keys<'_> {
         Ok(usage.refused(request, self.now_ms, retry_ms))
     }
 
-    /// Takes the amount of a request that may pass. `usage` is what is in use of the limit.
+    /// Reserves the amount of a request that the limit allows. `usage` is the usage before the
+    /// request.
     pub fn take_from_limit(
         &mut self,
         key: KeyRef<'_>,
@@ -81,7 +82,7 @@ impl Keys<'_> {
         Ok(usage.granted(request, now_ms))
     }
 
-    /// What the nodes and names have taken from a limit; `None` if there is no such key.
+    /// The reservations of a limit by node and by name; `None` if there is no such key.
     pub fn limit_report(&self, key: KeyRef<'_>) -> Result<Option<LimitReport>, AccessError> {
         let Some(limit) = self.limit(key)? else { return Ok(None) };
         let mut report = LimitReport::default();
@@ -110,7 +111,7 @@ impl Keys<'_> {
     }
 }
 
-/// What all takers of a small limit have taken.
+/// The reservations of all holders of a packed limit.
 fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Portion> {
     limit.values().flat_map(|(_, taken)| HeldAmounts::packed_portions(taken))
 }
@@ -124,7 +125,7 @@ impl LimitView<'_> {
         }
     }
 
-    /// What a name holds.
+    /// The reservation that a name holds.
     fn held_by(&self, name: &[u8]) -> Option<Portion> {
         let name = Taker::Name(name).to_name();
         match self.either() {
@@ -133,7 +134,8 @@ impl LimitView<'_> {
         }
     }
 
-    /// The name of the writer's window, and its buckets and deadline once `reservation` is added.
+    /// The name of the writing replica's window, and the window's buckets and deadline once the
+    /// reservation is added; `None` if the replica has no window yet.
     fn add_to_window(&self, reservation: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
         let added = |buckets: &[u8]| HeldAmounts::added(buckets, reservation, write.now_ms);
         match self.either() {
@@ -152,7 +154,7 @@ impl LimitView<'_> {
 }
 
 impl LimitEdit<'_> {
-    /// Adds what a request without a name has taken.
+    /// Adds the reservation of an unnamed request to this replica's window.
     fn add(&mut self, reservation: Portion) {
         let Write { now_ms, tag, .. } = self.write;
         let known = self.view().add_to_window(reservation, &self.write);
@@ -169,7 +171,8 @@ impl LimitEdit<'_> {
         };
     }
 
-    /// Replaces what a name holds. What is replaced has to be remembered until it would have ended.
+    /// Replaces the reservation of a name. The name stays in the limit until the old reservation
+    /// would have expired, because a node that missed this write could bring that one back.
     fn hold(&mut self, name: &[u8], reservation: Portion) {
         let (name, tag) = (Taker::Name(name).to_name(), self.write.tag);
         let ends_ms = self.view().deadline(&name).flatten().max(Some(reservation.ends_ms));

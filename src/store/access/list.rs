@@ -24,9 +24,9 @@ pub struct ListEdit<'e> {
 }
 
 enum ListTarget<'e> {
-    /// A state that holds nothing else.
+    /// The entry's state holds only the list.
     List(&'e mut State),
-    /// Any other state, taken out of its entry as a whole key.
+    /// The entry needs a whole key, for example because it has several incarnations.
     Whole(&'e mut Key),
 }
 
@@ -117,7 +117,7 @@ fn run<'e, R>(
 ) -> Edited<R> {
     let mut list = ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
     if let (false, ListTarget::List(state)) = (list.needs_no_tombstones(), &mut list.target) {
-        // The node has got peers since the list became long.
+        // A chunked list has no room for the tombstones that deletions need now.
         state.fill_list();
     }
     let result = edit(&mut list);
@@ -168,7 +168,7 @@ impl ListEdit<'_> {
         self.put(at, element, |writer, list| writer.inserted(list, index, side));
     }
 
-    /// Removes the elements at these indexes, which must be rising.
+    /// Removes the elements at these indexes, which must be in ascending order.
     pub fn remove(&mut self, indexes: &[usize]) {
         let write = *self.writer.write();
         let (is_logged, drops) = (self.removals.is_allowed, write.tombstones == Tombstones::Drop);
@@ -225,13 +225,13 @@ impl ListEdit<'_> {
         }
     }
 
-    /// Whether elements can be removed without tombstones, so that the list may be held as a long
-    /// one.
+    /// Whether elements can be removed without tombstones, so that the list may take the chunked
+    /// form.
     fn needs_no_tombstones(&self) -> bool {
         self.removals.is_allowed || self.writer.write().tombstones == Tombstones::Drop
     }
 
-    /// Inserts an element at an index, under the name that `name` returns.
+    /// Inserts an element at an index. `name` computes its position, which is its name as a member.
     fn put(
         &mut self,
         index: usize,
@@ -266,7 +266,7 @@ impl ListEdit<'_> {
     }
 }
 
-/// The list in a state that can be changed by indexes.
+/// The list of a state, if its form (packed or chunked) can be edited by index.
 fn sequence(state: &mut State) -> Option<&mut dyn Sequence> {
     match state {
         State::List(Compact::Packed(packed)) => Some(packed),

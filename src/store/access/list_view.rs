@@ -36,7 +36,7 @@ pub fn view(key: &Key, now_ms: u64) -> ListView<'_> {
 }
 
 impl<'a> ListView<'a> {
-    /// The list in a state that holds nothing else.
+    /// A view of the list in a state; `None` unless the state holds only a list.
     pub(crate) fn of(state: &'a State) -> Option<ListView<'a>> {
         match state {
             State::List(Compact::Packed(packed)) => Some(ListView::Packed(packed)),
@@ -73,7 +73,7 @@ impl<'a> ListView<'a> {
         self.range(0..self.len())
     }
 
-    /// The elements at these indexes, as far as they exist.
+    /// The elements at these indexes. Indexes past the end are ignored.
     pub fn range(&self, indexes: Range<usize>) -> Elements<'_> {
         match self {
             ListView::One(list) => Elements::List(list.elements(indexes)),

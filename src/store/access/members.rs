@@ -1,4 +1,4 @@
-//! Access to collections (sets, hashes and sorted sets), whatever their members carry.
+//! Access to collections of any type. The file of each type builds on this one.
 
 use crate::forms::{AccessError, Entry, State, StoredType};
 use crate::key::KeyRef;
@@ -21,10 +21,10 @@ pub enum Missing {
 /// A collection as a reader sees it.
 pub enum MembersView<'a, V: Value> {
     One(&'a Collection<V>),
-    /// A small collection, and its full form if something was read that needs it.
+    /// A packed collection, and its unpacked copy once a read has needed one.
     Packed(&'a Packed<V>, OnceCell<Box<Collection<V>>>),
-    /// The joined members of several incarnations, which coexist while a peer's view of a deadline
-    /// differs.
+    /// The joined members of several incarnations. These coexist if nodes disagreed on whether the
+    /// key's deadline had passed.
     Joined(Box<Collection<V>>),
 }
 
@@ -69,8 +69,8 @@ impl Keys<'_> {
         self.edit_or_create(key, V::KIND, missing, edit, edit_entry, create)
     }
 
-    /// Runs `edit` on a key of type `kind`: by `change` if there is an entry, and else by `create`,
-    /// which returns the state to be stored.
+    /// Runs `edit` on a key of type `kind`. If the key has an entry, `change` applies the edit to
+    /// it. Otherwise `create` applies it to an empty value, and returns the state to store.
     pub(super) fn edit_or_create<E, R>(
         &mut self,
         key: KeyRef<'_>,
@@ -94,7 +94,7 @@ impl Keys<'_> {
         }
         let (Missing::Create, Some(edit)) = (missing, edit.take()) else { return Ok(None) };
         let write = self.keyspace.write(self.now_ms);
-        // The log need not record that members of a new key are removed again.
+        // The key is new, so the log needs no record of members that the edit adds and removes.
         let (result, state) = create(&write, &mut self.new_removals(), edit);
         if let Some(state) = state {
             self.put_new(key, state, Deadline::Keep, &write);
@@ -160,7 +160,7 @@ pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> MembersView<'_, V> {
     }
 }
 
-/// The write by which members of several incarnations are joined only to be read.
+/// A dummy write, for joining the members of several incarnations only to read them.
 fn reading_at(now_ms: u64) -> Write {
     Write { now_ms, tag: Default::default(), tombstones: Tombstones::Drop }
 }
@@ -173,7 +173,7 @@ impl<'a, V: Value> MembersView<'a, V> {
         }
     }
 
-    /// The packed form, if there is one, and else the full form.
+    /// The collection in the form in which it is stored: packed or full.
     pub fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
         match self {
             MembersView::Packed(packed, _) => Left(packed),
@@ -181,7 +181,7 @@ impl<'a, V: Value> MembersView<'a, V> {
         }
     }
 
-    /// The full form.
+    /// The collection in its full form. A packed one is unpacked at the first call.
     pub fn all(&self) -> &Collection<V> {
         match self {
             MembersView::One(members) => members,
@@ -209,7 +209,7 @@ impl<'a, V: Value> MembersView<'a, V> {
         either!(self.either(), members => members.get(member))
     }
 
-    /// Whether the collection has a member that this replica has added.
+    /// Whether the collection has a member that the replica `by` has added.
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
         either!(self.either(), members => members.has_added(member, by))
     }
@@ -220,7 +220,7 @@ impl<'a, V: Value> MembersView<'a, V> {
         either!(self.either(), members => members.deadline_ms(member))
     }
 
-    /// Whether any member may have a deadline. Spares a look-up of each if there are none.
+    /// Whether any member may have a deadline. If not, the caller need not look up each member's.
     pub fn has_deadlines(&self) -> bool {
         either!(self.either(), members => members.next_due_ms()).is_some()
     }
@@ -232,13 +232,13 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
         self.either().map_either(Packed::iter, Collection::iter)
     }
 
-    /// The members have numbers below this, by which they can be drawn at random. Not all numbers
-    /// have a member, and any change may assign them anew.
+    /// The upper bound of the members' numbers, by which members are drawn at random. Not every
+    /// number has a member, and any change may renumber them.
     pub fn numbers(&self) -> usize {
         self.either().either(Packed::len, Collection::numbers)
     }
 
-    /// The member with a number.
+    /// The member with this number, if there is one.
     pub fn numbered(&self, number: usize) -> Option<&[u8]> {
         self.either().either(|packed| packed.at(number), |members| members.numbered(number))
     }
@@ -246,10 +246,10 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
     /// SSCAN, HSCAN, ZSCAN: returns the next members, and the cursor to continue with (0 at the
     /// end).
     ///
-    /// A packed collection is scanned downwards through the positions. A removal moves the last
-    /// member into the gap, so a member that was not returned yet only ever moves further down. If
-    /// the collection has left or taken this form since the last call, the cursor is a place near
-    /// the beginning of the scan, and members may be returned twice.
+    /// A packed collection is scanned from its last position down. A removal moves the last member
+    /// into the gap, so a member that was not returned yet only ever moves down. If the collection
+    /// was packed or unpacked since the last call, the scan resumes near its beginning, and members
+    /// may be returned twice.
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         let packed = match self.either() {
             Left(packed) => packed,
@@ -266,10 +266,10 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
 }
 
 impl<V: Value> MembersEdit<'_, V> {
-    /// Removes a member on which was counted, because a write is about to replace its value, and
-    /// returns the deadline with which to add it again. So a small collection stays packed: it need
-    /// not remember which counts the write has forgotten. Returns `None`, and changes nothing, if
-    /// the log cannot record removals or nothing was counted.
+    /// Removes a member that has increments, before a write replaces its value. The collection then
+    /// needs no tombstone for those increments, and stays packed. Returns the deadline with which
+    /// to add the member again. Returns `None`, and changes nothing, if the member has no
+    /// increments or the log cannot record removals by name.
     pub fn drop_counts(&mut self, name: &[u8], deadline: MemberDeadline) -> Option<MemberDeadline> {
         let EditTarget::Members(members) = &mut self.target else { return None };
         let Compact::Packed(packed) = &**members else { return None };

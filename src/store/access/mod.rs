@@ -1,6 +1,7 @@
-//! What commands do with the keys that they have locked. Each type of data has a file, and sets,
-//! hashes and sorted sets share `members`. `databases` works on all keys of a database, `eviction`
-//! makes room, and `direct` serves the short commands of a pipeline without opening a scope.
+//! What commands do with the keys that they have locked. Each data type has a file, in which it
+//! implements the trait of `data_type`, and all collections share `members`. `databases` works on
+//! all keys of a database, `eviction` frees memory, `external` merges the changes of a followed
+//! Redis, and `direct` serves the short commands of a pipeline without opening a scope.
 
 mod age;
 mod cells;

@@ -1,50 +1,51 @@
 //! The keys in which ONCE keeps its tokens.
 //!
-//! A token has up to two records. One is a text under the token's name, which all users share. The
-//! other is for a user who may not write all keys: a field with the user's name in a hash of the
-//! token. Such a user cannot occupy the token for others, because a command of a user who may write
-//! all keys replaces the text. Nor can others occupy it for such a user, who always has the field.
+//! A token has two kinds of records. The shared record is a string under the token's name. A
+//! restricted user, who may not write all keys, also has a private record: a field with the user's
+//! name in the token's hash. A restricted user cannot block the token for others, because a command
+//! of an unrestricted user replaces the shared record. Others cannot block it for a restricted
+//! user, who always has the private record.
 //!
-//! In a cluster, that hash also has notes of what each replica has counted for the token, in fields
-//! that no user's name can have (`count_note.rs`).
+//! In a cluster, the token's hash also has notes of the increments that each replica has applied
+//! under the token (`count_note.rs`). No user name can collide with their field names.
 //!
-//! Older releases know only the text. So it is written whenever it is free, and they recognise a
-//! command that a client repeats there.
+//! Older releases know only the shared record. It is written whenever it is free, so that they
+//! recognise a command that a client retries on them.
 
 use crate::key::{KeyRef, REPEATS, TOKENS};
 use headcount_base::hash::hash_name;
 
-/// What the names of the hashes begin with, before the token.
+/// The prefix that turns a token into the name of its hash.
 const OF_USERS: &[u8] = b"\0tokens of users\0";
 
-/// Whether a token would have the name of a hash.
+/// Whether a token must be refused, because its name could collide with another token's hash.
 pub fn is_reserved(token: &[u8]) -> bool {
     token.starts_with(OF_USERS)
 }
 
-/// The key of the record that all users share.
+/// The key of the token's shared record.
 pub fn shared(token: &[u8]) -> KeyRef<'_> {
     KeyRef::new(TOKENS, token)
 }
 
-/// The name of the hash with the records of single users.
+/// The name of the token's hash, which has the private records of restricted users.
 pub fn name_of_users(token: &[u8]) -> Vec<u8> {
     [OF_USERS, token].concat()
 }
 
-/// The keys to lock for a token. The second locks the hash with the records of single users:
-/// it has the hash value of that name, which is all that a lock needs.
+/// The keys to lock for a token: its shared record and its hash. The second `KeyRef` has only the
+/// hash value of its name right, which is all that locking needs.
 pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
     let of_users = KeyRef { hash: hash_name(&name_of_users(token)), ..shared(token) };
     [shared(token), of_users]
 }
 
-/// Whether nodes derive this key from the notes of tokens.
+/// Whether the key is the set of duplicate increments, which nodes derive from the tokens' notes.
 pub fn is_derived(db: u16, name: &[u8]) -> bool {
     (db, name) == (TOKENS, REPEATS)
 }
 
-/// The key of the set with the counts that were repeated.
+/// The key of the set of duplicate increments.
 pub(super) fn repeats() -> KeyRef<'static> {
     KeyRef::new(TOKENS, REPEATS)
 }

@@ -6,13 +6,14 @@ use crate::scope::Keys;
 use headcount_crdt::hll::{self, HllEncoding, HllError};
 use headcount_crdt::{Key, Write};
 
-/// Up to this number, raised registers are written one by one, so that a log records only these.
+/// If a command raises at most this many registers, the log records only their bytes, not the whole
+/// string.
 const LOGGED_ALONE_MAX: usize = 16;
 
 impl Keys<'_> {
-    /// PFADD, PFMERGE where cells are reported: raises registers of a HyperLogLog, creating a
-    /// missing key, and keeps the deadline. The caller has checked the type, and that the registers
-    /// rise.
+    /// PFADD, PFMERGE on a node that stores registers as overlay cells: raises registers, creating
+    /// a missing key, and keeps the deadline. The caller has checked the type, and that the ranks
+    /// are higher than the stored ones.
     pub fn raise_registers(&mut self, key: KeyRef<'_>, raised: &[(u16, u8)]) {
         // A register of rank 0 marks a HyperLogLog without elements.
         let raised = if raised.is_empty() { &[(0, 0)] } else { raised };
@@ -22,9 +23,9 @@ impl Keys<'_> {
         self.put_cells(key, |_, _| true, raise);
     }
 
-    /// PFADD, PFMERGE where cells are not reported: returns whether a register rose. A merge
-    /// invalidates the cached cardinality even if none did. Above `sparse_max_bytes` a HyperLogLog
-    /// becomes dense.
+    /// PFADD, PFMERGE on a node that edits the string in place: returns whether a register was
+    /// raised. PFMERGE invalidates the cached cardinality even if none was. A HyperLogLog that
+    /// exceeds `sparse_max_bytes` becomes dense.
     pub fn raise_in_text(
         &mut self,
         key: KeyRef<'_>,
@@ -75,15 +76,14 @@ impl Keys<'_> {
         })
     }
 
-    /// The ranks of a HyperLogLog that is stored as registers, alone or over a text; `None` if it
-    /// is stored as a text only.
+    /// The ranks of a HyperLogLog that has overlay cells; `None` if it is stored only as a string.
     pub fn held_ranks(&self, key: KeyRef<'_>) -> Result<Option<Box<hll::Ranks>>, AccessError> {
         let reading = self.entry(key)?.and_then(|entry| entry.reading(self.now_ms));
         Ok(reading.and_then(|reading| reading.ranks()))
     }
 
-    /// The given registers that would rise; `None` if none are given, or if the HyperLogLog is
-    /// stored as a text.
+    /// Those of the given registers whose ranks are higher than the stored ones. Returns `None` if
+    /// `raised` is empty, or if the HyperLogLog is stored only as a string.
     pub fn rising(
         &self,
         key: KeyRef<'_>,
@@ -102,8 +102,8 @@ impl Keys<'_> {
         Ok(Some(rising).filter(|_| !raised.is_empty()))
     }
 
-    /// PFCOUNT of one key: the approximate number of elements, which is cached until a register
-    /// rises.
+    /// PFCOUNT of one key: the approximate number of elements, which is cached until a register is
+    /// raised.
     pub fn cardinality(&mut self, key: KeyRef<'_>) -> Result<Result<u64, HllError>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(Ok(0)) };
         if let State::Whole(whole) = &*entry.state {
@@ -121,7 +121,7 @@ impl Keys<'_> {
         }
         let count = hll::count(&string);
         drop(string);
-        // Where registers are replicated, the string has to look the same on every node.
+        // Caching in the string would make a replicated value differ between nodes.
         if let Ok(count) = count
             && !self.replicates_cells()
         {
@@ -142,7 +142,7 @@ impl Keys<'_> {
     }
 }
 
-/// Raises registers of a HyperLogLog, or of an empty text, and marks its cardinality as stale.
+/// Raises registers of a HyperLogLog, or of an empty string, and marks its cardinality as stale.
 /// Returns whether anything has changed.
 fn raise(
     string: &mut Vec<u8>,

@@ -8,11 +8,10 @@ use headcount_crdt::{Key, Tombstones};
 
 impl Keys<'_> {
     /// Encodes every visible key as for the disk and for peers, and decodes it again. As after a
-    /// restart of Redis, the information how a text was written is lost. The scope holds everything
-    /// exclusively.
+    /// restart of Redis, strings lose their `raw` encoding. The scope holds everything exclusively.
     ///
     /// # Errors
-    /// The name of a key that differs after decoding.
+    /// Returns the name of the first key that differs after decoding.
     pub fn reload(&mut self) -> Result<(), Vec<u8>> {
         for db in 0..self.keyspace.databases() {
             let mut names = Vec::new();

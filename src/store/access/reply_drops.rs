@@ -1,8 +1,8 @@
 //! Bounds the memory of the replies that ONCE has stored.
 //!
-//! A record never goes before its time, because its command could run again. Instead its reply is
-//! replaced by an error that says so. This is an ordinary write, which reaches peers and the disk,
-//! and nodes of earlier releases send that error as they would any stored reply.
+//! A record is never removed before it expires, because its command could then run again. Instead
+//! its reply is replaced by an error that says so. This is an ordinary write, which reaches peers
+//! and the disk, and nodes of earlier releases send that error as they would any stored reply.
 
 use super::members::Missing;
 use crate::key::{KeyRef, TOKENS};
@@ -12,8 +12,8 @@ use headcount_base::Name;
 use headcount_config::Config;
 use headcount_crdt::{Deadline, MemberDeadline};
 
-/// The reply to a retry whose first reply was dropped. Its code is not `ERR`, because after other
-/// errors nothing was done.
+/// The reply to a retry whose original reply was dropped. Its code is not `ERR`, because clients
+/// take that to mean that the command had no effect.
 const DROPPED: &[u8] =
     b"-NOREPLY the command has run under this token, but its reply is no longer kept\r\n";
 
@@ -21,8 +21,8 @@ const DROPPED: &[u8] =
 const PART_OF_MAXMEMORY: u64 = 4;
 
 impl Keyspace {
-    /// Drops the oldest large reply, if there are too many. Returns false if there is none to drop,
-    /// or if its key is in use. The caller holds no scope.
+    /// Drops the oldest large reply, if large replies take too much memory. Returns false if there
+    /// is none to drop, or if its key is locked. The caller holds no scope.
     pub fn drop_surplus_reply(&self, config: &Config, now_ms: u64) -> bool {
         let max_bytes = match config.maxmemory_bytes {
             0 => config.once.replies_max_bytes,
@@ -35,7 +35,7 @@ impl Keyspace {
         let key = KeyRef::new(TOKENS, &name);
         let Some(mut keys) = self.open_nowait(key, Mode::Exclusive, now_ms) else { return false };
         keys.drop_large_replies(key);
-        // The key may have been removed without being accounted for.
+        // The key may have been removed in a way that has not updated `large_replies`.
         self.large_replies.note(&name, 0, 0);
         true
     }

@@ -1,10 +1,10 @@
-//! Makes a command count once that a client has repeated with ONCE on another node.
+//! Makes an increment count once although a client has retried it with ONCE on another node.
 //!
 //! A node that has two notes of one command (`count_note.rs`) adds the earlier one to the set of
-//! repeated counts, which is replicated like any key. Every node compares that set with its keys
-//! again and again, and cancels what is not cancelled yet (`crdt/repeats.rs`). Both steps are
-//! idempotent and depend on the merged state alone. So it does not matter which nodes restart, are
-//! lost, or get the key by a move.
+//! duplicate increments, which is replicated like any key. Every node keeps comparing that set with
+//! its keys, and cancels what is not cancelled yet. Both steps are idempotent and depend on the
+//! merged state alone. So it does not matter which nodes restart, are lost, or receive the key when
+//! its hash slot moves.
 
 use super::count_note::{Increment, Note, Repeat};
 use super::members::Missing;
@@ -17,24 +17,25 @@ use headcount_base::Name;
 use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedCounts, RepeatedSlot, Score};
 use std::collections::BTreeMap;
 
-/// Number of tokens that one step of a scan looks at, and of slots that one step compares.
+/// Number of tokens that one step scans, and of counter cells that it checks.
 const STEP: usize = 1_000;
 
-/// The progress of one node in cancelling repeated counts. All of it can be rebuilt from the store.
+/// The progress of one node in cancelling duplicate increments. All of it can be rebuilt from the
+/// store.
 #[derive(Debug)]
 pub struct Retries {
-    /// Where the scan of all tokens goes on. One runs after the start, and whenever merges have
-    /// changed too many tokens to name them.
+    /// The cursor of the scan of all tokens, if one is in progress. A scan runs after startup, and
+    /// whenever merges have changed too many tokens to list them.
     cursor: Option<u64>,
-    /// The set of repeated counts as it was last read, by slot.
+    /// The set of duplicate increments as it was last read, grouped by counter cell.
     cells: Vec<(CountedCell, CellRepeats)>,
-    /// Whether the set has changed since.
+    /// Whether the set of duplicate increments has changed since it was last read.
     is_outdated: bool,
-    /// The index of the next slot to compare.
+    /// The index of the counter cell that was checked last.
     next: usize,
 }
 
-/// A slot in a string, in a field or in a score.
+/// Identifies a counter cell of a string, a hash field or a score.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct CountedCell {
     db: u16,
@@ -44,7 +45,7 @@ struct CountedCell {
     slot: RepeatedSlot,
 }
 
-/// The repeated counts of a slot. Scores have the second list, and all others the first one.
+/// The duplicate increments of one counter cell: in `scores` for a score, otherwise in `integers`.
 #[derive(Debug)]
 struct CellRepeats {
     integers: RepeatedCounts<i64>,
@@ -59,7 +60,8 @@ impl Default for Retries {
 }
 
 impl Retries {
-    /// Does a bounded part of the work. Keys that a script holds are left to a later step.
+    /// Finds and cancels a bounded number of duplicate increments. Keys that are locked are left to
+    /// a later step.
     pub fn step(&mut self, keyspace: &Keyspace, now_ms: u64) {
         self.scan(keyspace, now_ms);
         let changed = keyspace.take_retried();
@@ -101,8 +103,8 @@ impl Retries {
     }
 }
 
-/// Adds the repeated counts among the notes in a token's hash to their set. Returns whether any was
-/// new, or `None` if a key is in use.
+/// Adds the duplicates among the notes in a token's hash to the set of duplicate increments.
+/// Returns whether any was new, or `None` if a key is locked.
 fn record_repeats(keyspace: &Keyspace, hash: &[u8], now_ms: u64) -> Option<bool> {
     let key = KeyRef::new(TOKENS, hash);
     let notes: Vec<Note> = {
@@ -125,7 +127,7 @@ fn record_repeats(keyspace: &Keyspace, hash: &[u8], now_ms: u64) -> Option<bool>
     Some(has_added)
 }
 
-/// Reads the set of repeated counts. Returns `None` if it is in use.
+/// Reads the set of duplicate increments. Returns `None` if it is locked.
 fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(CountedCell, CellRepeats)>> {
     let set = once_tokens::repeats();
     let mut repeats: Vec<Repeat> = {
@@ -160,7 +162,8 @@ fn read_repeats(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<(CountedCell, Ce
     Some(cells.into_iter().collect())
 }
 
-/// Cancels the repeated counts of a slot, if this node has it and its key is not in use.
+/// Cancels the duplicate increments of a counter cell, if this node has the key and it is not
+/// locked.
 fn cancel(keyspace: &Keyspace, counted: &CountedCell, repeats: &CellRepeats, now_ms: u64) {
     if !keyspace.has_database(counted.db) {
         return;
@@ -178,7 +181,8 @@ fn cancel(keyspace: &Keyspace, counted: &CountedCell, repeats: &CellRepeats, now
 impl Keys<'_> {
     fn cancel_in_string(&mut self, key: KeyRef<'_>, repeats: &RepeatedCounts<i64>) {
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
-        // The key may have become a large collection since, which must not be copied.
+        // Check the type first: the key may have become a large collection, which `to_key` would
+        // copy.
         let entry = self.entry(key).ok().flatten();
         let string = entry.filter(|entry| entry.kind(now_ms) == Some(Kind::String));
         if string.is_some_and(|entry| entry.to_key(me).cancel_counts(now_ms, repeats)) {

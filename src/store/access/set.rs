@@ -33,8 +33,8 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// SINTERSTORE and its like: replaces the key by a set of these members without deadlines, or
-    /// deletes it if there are none. Returns whether the key existed.
+    /// SINTERSTORE and similar commands: replaces the key by a set of these members without
+    /// deadlines, or deletes it if there are none. Returns whether the key existed.
     pub fn replace_set<'m>(
         &mut self,
         key: KeyRef<'_>,

@@ -20,7 +20,8 @@ pub type SortedView<'a> = MembersView<'a, Score>;
 /// A sorted set being changed.
 pub type SortedEdit<'e> = MembersEdit<'e, Score>;
 
-/// A sorted set, or a set, whose members all have the score 1.
+/// An input of ZUNION and similar commands: a sorted set, or a set whose members count as having
+/// the score 1.
 pub enum AnySet<'a> {
     Set(SetView<'a>),
     Sorted(SortedView<'a>),
@@ -51,7 +52,7 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// ZUNIONSTORE and its like: replaces the key by a sorted set of these members without
+    /// ZUNIONSTORE and similar commands: replaces the key by a sorted set of these members without
     /// deadlines, or deletes it if there are none. Returns whether the key existed.
     pub fn replace_sorted<'m>(
         &mut self,
@@ -185,8 +186,8 @@ impl SortedEdit<'_> {
         }
     }
 
-    /// ZINCRBY: raises or lowers the score to `to` by counting the difference. An existing member
-    /// keeps its deadline.
+    /// ZINCRBY: moves the score to `to` by an increment, which merges with concurrent ones. An
+    /// existing member keeps its deadline.
     pub fn count_to(&mut self, member: &[u8], to: f64) {
         self.changed |= self.score(member) != Some(to);
         let write = &self.write;

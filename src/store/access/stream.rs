@@ -12,7 +12,7 @@ use headcount_crdt::{
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 
-/// A stream as a reader sees it. Its full form has the entries and the groups.
+/// A stream as a reader sees it. Entries and consumer groups are read from its full form.
 pub type StreamView<'a> = MembersView<'a, StreamPart>;
 
 /// A stream being changed.
@@ -35,7 +35,8 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// The present GC epoch, by which consumer groups know how long they have waited for a gap.
+    /// The current GC epoch, by which consumer groups measure how long they have waited for a
+    /// causal gap to close.
     pub fn gc_epoch(&self) -> GcEpoch {
         self.keyspace.gc_epoch()
     }
@@ -48,15 +49,16 @@ impl Keys<'_> {
     }
 }
 
-/// Chooses the ids of new entries. With peers or a guest, the number in an id has the node's own id
-/// in its lower half, because others may choose ids at the same time.
+/// Chooses the ids of new stream entries. If peers or an external writer may choose ids at the same
+/// time, the lower half of the sequence number is this node's id, which keeps ids unique.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryIds {
     node: Option<u32>,
 }
 
 impl EntryIds {
-    /// The next id at `now_ms`, but beyond `last`; `None` if there is none left.
+    /// The id of an entry added at `now_ms`, which is higher than `last`; `None` if no higher id is
+    /// left.
     pub fn next(self, last: EntryId, now_ms: u64) -> Option<EntryId> {
         let ms = now_ms.max(last.ms);
         match self.number_after((ms == last.ms).then_some(last.seq)) {
@@ -65,7 +67,7 @@ impl EntryIds {
         }
     }
 
-    /// The lowest number beyond `last`.
+    /// The lowest sequence number above `last` that this node may use.
     pub fn number_after(self, last: Option<u64>) -> Option<u64> {
         let next = last.map_or(Some(0), |last| last.checked_add(1))?;
         self.node.map_or(Some(next), |node| EntryId::number_of_node(node, next))
@@ -90,7 +92,7 @@ impl StreamView<'_> {
         }
     }
 
-    /// Whether any replica counts the entries that it adds.
+    /// Whether any replica keeps a count, in its ledger, of the entries that it adds.
     fn has_counting_writers(&self) -> bool {
         match self.either() {
             Right(full) => full.counting_writers().len() > 0,
@@ -103,7 +105,7 @@ impl StreamView<'_> {
         }
     }
 
-    /// Number of the entries that counting replicas have added.
+    /// Number of entries that were added by replicas which keep such a count in their ledgers.
     fn length_of_counting(&self) -> u64 {
         if !self.has_counting_writers() {
             return 0;
@@ -125,22 +127,22 @@ impl StreamView<'_> {
 }
 
 impl StreamEdit<'_> {
-    /// Writes a part. It does not expire.
+    /// Writes a part of the stream that does not expire.
     pub fn put(&mut self, part: PartName<'_>, body: &[u8]) {
         self.put_until(part, body, None);
     }
 
-    /// Writes a part that expires at a time.
+    /// Writes a part of the stream that expires at `at_ms`, if that is set.
     pub fn put_until(&mut self, part: PartName<'_>, body: &[u8], at_ms: Option<u64>) {
         self.put_named(&part.to_name(), body, at_ms);
     }
 
-    /// As [`StreamEdit::put_until`], for a part with this name.
+    /// As [`StreamEdit::put_until`], for a part whose name is already encoded.
     pub(super) fn put_named(&mut self, name: &[u8], body: &[u8], at_ms: Option<u64>) {
         if let EditTarget::Members(members) = &mut self.target
             && name.first() == Some(&(PartKind::Group as u8))
         {
-            // Nearly all commands on groups need the full form.
+            // Nearly all commands on consumer groups need the full form.
             members.full_mut();
         }
         let write = self.write;
@@ -152,15 +154,15 @@ impl StreamEdit<'_> {
         self.remove(&part.to_name())
     }
 
-    /// Adds an entry. A node that has others beside it counts its entries in its ledger, and so
-    /// does one that has done that before.
+    /// Adds an entry. If the stream can have other writers, or has had them, this node also counts
+    /// the entry in its ledger.
     pub fn add_entry(&mut self, id: EntryId, body: &[u8], ids: EntryIds) {
         if ids.node.is_some() || self.view().has_counting_writers() {
             let me = self.write.replica();
             let (length, added, is_concurrent) = {
                 let view = self.view();
                 let all = view.all();
-                // The counters take a missing entry for a deleted one.
+                // The ledgers cannot tell an entry that has not arrived yet from a deleted one.
                 let is_concurrent = all.has_gaps() || all.has_concurrent_additions();
                 (all.length_of(me), all.added(), is_concurrent)
             };
@@ -173,7 +175,7 @@ impl StreamEdit<'_> {
         self.put(PartName::Entry(id), body);
     }
 
-    /// Changes what this node's ledger says.
+    /// Changes this node's ledger, the record of what it has added to the stream and deleted.
     pub fn edit_ledger(&mut self, edit: impl FnOnce(&mut NodeLedger)) {
         let me = self.write.replica();
         let name = PartName::Ledger { node: me.node }.to_name();
@@ -183,15 +185,14 @@ impl StreamEdit<'_> {
         self.put_named(&name, &own.to_body(), None);
     }
 
-    /// Deletes entries; returns how many existed. `by_id` says whether they were named, and not
-    /// just the oldest ones.
+    /// Deletes entries; returns how many existed. `by_id` is true for XDEL, and false for trimming.
     pub fn delete(&mut self, ids: impl Iterator<Item = EntryId>, by_id: bool) -> usize {
         let mut ids = ids.peekable();
         if ids.peek().is_none() {
             return 0;
         }
         let (last, counted_before) = (self.view().last_id(), self.view().length_of_counting());
-        // The missing entries stay, so a trim leaves a hole in the middle of the stream.
+        // Entries that have not arrived yet survive a trim, which thus leaves a hole in the stream.
         let has_gaps = self.view().either().right().is_some_and(|all| all.has_gaps());
         let (mut count, mut highest) = (0, EntryId::MIN);
         for id in ids {

@@ -1,4 +1,5 @@
-//! Streams as values: their plain parts, which are copied, and the elements of Redis's files.
+//! Converts between streams, their plain parts (which COPY and RENAME copy), and the elements of
+//! RDB files.
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix, mix_type};
@@ -27,7 +28,7 @@ impl Keys<'_> {
     }
 }
 
-/// Writes parts of a stream, which expire at a time, for a guest.
+/// Writes parts of a stream for an external writer. They expire at `at_ms`, if that is set.
 pub(super) fn write_parts_external(
     key: &mut Key,
     write: &Write,
@@ -43,7 +44,7 @@ pub(super) fn write_parts_external(
     });
 }
 
-/// Collects the elements of a stream.
+/// Builds a stream from the elements of an RDB file.
 #[derive(Debug, Default)]
 pub struct StreamBuilder {
     parts: Vec<PlainPart>,
@@ -75,7 +76,7 @@ impl StreamBuilder {
                 let pending = PendingEntry { consumer, delivered_ms, count };
                 (PartName::Pending { group, id }, pending.to_body())
             }
-            // The settings have them, too.
+            // `TokenSettings` repeats these limits.
             StreamElement::TokenLimits { .. } => return,
             StreamElement::TokenSettings { duration_s, max, added, duplicates } => {
                 let settings = TokenSettings { duration_s, max, added, duplicates };
@@ -94,7 +95,7 @@ impl StreamBuilder {
     }
 }
 
-/// Returns the elements of Redis's files for the parts of a stream.
+/// Converts the parts of a stream to the elements of an RDB file.
 pub fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElement<'_>> {
     let (mut entries, mut top) = (0u64, EntryId::MIN);
     parts.iter().filter_map(move |(name, body, at_ms)| {

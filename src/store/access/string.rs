@@ -11,7 +11,7 @@ use headcount_base::number::parse_i64;
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 
 impl Keys<'_> {
-    /// The visible text.
+    /// The visible string.
     pub fn string(&self, key: KeyRef<'_>) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.entry_touched(key)? {
             Some(entry) => entry.string(self.now_ms),
@@ -24,7 +24,7 @@ impl Keys<'_> {
         let me = self.keyspace.me();
         let needs_no_tombstones = self.needs_no_tombstones();
         let is_set = self.change(key, |entry, write| {
-            // Where the log records removals, nobody has to remember what the text replaces.
+            // If no tombstones are needed, removing the old value is cheaper than resetting it.
             let is_removed_first = needs_no_tombstones && entry.state.only_string().is_none();
             if !is_removed_first {
                 set_text(entry, me, write, value, deadline);
@@ -42,7 +42,7 @@ impl Keys<'_> {
         }
     }
 
-    /// As [`Keys::set_text`], but removes the old value with all that is known of it.
+    /// As [`Keys::set_text`], but first removes the old entry, without a tombstone.
     fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();
         let old = self.entry(key).ok().flatten().filter(|_| matches!(deadline, Deadline::Keep));
@@ -57,18 +57,18 @@ impl Keys<'_> {
         (self.replaces, self.is_quiet) = (before.0 || was_visible, before.1 || was_visible);
         let write = self.keyspace.write(self.now_ms);
         self.put_new(key, State::string(write.stamp(), value), deadline, &write);
-        // A guest's deadline stays its own. Otherwise it would count as set just now, which is
-        // later than what the guest does with it next.
+        // A deadline that an external writer has set keeps its tag. With a new stamp it would win
+        // over that writer's next change of the deadline.
         if let Some(kept) = kept.filter(|kept| kept.at_ms().is_some() && kept.tag().replica != me) {
             self.change(key, |entry, _| entry.attribute_deadline(&kept, me));
         }
         (self.replaces, self.is_quiet) = before;
     }
 
-    /// APPEND, SETRANGE: writes `bytes` at `offset` of the text, fills a gap with zero bytes, and
-    /// returns the new length in bytes. A missing key counts as an empty text, and the deadline
+    /// APPEND, SETRANGE: writes `bytes` at `offset` of the string, fills a gap with zero bytes, and
+    /// returns the new length in bytes. A missing key counts as an empty string, and the deadline
     /// stays. The caller has checked the size. Merges treat this write as a SET of the resulting
-    /// text.
+    /// string.
     pub fn overwrite(
         &mut self,
         key: KeyRef<'_>,
@@ -77,7 +77,7 @@ impl Keys<'_> {
     ) -> Result<usize, AccessError> {
         self.edit_string(key, |string| {
             if string.is_empty() && offset == 0 {
-                // A text that is written in one piece will probably not grow.
+                // A string that is written in one piece will probably not grow.
                 string.reserve_exact(bytes.len());
             }
             let (start, end) = (offset.min(string.len()), offset + bytes.len());
@@ -87,7 +87,7 @@ impl Keys<'_> {
         })
     }
 
-    /// How the text was written; `None` if there is no such key.
+    /// How the string was written, which OBJECT ENCODING shows; `None` if there is no such key.
     pub fn text_form(&self, key: KeyRef<'_>) -> Result<Option<TextForm>, AccessError> {
         Ok(self.entry(key)?.map(|entry| entry.encoding))
     }
@@ -155,7 +155,7 @@ impl Keys<'_> {
 
 fn set_text(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
     entry.encoding = TextForm::Plain;
-    // Such a text is this replica's own, and a later text leaves nothing of it to merge.
+    // A plain string here was written by this replica, so a later SET replaces it without a trace.
     let is_own_string = entry.state.only_string().is_some() && !entry.is_past(write.now_ms);
     if !is_own_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
         let mut whole = entry.take_key(me);
@@ -192,8 +192,8 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
     }
     entry.set_key(whole, me, write.now_ms);
     entry.encoding = TextForm::Plain;
-    // The value may differ from the sum: where merges went past the 64-bit range, its bound stays
-    // visible.
+    // The visible value may differ from the sum: if merges have taken the counter beyond 64 bits,
+    // the nearest 64-bit integer is shown.
     match entry.string(write.now_ms)? {
         Some(string) => parse_i64(&string).ok_or(AccessError::NotInteger),
         None => Ok(by),

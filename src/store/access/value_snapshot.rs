@@ -48,9 +48,9 @@ impl Keys<'_> {
         Some((value, expires_at_ms))
     }
 
-    /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, by new writes.
-    /// Members that have expired since are left out, and the key gets the deadline `expires_at_ms`.
-    /// Returns false if nothing is left, and the key is deleted.
+    /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, as new writes of this
+    /// node. Members that have expired since are left out, and the key gets the deadline
+    /// `expires_at_ms`. If nothing is left, deletes the key and returns false.
     pub fn put_visible(
         &mut self,
         key: KeyRef<'_>,
@@ -85,7 +85,7 @@ impl Keys<'_> {
         true
     }
 
-    /// Replaces a key by a copied value, by new writes.
+    /// Replaces a key by a copied value, as new writes of this node.
     pub(crate) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot) {
         match &value_snapshot.value {
             Value::Text(string) => {
@@ -134,7 +134,7 @@ impl Keys<'_> {
     fn put_joined(&mut self, key: KeyRef<'_>, state: &Key) {
         self.vacate(key);
         let me = self.keyspace.me();
-        // What peers need of the deleted key may still be there.
+        // The deleted key may still have an entry, for its tombstones.
         let added = self.change(key, |entry, write| {
             entry.edit_key(me, write, |to| State::add_joined(state, to, write));
             true

@@ -5,9 +5,9 @@
 pub enum AccessError {
     /// The key holds another type. (`WRONGTYPE …`)
     WrongType,
-    /// The text is not an integer. (`ERR value is not an integer or out of range`)
+    /// The string is not an integer. (`ERR value is not an integer or out of range`)
     NotInteger,
-    /// The text is not a number. (`ERR value is not a valid float`)
+    /// The string is not a number. (`ERR value is not a valid float`)
     NotFloat,
     /// The sum leaves the 64-bit range. (`ERR increment or decrement would overflow`)
     Overflow,

@@ -1,4 +1,4 @@
-//! Counting under a shared lock, by atomics: every reply is read from a single word.
+//! Counters that are incremented atomically under a shared lock.
 
 use super::access_error::AccessError;
 use super::rising_counter::RisingCounter;
@@ -6,16 +6,16 @@ use crate::locks::sync::{AtomicI64, AtomicU64, Ordering};
 use headcount_base::Stamp;
 use headcount_crdt::CounterCell;
 
-/// Above this sum an add under a shared lock is refused, and the exclusive path with 128-bit sums
-/// takes over. The limit is far enough below 2⁶⁴ that no number of concurrent adds can wrap.
+/// Above this sum, increments are refused under a shared lock, and take the exclusive path with its
+/// 128-bit sums. The limit is so far below 2⁶⁴ that concurrent increments cannot wrap around.
 pub const SHARED_SUM_MAX: u64 = 1 << 62;
-/// The largest step that can be added under a shared lock.
+/// The largest increment that can be applied under a shared lock.
 pub const SHARED_STEP_MAX: u64 = 1 << 48;
 
-/// A counter that this replica alone changes: the visible value, and how much was taken away.
+/// A counter that only this replica changes: its visible value, and the sum of its decrements.
 ///
-/// INCR and DECR must answer from one word, or two of them could not be put in an order. `value` is
-/// that word, and `subtracted` (N of the PN-Counter) is updated after it. What was added (P) is
+/// To be linearizable, INCR and DECR must both get their replies from one word. `value` is that
+/// word, and `subtracted` (N of the PN-Counter) is updated after it. The sum of increments (P) is
 /// derived from both under an exclusive lock, when neither changes. So INCR costs one atomic
 /// operation and DECR two.
 #[derive(Debug)]
@@ -34,12 +34,13 @@ impl AtomicCounter {
         self.value.load(Ordering::Relaxed)
     }
 
-    /// All that was taken away since this counter began. Exact only under an exclusive lock.
+    /// The sum of all decrements. It is exact only under an exclusive lock.
     pub fn subtracted(&self) -> u64 {
         self.subtracted.load(Ordering::Relaxed)
     }
 
-    /// All that was added since this counter began at `start`. Exact only under an exclusive lock.
+    /// The sum of all increments since the value was `start`. It is exact only under an exclusive
+    /// lock.
     pub fn added(&self, start: i64) -> u128 {
         let grown = i128::from(self.value()) - i128::from(start);
         (grown + i128::from(self.subtracted())).unsigned_abs()
@@ -76,7 +77,7 @@ impl AtomicCounter {
         }
     }
 
-    /// The PN-Counter slot that holds what was counted since this counter began at `start`.
+    /// The counter cell with all increments and decrements since the value was `start`.
     pub fn to_slot(&self, created: Stamp, start: i64) -> CounterCell {
         let mut cell = CounterCell::new(created);
         cell.add(self.added(start) as i128);

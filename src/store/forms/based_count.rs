@@ -1,4 +1,4 @@
-//! An integer that was set, and what the same replica has counted on it.
+//! An integer that one replica has set and then incremented.
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};

@@ -4,8 +4,8 @@ use crate::locks::sync::{AtomicU64, Ordering};
 
 const UNKNOWN: u64 = u64::MAX;
 
-/// What PFCOUNT has found in registers that are replicated. Redis keeps that in the string, which
-/// here has to look the same on every node.
+/// The result of PFCOUNT for a HyperLogLog that has overlay cells. Redis caches it in the string,
+/// but a replicated string has to be the same on every node.
 #[derive(Debug)]
 pub struct CachedCardinality(AtomicU64);
 
@@ -16,8 +16,8 @@ impl Default for CachedCardinality {
 }
 
 impl CachedCardinality {
-    /// The cached cardinality, or else what `find` returns. Any thread that holds the registers
-    /// shared may call this.
+    /// Returns the cached cardinality, or computes it by `find` and caches it. A shared lock on the
+    /// shard is enough.
     pub fn get_or_find(&self, find: impl FnOnce() -> Option<u64>) -> Option<u64> {
         let known = self.0.load(Ordering::Relaxed);
         if known != UNKNOWN {

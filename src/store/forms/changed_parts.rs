@@ -1,26 +1,28 @@
-//! The parts of a long text that have changed since the last drain: a log records only these.
+//! The parts of a long string that have changed since the last drain: a log records only these.
 
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::TextPatch;
 use smallvec::SmallVec;
 use std::ops::Range;
 
-/// What a patch takes in the log besides its bytes, roughly. Parts that are no further apart are
-/// logged together, and a text is logged whole unless that takes this much more.
+/// Approximate overhead of a patch in the log. Ranges that are at most this far apart become one
+/// patch, and patches are logged only if they save at least this much over the whole string.
 const PATCH_BYTES: usize = 32;
-/// Number of parts from which on they are joined before further ones are noted.
+/// From this number of recorded ranges on, neighbouring ones are joined before the list grows.
 const JOINED_MIN: usize = 64;
 
 #[derive(Debug)]
 pub struct ChangedParts {
-    /// Stamp of the text at the last drain.
+    /// Stamp of the string at the last drain.
     from: Stamp,
     /// Stamp of the key's deadline at that drain.
     deadline_stamp: Stamp,
-    /// Each with the stamp of its last change, in the order of these. They may overlap.
+    /// The changed ranges, each with the stamp of its last change, ordered by stamp. They may
+    /// overlap.
     ///
-    /// A log has a patch for each part, in this order. A snapshot that has some of these changes
-    /// lacks exactly the parts with later stamps. So no two parts may have the same stamp.
+    /// The log gets a patch for each range, in this order. A snapshot that has some of these
+    /// changes lacks exactly the ranges with later stamps. So no two ranges may have the same
+    /// stamp.
     parts: SmallVec<[(Range<usize>, Stamp); 1]>,
 }
 
@@ -29,11 +31,12 @@ impl ChangedParts {
         ChangedParts { from, deadline_stamp, parts: SmallVec::new() }
     }
 
-    /// Notes that the write with this stamp has changed a part. Every write changes a single one.
+    /// Records that the write with this stamp has changed a range. Each write changes only one.
     pub fn note(&mut self, part: Range<usize>, stamp: Stamp) {
         if self.parts.len() >= JOINED_MIN && self.parts.len() == self.parts.capacity() {
             self.join();
-            // So that joining takes little time for each part, however many are left.
+            // Doubling the capacity keeps the amortised cost of joining low, however many ranges
+            // remain.
             self.parts.reserve(self.parts.len());
         }
         match self.parts.last_mut() {
@@ -50,7 +53,7 @@ impl ChangedParts {
         size_of::<ChangedParts>() + spilled * size_of::<(Range<usize>, Stamp)>()
     }
 
-    /// Joins parts that are close to each other.
+    /// Joins ranges that are close to each other.
     fn join(&mut self) {
         self.parts.sort_unstable_by_key(|(part, _)| part.start);
         self.parts.dedup_by(|(part, stamp), (before, changed)| {
@@ -63,8 +66,8 @@ impl ChangedParts {
         self.parts.sort_unstable_by_key(|(_, stamp)| *stamp);
     }
 
-    /// The patches that a log needs, if they are much shorter than the `string`. `deadline_stamp` is the
-    /// stamp of the key's deadline.
+    /// The patches for the log; `None` if the deadline has changed, too, or if logging the whole
+    /// `string` takes hardly more space. `deadline_stamp` is the stamp of the key's deadline.
     pub fn into_patches(
         mut self,
         string: &[u8],

@@ -1,4 +1,4 @@
-//! Sets, hashes, sorted sets and lists, packed or in full.
+//! The form of collections of every type, packed or full.
 
 use super::entry::NEVER_EXPIRES;
 use super::form::Form;
@@ -6,7 +6,7 @@ use headcount_base::Replica;
 use headcount_crdt::{Collections, Compact, Kind, Members, Value};
 use std::hint::black_box;
 
-/// A collection with more members takes long to free.
+/// A collection with more members than this takes long to free.
 pub const LARGE: usize = 64;
 
 impl<V: Value> Form for Compact<V> {

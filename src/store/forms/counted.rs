@@ -1,4 +1,5 @@
-//! A whole key whose visible value is an integer, and what this replica has counted on it since.
+//! A whole key whose visible value is an integer, with an atomic counter for this replica's further
+//! increments.
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
@@ -17,30 +18,30 @@ pub struct Counted {
 }
 
 impl Counted {
-    /// `start` is the key's visible value ([`countable`]).
+    /// Wraps a whole key whose visible value is `start` (see [`countable`]).
     pub fn new(start: i64, whole: Whole) -> Counted {
         Counted { atomic_counter: AtomicCounter::new(start, 0), start, whole }
     }
 
-    /// What was added and taken away since the atomic counter began.
+    /// The sums of the increments and of the decrements that are not folded into the key yet.
     fn since(&self) -> (u128, u128) {
         (self.atomic_counter.added(self.start), u128::from(self.atomic_counter.subtracted()))
     }
 
-    /// Takes the key out, with what was counted.
+    /// Moves the key out, with the atomic counter's increments folded in.
     pub fn take_key(&mut self, me: Replica) -> Key {
         self.fold_into_key(me);
         std::mem::take(&mut self.whole.key)
     }
 
-    /// A copy of the key, with what was counted.
+    /// A copy of the key, with the atomic counter's increments folded in.
     pub fn to_key(&self, me: Replica) -> Key {
         let (mut key, (added, subtracted)) = (self.whole.key.clone(), self.since());
         key.count(me, added as i128, subtracted as i128);
         key
     }
 
-    /// Folds what was counted into the key, and restarts the atomic counter.
+    /// Folds the atomic counter's increments into the key, and restarts that counter.
     pub fn fold_into_key(&mut self, me: Replica) {
         let (added, subtracted) = self.since();
         self.whole.key.count(me, added as i128, subtracted as i128);
@@ -88,12 +89,13 @@ impl Form for Counted {
     }
 }
 
-/// The visible value, if it is an integer and this replica has a live slot in the counter.
+/// The key's visible value, if it is an integer and this replica has a live cell in the counter.
 pub fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
     let newest = key.newest().filter(|incarnation| !incarnation.is_past(now_ms))?;
     newest.counter().cell(me).filter(|cell| !cell.is_reset())?;
     match key.string(now_ms)? {
-        // At either bound the true sum may be beyond it, which a 64-bit counter cannot hold.
+        // A value at either bound may hide a sum beyond 64 bits, which an atomic counter cannot
+        // hold.
         Visible::Integer(i64::MIN | i64::MAX) => None,
         Visible::Integer(start) => Some(start),
         _ => None,

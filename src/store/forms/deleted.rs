@@ -1,4 +1,4 @@
-//! Deleted counters and texts, whose tombstones stay in the entry itself or are encoded.
+//! The tombstones of deleted counters and strings, stored inline or as encoded bytes.
 
 use super::form::{Form, FormContext, own_of};
 use super::state::State;
@@ -8,26 +8,29 @@ use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
 use headcount_crdt::{Counter, Kind, LocalContribution, PlainSlot};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A counter that one replica had incremented, and that was deleted.
+/// The tombstone of a counter that only one replica had incremented.
 #[derive(Debug)]
 pub struct DeletedCount {
     created: ShortStamp,
-    /// The sum, as bytes: so the struct needs no alignment, and leaves room for an enum's tag.
+    /// The sum of the increments. As bytes it needs no alignment, which leaves room for an enum's
+    /// tag.
     added: [u8; 8],
 }
 
-/// A text that was set, never counted on, and deleted.
+/// The tombstone of a string that was set and never incremented.
 #[derive(Debug)]
 pub struct DeletedWrite {
     pub stamp: Stamp,
 }
 
-/// Any other deleted string, such as a counter of several replicas, encoded as for the log.
+/// The tombstone of any other string, such as a counter of several replicas, encoded as for the
+/// log.
 #[derive(Debug)]
 pub struct DeletedString(SlimBytes);
 
 impl State {
-    /// What a deletion turns the commonest forms into.
+    /// The tombstone that deleting this state leaves; `None` unless the state has one of the two
+    /// commonest forms.
     pub fn deleted(&self) -> Option<State> {
         #[cfg(debug_assertions)]
         if planted::is(Bug::DelWritesBase) {
@@ -46,7 +49,7 @@ impl State {
     }
 }
 
-/// The form of a counter or text of which everything is forgotten, if it has one.
+/// The inline tombstone of a fully reset counter or string; `None` if it needs a larger form.
 pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
     if counter.has_value() {
         return None;
@@ -90,7 +93,8 @@ impl DeletedWrite {
 }
 
 impl DeletedString {
-    /// Returns `None` unless everything is forgotten, or if the string has bits or registers.
+    /// Encodes a fully reset string. Returns `None` if it has a value or overlay cells, or has no
+    /// tombstones.
     pub fn of(counter: &Counter) -> Option<DeletedString> {
         if counter.has_value() || counter.has_overlays() || !counter.has_tombstones() {
             return None;

@@ -1,4 +1,4 @@
-//! Changes of a text in place.
+//! Changes of a string in place.
 
 use super::entry::{Entry, TextForm};
 use super::flags::SHARES_STRING_STAMP;
@@ -8,12 +8,12 @@ use headcount_base::{Replica, Stamp};
 use headcount_crdt::TextPatch;
 
 impl Entry {
-    /// Changes the text in the write with this stamp. Returns `None`, and does nothing, if the
-    /// entry holds anything else than a text.
+    /// Edits the string in place, as the write with this stamp. Returns `None`, and does nothing,
+    /// unless the entry holds a plain string.
     ///
-    /// The deadline stays. If no other node has the key (`is_unshared`), and the text was set
-    /// without a deadline, the entry counts as if the present text had been set so: then the
-    /// deadline needs no stamp of its own.
+    /// The deadline stays. If no other node has the key (`is_unshared`) and the string was set
+    /// without a deadline, the edit counts as a new SET without one. The deadline then needs no
+    /// stamp of its own.
     pub fn edit_string<R>(
         &mut self,
         stamp: Stamp,
@@ -44,7 +44,7 @@ impl Entry {
         Some(result)
     }
 
-    /// Notes which parts of a long text change from now on, after a drain.
+    /// Starts to record which ranges of a long string change, before its first edit after a drain.
     pub fn note_parts(&mut self) {
         let deadline_stamp = self.deadline_stamp();
         if let State::Growing(growing) = &mut *self.state {
@@ -52,7 +52,8 @@ impl Entry {
         }
     }
 
-    /// The name, and the changes since the last drain if only parts of a long text have changed.
+    /// Takes the key's name and the patches since the last drain; `None` if the whole key has to be
+    /// logged.
     pub fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<TextPatch<'_>>)> {
         let deadline_stamp = self.deadline_stamp();
         match &mut *self.state {

@@ -19,7 +19,8 @@ impl fmt::Debug for EmptiedMembers {
 }
 
 impl State {
-    /// Number of members that a change can remove, for [`State::shrink_emptied`].
+    /// Number of members that deleting the key would remove, as an argument for
+    /// [`State::shrink_emptied`].
     pub fn removable(&self) -> usize {
         match self {
             State::Whole(whole) => {
@@ -29,9 +30,10 @@ impl State {
         }
     }
 
-    /// Encodes a collection that has no live members. That takes time for each tombstone, and so
-    /// does the next write. So a large one is encoded only if the caller has just spent about as
-    /// much time on it, by handling `handled` members.
+    /// Encodes the tombstones of a collection that has no live members, to save memory. Encoding
+    /// takes time for each tombstone, and so does decoding at the next write. So a large collection
+    /// is encoded only if the caller has just spent about as long on it, by processing `handled`
+    /// members.
     pub fn shrink_emptied(&mut self, handled: usize) {
         let max = handled.saturating_mul(2).saturating_add(LARGE / 2);
         if let Some(emptied) = self.to_emptied(max) {

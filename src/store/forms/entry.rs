@@ -13,7 +13,7 @@ use headcount_base::{Name, Replica, ReplicaIndex};
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 use std::hint::black_box;
 
-/// Due time of an entry in which nothing expires.
+/// The expiry time of what never expires.
 pub const NEVER_EXPIRES: u64 = u64::MAX;
 
 /// A key and its state.
@@ -25,24 +25,24 @@ pub const NEVER_EXPIRES: u64 = u64::MAX;
 pub struct Entry {
     pub name: Name,
     pub usage: AccessStats,
-    /// How the text was written, which OBJECT ENCODING shows. Local to this node, never merged.
+    /// How the string was written, which OBJECT ENCODING shows. Local to this node, never merged.
     pub encoding: TextForm,
     pub flags: EntryFlags,
-    /// The only replica that wrote the state, if the form [has one](State::has_one_writer), and
-    /// otherwise the one that wrote the deadline; `None` for this node's own. Whole keys hold all
-    /// of that themselves.
+    /// The replica that wrote the state, if the form [has only one writer](State::has_one_writer),
+    /// and otherwise the replica that wrote the deadline. `None` means this node. Unused for whole
+    /// keys, which name their writers themselves.
     pub writer: Option<ReplicaIndex>,
     pub state: StateAndExtras,
 }
 
-/// How a text was written.
+/// How a string was written, which decides what OBJECT ENCODING replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TextForm {
-    /// Written whole, or counted.
+    /// The string was set as a whole, or incremented.
     Plain,
-    /// Grown in place by APPEND or SETRANGE, which Redis encodes as `raw`.
+    /// The string was edited in place, as by APPEND or SETRANGE. Redis encodes it as `raw`.
     Grown,
-    /// The result of INCRBYFLOAT, which Redis holds as a text even if it reads as an integer.
+    /// The string is the result of INCRBYFLOAT, which Redis never encodes as `int`.
     Float,
 }
 
@@ -69,7 +69,7 @@ impl Entry {
         Entry::new(name, State::whole(Key::default()))
     }
 
-    /// Prefetches both cache lines of the entry: `state` and `form` are at its ends.
+    /// Prefetches both cache lines of the entry, by reading the fields at its two ends.
     #[inline]
     pub fn load(&self) {
         black_box((self.encoding, self.state.is_boxed()));
@@ -90,7 +90,8 @@ impl Entry {
         }
     }
 
-    /// When something in this entry may expire; until then it can be read as it stands.
+    /// The earliest time at which the key or one of its members may expire. Until then the entry
+    /// can be read without a purge.
     pub fn first_expiry_ms(&self) -> u64 {
         with_form!(&*self.state, form => form.first_expiry_ms(self.expires_at_ms()))
     }
@@ -103,8 +104,7 @@ impl Entry {
         }
     }
 
-    /// The visible type, or `None` if nothing is visible. Requires an entry that is not due, or
-    /// whose expired data has been purged.
+    /// The visible type, or `None` if nothing is visible. Expired members must have been purged.
     pub fn kind(&self, now_ms: u64) -> Option<Kind> {
         match self.is_past(now_ms) {
             true => None,
@@ -129,7 +129,7 @@ impl Entry {
         key.kind(now_ms)
     }
 
-    /// The visible text.
+    /// The visible string.
     pub fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         if self.is_past(now_ms) {
             return Ok(None);
@@ -137,11 +137,11 @@ impl Entry {
         with_form!(&*self.state, form => form.string(now_ms))
     }
 
-    /// The atomic counter of an integer that this replica increments. Returns `None` for other
-    /// forms, and if something is due, because expired values must not be counted on.
+    /// The atomic counter of an integer that this replica can increment under a shared lock.
+    /// Returns `None` for other forms, and if anything in the entry has expired.
     pub fn atomic_counter(&self, now_ms: u64) -> Option<SharedCounter<'_>> {
-        // Counting turns texts of other forms into plain numbers, which needs exclusive access.
-        // After the clock was set back, an entry flagged [`EXPIRED`] has to be accounted anew first.
+        // An increment resets the string's encoding, which needs exclusive access. So does clearing
+        // the flag [`EXPIRED`] after the clock was set back.
         let is_to_be_noted = self.first_expiry_ms() <= now_ms || self.flags.has(EXPIRED);
         if self.encoding != TextForm::Plain || is_to_be_noted || self.is_of_another() {
             return None;
@@ -149,7 +149,7 @@ impl Entry {
         with_form!(&*self.state, form => form.atomic_counter())
     }
 
-    /// A copy of a due entry without its expired data.
+    /// A copy of the entry without its expired data.
     pub fn purged(&self, me: Replica, now_ms: u64) -> Entry {
         let mut entry = Entry::empty(&self.name);
         entry.encoding = self.encoding;
@@ -159,7 +159,7 @@ impl Entry {
         entry
     }
 
-    /// The replica that [`Entry::writer`](Entry#structfield.writer) names.
+    /// Resolves the field [`writer`](Entry#structfield.writer) to a replica. `me` is this node's.
     pub fn writer(&self, me: Replica) -> Replica {
         self.writer.map_or(me, ReplicaIndex::replica)
     }
@@ -183,13 +183,12 @@ impl Entry {
         !matches!(*self.state, State::Counted(_) | State::Whole(_))
     }
 
-    /// Whether this is a compact form whose key has expired, and which is kept only for peers.
+    /// Whether the entry has a compact form whose deadline has passed.
     pub fn is_past(&self, now_ms: u64) -> bool {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
-    /// As [`Entry::purge_members`], but purges at most `max` members of a collection; the entry is
-    /// still due if more have expired.
+    /// As [`Entry::purge_members`], but purges at most `max` members of a collection.
     pub fn purge_some_members(
         &mut self,
         me: Replica,
@@ -203,13 +202,14 @@ impl Entry {
         }
     }
 
-    /// Whether everything in the entry has ended, so that neither peers nor the log need it.
+    /// Whether all members have expired and left no tombstones, so that neither peers nor the log
+    /// need the entry.
     pub fn is_spent(&self) -> bool {
         self.expires_at_ms() == NEVER_EXPIRES
             && self.state.members().is_some_and(|members| members.is_spent())
     }
 
-    /// Whether members have expired in a key that has not.
+    /// Whether the key is live, but may have expired members that are not purged yet.
     pub fn has_due_members(&self, now_ms: u64) -> bool {
         self.state.members().is_some()
             && self.expires_at_ms() > now_ms

@@ -8,7 +8,7 @@ use headcount_base::{Replica, ReplicaIndex, Stamp};
 use headcount_crdt::DeadlineRegister;
 use std::ops::{Deref, DerefMut};
 
-/// A deadline, and what the collection of tombstones needs.
+/// The optional parts of an entry: its deadline, and what garbage collection needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Extras {
     deadline: StampedDeadline,
@@ -19,21 +19,21 @@ struct Extras {
 /// The replica that wrote the deadline of a compact form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DeadlineWriter {
-    /// The one that [`Entry::writer`] returns.
+    /// The deadline was written by the replica that [`Entry::writer`] returns.
     #[default]
     Writer,
     Me,
     Other(ReplicaIndex),
 }
 
-/// When the visible key expires, and when that was written.
+/// When the visible key expires, and the stamp of the write that set this deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct StampedDeadline {
     ms: u64,
     stamp: Stamp,
 }
 
-/// GC epochs: see [`Entry::noted`] and [`Entry::renewed`].
+/// The GC epochs of an entry's tombstones: see [`Entry::noted`] and [`Entry::renewed`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct TombstoneEpochs {
     noted: u32,
@@ -46,8 +46,8 @@ impl Default for StampedDeadline {
     }
 }
 
-/// The state of an entry, to which it dereferences, and the entry's [`Extras`]. If all extras have
-/// their default values, the entry holds the state itself. Otherwise, a box holds both.
+/// The state of an entry and its [`Extras`]; dereferences to the state. If all extras have their
+/// default values, the state is stored inline. Otherwise, a box holds both.
 #[derive(Debug)]
 pub struct StateAndExtras(StateStorage);
 
@@ -81,7 +81,7 @@ impl StateAndExtras {
         StateAndExtras(StateStorage::Inline(state))
     }
 
-    /// The state alone.
+    /// Drops the extras and returns the state.
     pub fn into_state(self) -> State {
         match self.0 {
             StateStorage::Inline(state) => state,
@@ -154,12 +154,13 @@ impl DerefMut for StateAndExtras {
 }
 
 impl Entry {
-    /// When the visible key expires, or [`NEVER_EXPIRES`]. For whole forms: as of the last change.
+    /// When the visible key expires, or [`NEVER_EXPIRES`]. For a whole key, this is the deadline as
+    /// of its last change.
     pub fn expires_at_ms(&self) -> u64 {
         self.state.extras().deadline.ms
     }
 
-    /// Compact forms: when [`Entry::deadline_writer`] wrote the deadline. Whole forms: unused.
+    /// The stamp of the write that set the deadline of a compact form. It is unused for whole keys.
     pub fn deadline_stamp(&self) -> Stamp {
         match self.string_stamp().filter(|_| self.flags.has(SHARES_STRING_STAMP)) {
             Some(stamp) => stamp,
@@ -167,7 +168,7 @@ impl Entry {
         }
     }
 
-    /// When the text was written, deleted or not, from which the state has begun.
+    /// The stamp of the SET on which the state is based, even if that string is deleted by now.
     fn string_stamp(&self) -> Option<Stamp> {
         match &*self.state {
             State::String(string) => Some(string.stamp()),
@@ -187,12 +188,12 @@ impl Entry {
         }
     }
 
-    /// Writes the deadline of a compact form, in the name of [`Entry::writer`].
+    /// Sets the deadline of a compact form, as a write of [`Entry::writer`].
     pub fn set_deadline(&mut self, stamp: Stamp, expires_at_ms: Option<u64>) {
         self.set_deadline_of(DeadlineWriter::Writer, stamp, expires_at_ms);
     }
 
-    /// Writes the deadline of a compact form.
+    /// Sets the deadline of a compact form, as a write of `writer`.
     pub fn set_deadline_of(
         &mut self,
         writer: DeadlineWriter,
@@ -210,7 +211,7 @@ impl Entry {
         });
     }
 
-    /// Attributes the deadline of a compact form to the replica that has written it, at that time.
+    /// Sets the deadline of a compact form, keeping the stamp and the writer of the given register.
     pub fn attribute_deadline(&mut self, deadline: &DeadlineRegister, me: Replica) {
         if let Some(writer) = named_writer(deadline.tag().replica, me) {
             let writer = writer.map_or(DeadlineWriter::Me, DeadlineWriter::Other);
@@ -218,7 +219,8 @@ impl Entry {
         }
     }
 
-    /// Stores the stamp of the deadline, before the text that it may stand with is replaced.
+    /// Gives the deadline its own copy of a stamp that it shares with the string. Call this before
+    /// replacing the string.
     pub fn store_deadline_stamp(&mut self) {
         if self.flags.has(SHARES_STRING_STAMP) {
             let stamp = self.deadline_stamp();
@@ -227,15 +229,16 @@ impl Entry {
         }
     }
 
-    /// Removes the deadline without a write, after an edit of a collection that was empty. If that
-    /// is still empty, the deadline stays for what other nodes have written meanwhile.
+    /// Clears the old deadline of an emptied collection that has just got members again, without a
+    /// new stamp. If the collection is still empty, the deadline stays, for members that other
+    /// nodes may have added.
     pub fn clear_deadline_if_filled(&mut self) {
         if self.state.members().is_some_and(|members| !members.is_empty()) {
             self.state.change(|extras| extras.deadline.ms = NEVER_EXPIRES);
         }
     }
 
-    /// GC epoch in which the key was last noted as holding tombstones.
+    /// The GC epoch in which the key was last queued for garbage collection.
     pub fn noted(&self) -> u32 {
         self.state.extras().tombstones.noted
     }
@@ -244,7 +247,7 @@ impl Entry {
         self.state.change(|extras| extras.tombstones.noted = gc_epoch);
     }
 
-    /// GC epoch of the latest tombstone that is not a removed member's.
+    /// The GC epoch of the key's latest tombstone, not counting the tombstones of members.
     pub fn renewed(&self) -> u32 {
         self.state.extras().tombstones.renewed
     }

@@ -2,28 +2,28 @@
 
 use crate::locks::sync::{AtomicU8, Ordering};
 
-/// A set of flags. A thread that holds the shard shared may raise [`DIRTY`]; all other changes need
-/// the shard exclusively.
+/// The flags of an entry. A thread that holds the shard shared may set [`DIRTY`]; all other changes
+/// need the shard exclusively.
 #[derive(Debug, Default)]
 pub struct EntryFlags(AtomicU8);
 
-/// The entry has changed since the last drain, and stands in its shard's list.
+/// The entry has changed since the last drain, and is in its shard's dirty list.
 pub const DIRTY: u8 = 1;
-/// The entry was changed since the last drain by a command on several keys, and stands in the
-/// keyspace's list.
+/// A command on several keys has changed the entry since the last drain, and it is in the
+/// keyspace's list of such entries.
 pub const GROUPED: u8 = 2;
-/// The entry counts as a visible key. An expired one does until expiry has processed it.
+/// The entry counts as a visible key. An expired key keeps this flag until expiry has processed it.
 pub const VISIBLE: u8 = 4;
-/// The entry is a compact form known to have expired.
+/// The entry has a compact form, and its expiry has been processed.
 pub const EXPIRED: u8 = 8;
-/// The entry counts as one that holds tombstones.
+/// The shard counts the entry among those that hold tombstones.
 pub const HAS_TOMBSTONES: u8 = 16;
-/// The write that set the entry's text has cleared the deadline, as every SET without an option
-/// does. So the stamp of the deadline is that of the text, and need not be stored.
+/// The SET that wrote the entry's string also cleared the deadline, as it does without options. The
+/// deadline then has the string's stamp, and need not store its own.
 pub const SHARES_STRING_STAMP: u8 = 32;
 
 impl EntryFlags {
-    /// Whether a flag is raised. Memory effects that preceded raising it are visible afterwards.
+    /// Whether a flag is set. If so, all writes to memory that preceded setting it are visible.
     pub fn has(&self, flag: u8) -> bool {
         self.0.load(Ordering::Acquire) & flag != 0
     }

@@ -13,12 +13,12 @@ use headcount_crdt::{
 /// Each form has a file, which implements this trait. [`State`](super::state::State) lists all
 /// forms, and `with_form!` calls the methods of the one that an entry has.
 pub trait Form {
-    /// The visible type, unless the deadline has passed that the entry holds beside the form.
+    /// The visible type. The caller has checked that the entry's deadline has not passed.
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         Some(Kind::String)
     }
 
-    /// The visible text, unless the deadline has passed.
+    /// The visible string. The caller has checked that the entry's deadline has not passed.
     fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         match self.kind(now_ms) {
             None => Ok(None),
@@ -41,24 +41,24 @@ pub trait Form {
         Collections::default()
     }
 
-    /// The state without allocation, if it is one of the commonest. The entry adds the writer and
-    /// the deadline.
+    /// The state, borrowed without allocation; `None` unless the form is one of the commonest. The
+    /// entry fills in the writer and the deadline.
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {
         None
     }
 
-    /// What this replica has counted on the key.
+    /// This replica's increments of the key.
     fn own(&self, _context: &FormContext) -> LocalContribution {
         LocalContribution::default()
     }
 
-    /// A digest of what is forgotten, which changes with each new tombstone; 0 for nothing. Removed
-    /// members are left out, because they carry GC epochs of their own.
+    /// A digest of the tombstones, which changes with each new one; 0 if there are none. Tombstones
+    /// of members are left out, because they carry their own GC epochs.
     fn tombstones(&self) -> u64 {
         0
     }
 
-    /// When something in the entry may expire. `expires_at_ms` is the deadline beside the form.
+    /// The earliest time at which the key or a member may expire, given the entry's deadline.
     fn first_expiry_ms(&self, expires_at_ms: u64) -> u64 {
         expires_at_ms
     }
@@ -77,7 +77,7 @@ pub trait Form {
     }
 }
 
-/// What an entry holds beside a form.
+/// What a form needs from its entry, because it has no room to store it.
 #[derive(Clone, Copy, Debug)]
 pub struct FormContext {
     /// This node's replica.
@@ -88,7 +88,7 @@ pub struct FormContext {
     pub created: Stamp,
 }
 
-/// What a replica has contributed that has only this slot.
+/// The contribution of a replica that has only this counter cell.
 pub fn own_of(cell: &CounterCell) -> LocalContribution {
     LocalContribution {
         opened: cell.opened(),
@@ -98,7 +98,7 @@ pub fn own_of(cell: &CounterCell) -> LocalContribution {
     }
 }
 
-/// A plain state to which the entry adds the writer and the deadline.
+/// Builds a plain state whose writer and deadline the entry still has to fill in.
 pub fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainSlot>) -> Plain<'_> {
     let (deadline, replica) = (DeadlineRegister::default(), Replica::default());
     Plain { deadline, replica, created, base, counted }

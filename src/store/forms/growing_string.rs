@@ -1,4 +1,4 @@
-//! A long text that is changed in place, with spare capacity to grow.
+//! A long string that is changed in place, with spare capacity to grow.
 
 use super::access_error::AccessError;
 use super::changed_parts::ChangedParts;
@@ -9,19 +9,19 @@ use headcount_crdt::{Counter, Plain, TextPatch};
 use std::hint::black_box;
 use std::ops::Range;
 
-/// Up to this length the memory of a text doubles when it grows. Above it, a quarter is added.
+/// Up to this length the memory of a string doubles when it grows. Above it, a quarter is added.
 const DOUBLED_MAX_BYTES: usize = 1 << 20;
 
-/// A text, and what has changed of it since it was logged.
+/// A string with spare capacity, and the ranges of it that have changed since the last drain.
 #[derive(Debug)]
 pub struct GrowingString {
     stamp: Stamp,
     string: Vec<u8>,
-    /// `None` if nothing has changed since the last drain, or if the whole text has to be logged.
+    /// `None` if nothing has changed since the last drain, or if the whole string has to be logged.
     changed: Option<Box<ChangedParts>>,
 }
 
-/// What an edit of a text has changed.
+/// What an edit of a string has changed.
 pub enum StringChange {
     Nothing,
     Part(Range<usize>),
@@ -41,17 +41,18 @@ impl GrowingString {
         &self.string
     }
 
-    /// Notes changes from now on, after a drain. `deadline_stamp` is the stamp of the key's deadline.
+    /// Starts to record changed ranges, before the first edit after a drain. `deadline_stamp` is
+    /// the stamp of the key's deadline.
     pub fn note_parts(&mut self, deadline_stamp: Stamp) {
         self.changed = Some(Box::new(ChangedParts::new(self.stamp, deadline_stamp)));
     }
 
-    /// Has the next drain log the whole text.
+    /// Makes the next drain log the whole string.
     pub fn log_whole(&mut self) {
         self.changed = None;
     }
 
-    /// Changes the text in the write with this stamp.
+    /// Edits the string, as the write with this stamp.
     pub fn edit<R>(
         &mut self,
         stamp: Stamp,
@@ -69,8 +70,8 @@ impl GrowingString {
         result
     }
 
-    /// The changes since the last drain, if they are much shorter than the text. `deadline_stamp` is
-    /// the stamp of the key's deadline.
+    /// Takes the patches since the last drain; `None` if the whole string has to be logged.
+    /// `deadline_stamp` is the stamp of the key's deadline.
     pub fn take_patches(
         &mut self,
         me: Replica,
@@ -80,8 +81,8 @@ impl GrowingString {
     }
 }
 
-/// Extends a text with zero bytes to this length, unless it is longer. If its memory has to grow,
-/// later appends get room as well, because a long text takes milliseconds to move.
+/// Extends a string with zero bytes to this length, unless it is longer. If its memory has to grow,
+/// later appends get room as well, because a long string takes milliseconds to move.
 pub fn extend(string: &mut Vec<u8>, len: usize) {
     if string.capacity() < len {
         let spare = if len <= DOUBLED_MAX_BYTES { len } else { len / 4 };

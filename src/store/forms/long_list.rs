@@ -1,4 +1,4 @@
-//! Long lists on a node without peers.
+//! Conversions to and from the chunked form, which long lists have on a node without peers.
 
 use super::form::Form;
 use super::state::State;
@@ -7,7 +7,7 @@ use headcount_crdt::{Collections, Compact, Kind, LongList, Members};
 use std::hint::black_box;
 
 impl State {
-    /// Moves a packed list that gets too long to the form for long ones.
+    /// Converts a packed list that has outgrown its block to the chunked form.
     pub fn lengthen_list(&mut self) {
         if let State::List(Compact::Packed(packed)) = self
             && let Some(long) = LongList::of_packed(packed)
@@ -16,7 +16,7 @@ impl State {
         }
     }
 
-    /// Moves a list that was loaded or merged to the form for long ones, if it has no tombstones.
+    /// Converts a loaded or merged list to the chunked form, if it has no tombstones.
     pub fn compact_list(&mut self) {
         if let State::List(Compact::Full(full)) = self
             && let Some(long) = LongList::of(full)
@@ -25,7 +25,7 @@ impl State {
         }
     }
 
-    /// Moves a long list to the packed form if it has become short.
+    /// Converts a chunked list to the packed form, if it has become short.
     pub fn shorten_list(&mut self) {
         if let State::LongList(long) = self
             && let Some(packed) = long.to_packed()
@@ -34,7 +34,7 @@ impl State {
         }
     }
 
-    /// Moves a long list to the form that has room for tombstones.
+    /// Converts a chunked list to the full form, which has room for tombstones.
     pub fn fill_list(&mut self) {
         if let State::LongList(long) = self {
             *self = State::List(Box::new(long.to_collection()).into());

@@ -10,31 +10,31 @@ use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainSlot, Registe
 use smallvec::SmallVec;
 use std::hint::black_box;
 
-/// A counter that was never set and of which nothing is forgotten: the contributions of all
-/// replicas, and what this replica has counted since they were merged.
+/// A counter that was never set or reset. It holds the cells of all replicas as of the last merge,
+/// and an atomic counter for this replica's increments since.
 #[derive(Debug)]
 pub struct MergedCount {
     atomic_counter: AtomicCounter,
     contributions: Contributions,
 }
 
-/// Maximum length of contributions that need no allocation of their own. Those of three replicas
-/// take about 25 bytes.
+/// Maximum number of bytes of packed cells that are stored inline. The cells of three replicas take
+/// about 25.
 const SHORT_MAX_BYTES: usize = 30;
 
-/// The contributions of all replicas in packed form. The first byte is 1 if this replica has one,
-/// and 0 otherwise. Stamps are stored as differences from the counter's stamp.
+/// The counter cells of all replicas in packed form. The first byte is 1 if this replica has a
+/// cell, and 0 otherwise. Stamps are stored as differences from the counter's stamp.
 #[derive(Debug)]
 enum Contributions {
     Short { len: u8, bytes: [u8; SHORT_MAX_BYTES] },
     Long(Box<[u8]>),
 }
 
-/// The slots of a counter, by replica. Most clusters have a few nodes.
+/// The cells of a counter, ordered by replica. Most clusters have only a few nodes.
 pub type Cells = SmallVec<[(Replica, CounterCell); 4]>;
 
 impl MergedCount {
-    /// Returns `None` if the counter needs a more general form.
+    /// Packs a counter. Returns `None` if it needs a more general form.
     pub fn of(counter: &Counter, me: Replica) -> Option<MergedCount> {
         if !has_only_cells(counter) {
             return None;
@@ -56,14 +56,14 @@ impl MergedCount {
             put(&mut bytes, ReplicaIndex::of(replica)?, created, cell.plain()?);
         }
         bytes[0] = u8::from(has_own);
-        // At the bounds of 64 bits, the shown value may differ from the sum.
+        // A value at either bound may hide a sum beyond 64 bits.
         let is_shown = |value: &i64| !matches!(*value, i64::MIN | i64::MAX) && bytes.len() > 1;
         let value = i64::try_from(value).ok().filter(is_shown)?;
         let contributions = Contributions::new(&bytes);
         Some(MergedCount { atomic_counter: AtomicCounter::new(value, 0), contributions })
     }
 
-    /// Merges another state of the counter, and returns the merged slots. Returns `None`, and
+    /// Merges another state of the counter, and returns the merged cells. Returns `None`, and
     /// changes nothing, if the result needs a more general form.
     pub fn merge(&mut self, created: Stamp, theirs: &Counter, me: Replica) -> Option<Cells> {
         if !has_only_cells(theirs) || theirs.created() != created {
@@ -81,13 +81,13 @@ impl MergedCount {
         Some(cells)
     }
 
-    /// The present slots, by replica.
+    /// The current cells, ordered by replica, including this replica's latest increments.
     fn cells(&self, created: Stamp, me: Replica) -> Cells {
         let cells = self.contributions.iter(created);
         let mut cells: Cells = cells.map(|(replica, cell)| (replica, cell.to_slot())).collect();
         let start: i128 = cells.iter().map(|(_, cell)| cell.value()).sum();
         if let Some((_, own)) = cells.iter_mut().find(|(replica, _)| *replica == me) {
-            // This replica may have counted since the merge, when the value was `start`.
+            // The value was `start` at the last merge; this replica may have incremented it since.
             let added = self.atomic_counter.added(i64::try_from(start).unwrap_or_default());
             own.add(added as i128);
             own.add(-i128::from(self.atomic_counter.subtracted()));
@@ -129,7 +129,7 @@ impl Form for MergedCount {
     }
 }
 
-/// Whether a counter was never set, and holds nothing but the integers that replicas have counted.
+/// Whether a counter was never set, and holds nothing but integer increments.
 fn has_only_cells(counter: &Counter) -> bool {
     !counter.has_floats() && !counter.has_overlays() && *counter.base() == Register::default()
 }
@@ -153,15 +153,15 @@ impl Contributions {
         }
     }
 
-    /// The contributions to a counter that was created at `created`.
+    /// Unpacks the cells. `created` is the stamp of the counter.
     fn iter(&self, created: Stamp) -> impl Iterator<Item = (Replica, PlainSlot)> {
         let mut reader = Reader::new(self.bytes().get(1..).unwrap_or_default());
         std::iter::from_fn(move || take(&mut reader, created).ok())
     }
 }
 
-/// Appends a contribution: the replica, the stamp, twice what was added, and what was subtracted if
-/// the lowest bit is set.
+/// Appends a cell: its replica, its stamp, the sum of its increments shifted left by a flag bit,
+/// and, if that flag is set, the sum of its decrements.
 fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainSlot) {
     bytes.extend(replica.to_bytes());
     put_signed(bytes, cell.opened.ms() as i64 - created.ms() as i64);
@@ -172,7 +172,7 @@ fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainSl
     }
 }
 
-/// Reads what [`put`] has appended; fails at the end.
+/// Reads a cell that [`put`] has appended; fails at the end of the input.
 fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainSlot), Malformed> {
     let replica = ReplicaIndex::from_bytes(reader.array()?).ok_or(Malformed("no replica"))?;
     let ms = created.ms().wrapping_add_signed(reader.signed()?);

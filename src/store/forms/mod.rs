@@ -2,13 +2,14 @@
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
 //! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
-//! - texts: `stamped_string`, `growing_string`;
+//! - strings: `stamped_string`, `growing_string`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
 //! - tombstones of collections: `emptied`;
-//! - anything else: `whole`, a whole CRDT state, and `counted`, which can be counted on, too.
+//! - anything else: `whole`, a whole CRDT state, and `counted`, which adds an atomic counter to it.
 //!
-//! `smallest_form` chooses among them, and `whole_key` converts between a form and the whole state.
+//! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
+//! converts between a form and the whole state.
 
 mod access_error;
 mod atomic_counter;

@@ -1,4 +1,4 @@
-//! A counter that one replica has counted on, and that was never set.
+//! A counter that was never set, and that one replica has incremented and decremented.
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};

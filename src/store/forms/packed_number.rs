@@ -1,7 +1,7 @@
-//! A number to which INCRBYFLOAT has added: its text, and the contributions of all replicas.
+//! A number that INCRBYFLOAT has incremented: its formatted value, and the cells of all replicas.
 //!
-//! What this replica has added stands beside the encoded contributions of the others, so that it
-//! can add again without decoding these.
+//! This replica's cell is stored apart from the encoded cells of the others, so that it can be
+//! incremented without decoding them.
 
 use super::access_error::AccessError;
 use super::entry::Entry;
@@ -15,17 +15,19 @@ use headcount_crdt::{Counter, LocalContribution, LocalFloat, StringParts, Visibl
 use smallvec::SmallVec;
 use std::hint::black_box;
 
-/// Length of the slot of a replica that has added small numbers.
+/// Number of bytes that this replica's cell takes if its increments are small.
 const OWN_BYTES: usize = 32;
-/// Length of the lengths of a short text and slot.
+/// Number of bytes that the two length prefixes usually take.
 const LENGTHS_BYTES: usize = 2;
 
-/// The text, this replica's float slot, and the encoded rest of the counter.
+/// The formatted value, this replica's float cell, and the encoded rest of the counter, in one
+/// allocation.
 #[derive(Debug)]
 pub struct PackedNumber(SlimBytes);
 
 impl PackedNumber {
-    /// Returns `None` if the counter shows no number, or if something of it is forgotten.
+    /// Packs a counter with float increments. Returns `None` if its value is not a number, or if it
+    /// has tombstones.
     pub fn of(counter: &Counter, me: Replica) -> Option<PackedNumber> {
         if !counter.has_floats() || counter.has_overlays() || counter.has_tombstones() {
             return None;
@@ -56,8 +58,8 @@ impl PackedNumber {
         (bytes.len() <= SlimBytes::MAX_LEN).then(|| PackedNumber(SlimBytes::new(bytes.into())))
     }
 
-    /// Changes the number to `to`, if this replica has added to it before. Returns false, and
-    /// changes nothing, if it has not.
+    /// Increments the number so that it becomes `to`. Returns false, and changes nothing, if this
+    /// replica has no cell in it yet.
     pub fn move_to(&mut self, to: &Decimal, formatted: &str) -> bool {
         let (string, mut own, rest) = self.parts();
         let Some(from) = Decimal::parse(string).filter(|_| own.opened != Stamp::NEVER) else {
@@ -71,7 +73,8 @@ impl PackedNumber {
         moved.map(|moved| *self = moved).is_some()
     }
 
-    /// The text, this replica's float slot, which is empty if it has none, and the encoded rest.
+    /// The formatted value, this replica's float cell (empty if it has none), and the encoded rest
+    /// of the counter.
     fn parts(&self) -> (&[u8], LocalFloat, &[u8]) {
         let (string, cell, rest) = self.encoded();
         let mut cell = Reader::new(cell);
@@ -87,16 +90,15 @@ impl PackedNumber {
         (string, cell, reader.rest())
     }
 
-    /// Stamp of the text to which replicas have added, if it was written when the key became a
-    /// string.
+    /// The stamp of the SET on which the increments are based, if that SET made the key a string.
     pub fn base_stamp(&self) -> Option<Stamp> {
         Counter::base_stamp_in(self.encoded().2).ok().flatten()
     }
 }
 
 impl Entry {
-    /// Changes the number to `to` by an addition of this replica. Returns false, and changes
-    /// nothing, if that needs the whole key.
+    /// Increments a packed number so that it becomes `to`. Returns false, and changes nothing, if
+    /// that needs the whole key.
     pub fn move_packed_number(&mut self, to: &Decimal, formatted: &str, now_ms: u64) -> bool {
         let is_past = self.is_past(now_ms);
         match &mut *self.state {
@@ -111,7 +113,7 @@ impl Form for PackedNumber {
         Ok(Some(StringValue::Borrowed(self.encoded().0)))
     }
 
-    /// What [`PackedNumber::of`] has encoded can always be decoded.
+    /// Decoding cannot fail, because [`PackedNumber::of`] has written the bytes.
     fn to_counter(&self, context: &FormContext) -> Counter {
         let (_, own, rest) = self.parts();
         let mut counter = Counter::from_bytes(rest).unwrap_or_default();

@@ -8,8 +8,8 @@ use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainSlot};
 
-/// A counter that this replica alone has changed, and only incremented: its value is all that was
-/// added.
+/// A counter that only this replica has changed, and only by increments, so that its value is their
+/// sum.
 #[derive(Debug)]
 pub struct RisingCounter(AtomicI64);
 
@@ -32,7 +32,7 @@ impl RisingCounter {
         Ok(self.0.fetch_add(by, Ordering::Relaxed) + by)
     }
 
-    /// The PN-Counter slot that holds the counter.
+    /// The counter cell with all increments.
     fn to_slot(&self, created: Stamp) -> CounterCell {
         let mut cell = CounterCell::new(created);
         cell.add(self.value().into());

@@ -22,7 +22,7 @@ pub struct Compacted {
     pub deadline_writer: DeadlineWriter,
 }
 
-/// Converts a key into its compact form, if it has one. The key is consumed then.
+/// Converts a key to its compact form, if it has one. In that case its collections are moved out.
 pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     let incarnation = key.only_first_incarnation()?;
     let (deadline, counter) = (*incarnation.deadline(), incarnation.counter());
@@ -62,19 +62,19 @@ pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     Some(Compacted { state, deadline, writer, deadline_writer: DeadlineWriter::Writer })
 }
 
-/// A writer as entries name it, where this replica is `None`. Returns `None` if there are too many
-/// replicas.
+/// The value of [`Entry::writer`](super::Entry#structfield.writer) for a replica: `Some(None)` for
+/// this node's own. Returns `None` if the table of replica indexes is full.
 pub fn named_writer(writer: Replica, me: Replica) -> Option<Option<ReplicaIndex>> {
     if writer == me { Some(None) } else { ReplicaIndex::of(writer).map(Some) }
 }
 
-/// The replica that wrote a text or counted, if it was a single one.
+/// The replica that set the string, or else the first one that incremented it.
 fn writer_of(counter: &Counter) -> Option<Replica> {
     let written = Some(counter.base().tag()).filter(|tag| *tag != Tag::NEVER);
     written.map(|tag| tag.replica).or_else(|| counter.cells().next().map(|(replica, _)| replica))
 }
 
-/// Whether an entry has room for this deadline.
+/// Whether an entry can store this deadline, which must differ from the marker [`NEVER_EXPIRES`].
 fn is_field(deadline: &DeadlineRegister) -> bool {
     deadline.at_ms() != Some(NEVER_EXPIRES)
 }
@@ -158,7 +158,7 @@ fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
     })))
 }
 
-/// The atomic counter for a slot on top of `base`, if nothing of the slot was ever forgotten.
+/// The atomic counter for a counter cell on top of `base`; `None` if the cell was ever reset.
 fn whole_atomic_counter(cell: &CounterCell, base: i64) -> Option<AtomicCounter> {
     let sums = i128::try_from(cell.added()).ok()? - i128::try_from(cell.subtracted()).ok()?;
     if cell.is_reset() || cell.value() != sums {
@@ -167,7 +167,7 @@ fn whole_atomic_counter(cell: &CounterCell, base: i64) -> Option<AtomicCounter> 
     atomic_counter_of(cell.added(), cell.subtracted(), base)
 }
 
-/// The atomic counter that has counted these sums on top of `base`.
+/// The atomic counter with these sums of increments and decrements on top of `base`.
 pub fn atomic_counter_of(added: u128, subtracted: u128, base: i64) -> Option<AtomicCounter> {
     let sums = i128::try_from(added).ok()? - i128::try_from(subtracted).ok()?;
     let value = i64::try_from(i128::from(base).checked_add(sums)?).ok()?;

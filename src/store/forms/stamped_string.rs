@@ -1,4 +1,4 @@
-//! A text and the stamp of the write that set it, in one allocation.
+//! A string and the stamp of the write that set it, in one allocation.
 
 use super::access_error::AccessError;
 use super::form::{Form, FormContext, plain};
@@ -9,13 +9,14 @@ use std::hint::black_box;
 
 const STAMP_BYTES: usize = 8;
 
-/// A text of up to [`StampedString::MAX_LEN`] bytes behind its stamp. The two share an allocation so
-/// that the value fits into 12 bytes.
+/// A stamp followed by a string of up to [`StampedString::MAX_LEN`] bytes. They share an allocation
+/// so that the form fits into 12 bytes.
 #[derive(Debug)]
 pub struct StampedString(SlimBytes);
 
 impl StampedString {
-    /// Longer texts are held in buffers that can grow, because copying one takes too long.
+    /// Maximum length in bytes. Longer strings are held in buffers that can grow, because copying
+    /// one at each edit would take too long.
     pub const MAX_LEN: usize = 4 << 10;
 
     pub fn new(stamp: Stamp, string: &[u8]) -> StampedString {

@@ -19,12 +19,12 @@ use headcount_crdt::{
     for_collection_types,
 };
 
-/// Texts up to this length are copied when they change, so that they need no spare capacity.
+/// Strings up to this length are copied when they change, so that they need no spare capacity.
 const COPIED_MAX_BYTES: usize = 256;
 
 /// The types whose collections an entry can hold without a whole [`Key`].
 pub trait StoredType: Value {
-    /// The collection of an entry that holds nothing else.
+    /// The collection in a state; `None` unless the state holds only a collection of this type.
     fn of(state: &State) -> Option<&Compact<Self>>;
 
     fn of_mut(state: &mut State) -> Option<&mut Compact<Self>>;
@@ -34,8 +34,8 @@ pub trait StoredType: Value {
 
 macro_rules! state {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
-        /// The state of a key, in one of the forms. All but the last two hold the first incarnation
-        /// of a key, and nothing else of it.
+        /// The state of a key, in one of the forms. All but the last two are compact: they can hold
+        /// only the key's first incarnation.
         #[derive(Debug)]
         pub enum State {
             Rising { counter: RisingCounter, created: ShortStamp },
@@ -43,9 +43,9 @@ macro_rules! state {
             Merged { count: Box<MergedCount>, created: ShortStamp },
             Based(Box<BasedCount>),
             Packed(PackedNumber),
-            /// A text of ordinary length that was set and never counted on.
+            /// A string of ordinary length that was set and never incremented.
             String(StampedString),
-            /// A text that is long or being appended to, with spare capacity.
+            /// A string that is long or being appended to, with spare capacity.
             Growing(Box<GrowingString>),
             DeletedCount(DeletedCount),
             DeletedWrite(DeletedWrite),
@@ -101,7 +101,7 @@ macro_rules! state {
                 }
             }
 
-            /// As [`Emptied::of`].
+            /// A digest of the state's tombstones; see [`Form::tombstones`].
             pub(super) fn to_emptied(&self, max: usize) -> Option<EmptiedMembers> {
                 match self {
                     $($(#[$only])* State::$kind(Compact::Full(full)) => {
@@ -122,7 +122,7 @@ macro_rules! state {
                 }
             }
 
-            /// The visible members of a key, as if `write` had added them.
+            /// A new state with the visible members of a key, as if `write` had added them.
             pub fn joined(key: &Key, write: &Write) -> Option<State> {
                 match key.kind(write.now_ms)? {
                     Kind::String => None,
@@ -136,7 +136,7 @@ macro_rules! state {
                 }
             }
 
-            /// Adds the visible members of a key to another one.
+            /// Adds the visible members of `from` to the key `to`, as `write`.
             pub fn add_joined(from: &Key, to: &mut Key, write: &Write) {
                 match from.kind(write.now_ms) {
                     None | Some(Kind::String) => {}
@@ -150,8 +150,8 @@ macro_rules! state {
                 }
             }
 
-            /// As [`Entry::take_key`](super::entry::Entry::take_key), for a state that holds only
-            /// members of one type.
+            /// Moves the collection out of a state that holds nothing else. Returns any other state
+            /// as the error.
             pub fn into_members(self) -> Result<Collections, State> {
                 match self {
                     $($(#[$only])* State::$kind(members) => Ok(members.into()),)*
@@ -184,7 +184,7 @@ macro_rules! state {
 }
 for_collection_types!(state);
 
-/// Passes on the visible members of a key, as if `write` had added them.
+/// Calls `add` with each visible member of a key, as if `write` had added it.
 fn for_each_joined<V: Value>(
     key: &Key,
     write: &Write,
@@ -198,10 +198,10 @@ fn for_each_joined<V: Value>(
 }
 
 impl State {
-    /// Takes the place of a state that was moved out.
+    /// A placeholder for a state that was moved out.
     pub const NOTHING: State = State::DeletedWrite(DeletedWrite { stamp: Stamp::NEVER });
 
-    /// The form of a text that was set.
+    /// The form of a string that was set.
     pub fn string(stamp: Stamp, string: &[u8]) -> State {
         match string.len() <= StampedString::MAX_LEN {
             true => State::String(StampedString::new(stamp, string)),
@@ -209,7 +209,7 @@ impl State {
         }
     }
 
-    /// The form of a text that was changed in place, and may be again.
+    /// The form of a string that was edited in place, and will probably be edited again.
     pub fn edited(stamp: Stamp, string: Vec<u8>) -> State {
         match string.len() <= COPIED_MAX_BYTES {
             true => State::string(stamp, &string),
@@ -217,12 +217,12 @@ impl State {
         }
     }
 
-    /// Wraps a key as it stands: not compacted, and as if nothing in it could expire.
+    /// Wraps a key without looking for a compact form, and without computing when it expires.
     pub fn whole(key: Key) -> State {
         State::Whole(Box::new(Whole::new(key, NEVER_EXPIRES)))
     }
 
-    /// When the counter was created, if that is stored beside its form.
+    /// The stamp at which the counter was created, for forms that store it in the enum variant.
     pub fn created(&self) -> Stamp {
         match self {
             State::Rising { created, .. } | State::Merged { created, .. } => created.stamp(),
@@ -230,7 +230,7 @@ impl State {
         }
     }
 
-    /// The text that was set, if there is nothing else.
+    /// The bytes of a plain string, which has neither increments nor overlay cells.
     pub fn only_string(&self) -> Option<&[u8]> {
         match self {
             State::String(string) => Some(string.bytes()),
@@ -239,7 +239,7 @@ impl State {
         }
     }
 
-    /// The whole key, if that is the form. This replica's slot in it may lag behind.
+    /// The whole key, if the state holds one. It may lack this replica's latest increments.
     pub fn as_whole(&self) -> Option<&Whole> {
         match self {
             State::Counted(counted) => Some(&counted.whole),
@@ -256,12 +256,12 @@ impl State {
         }
     }
 
-    /// As [`Form::tombstones`].
+    /// A digest of the state's tombstones; see [`Form::tombstones`].
     pub fn tombstones(&self) -> u64 {
         with_form!(self, form => form.tombstones())
     }
 
-    /// Whether a single replica wrote everything in the form. The entry has its name.
+    /// Whether a single replica wrote everything in the form. The entry records which one.
     pub fn has_one_writer(&self) -> bool {
         matches!(
             self,

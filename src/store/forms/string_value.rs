@@ -1,4 +1,4 @@
-//! The visible text of a string or counter.
+//! The visible value of a string or counter.
 
 use headcount_crdt::Visible;
 use std::ops::{Deref, Range};
@@ -18,7 +18,7 @@ pub struct Digits {
 }
 
 impl<'a> StringValue<'a> {
-    /// The part that `window` selects, given the length in bytes; empty if the range is out of
+    /// The substring that `window` selects, given the length in bytes; empty if the range is out of
     /// bounds.
     pub fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> StringValue<'a> {
         let range = window(self.len());
@@ -40,7 +40,7 @@ impl StringValue<'_> {
         StringValue::Integer(value, digits)
     }
 
-    /// The value, if it is stored as a number rather than as a text that could be parsed.
+    /// The value, if it is stored as a number rather than as a string that could be parsed.
     pub fn held_integer(&self) -> Option<i64> {
         match self {
             StringValue::Integer(value, _) => Some(*value),

@@ -8,14 +8,14 @@
 use headcount_config::Config;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// What the access clock shows when the node starts: five years, of the thirteen that it can
-/// represent. So RESTORE can set idle times that began before the start. The last byte is the
-/// frequency of an unused key.
+/// The value of the access clock at startup: five years, of the thirteen that it can represent. So
+/// RESTORE can set idle times that began before the start. The last byte is the LFU counter of an
+/// unused key.
 const START_TENTHS: u32 = (5 * 365 * 24 * 36_000) & !COUNTER | FREQUENCY_OF_NEW as u32;
 
 const COUNTER: u32 = 0xFF;
-/// Initial frequency, as in Redis: a new key must not be the next to be evicted, although it was
-/// used once.
+/// The initial LFU counter, as in Redis. It keeps a new key from being evicted first just because
+/// it was used only once.
 const FREQUENCY_OF_NEW: u8 = 5;
 
 /// How accesses are counted under an LFU policy.
@@ -33,7 +33,7 @@ pub struct AccessTime {
 }
 
 impl AccessTime {
-    /// The frequency stored in a word, reduced by the decay until this time.
+    /// The LFU counter in an entry's word, reduced by its decay up to this time.
     fn frequency(self, word: u32) -> u8 {
         let decay_minutes = self.lfu.map_or(0, |lfu| lfu.decay_minutes);
         let minutes = |tenths: u32| (tenths & !COUNTER) / 600;
@@ -47,7 +47,7 @@ impl AccessTime {
     }
 }
 
-/// The counter after one more access; `random` is between 0 and 1.
+/// The LFU counter after one more access; `random` is between 0 and 1.
 fn raised(frequency: u8, log_factor: u32, random: f64) -> u8 {
     let above_new = f64::from(frequency.saturating_sub(FREQUENCY_OF_NEW));
     let is_raised = random * (above_new * f64::from(log_factor) + 1.0) < 1.0;
@@ -70,7 +70,7 @@ impl AccessStats {
         self.set(if now.lfu.is_some() { now.word(FREQUENCY_OF_NEW) } else { now.tenths });
     }
 
-    /// Notes an access. The word is written only if it changes, which spares other cores a cache
+    /// Records an access. The word is written only if it changes, which spares other cores a cache
     /// miss.
     pub fn note(&self, now: AccessTime) {
         self.set(match now.lfu {

@@ -10,11 +10,11 @@ use std::hint::black_box;
 #[derive(Debug)]
 pub struct Whole {
     pub key: Key,
-    /// When the first of the key's incarnations or members is due.
+    /// The earliest time at which one of the key's incarnations or members expires.
     pub first_expiry_ms: u64,
     /// The cardinality, if the key is a HyperLogLog. Each change of the key makes a new `Whole`.
     pub cardinality: CachedCardinality,
-    /// Digest of the tombstones that were last noted ([`Key::tombstones_hash`]).
+    /// The digest of the key's tombstones as of its last change ([`Key::tombstones_hash`]).
     pub tombstones: u64,
 }
 

@@ -47,15 +47,14 @@ impl Entry {
         }
     }
 
-    /// The state in one of the commonest forms, borrowed without allocation; `None` for other
-    /// forms.
+    /// The state, borrowed without allocation; `None` unless its form is one of the commonest.
     pub fn plain(&self, me: Replica) -> Option<Plain<'_>> {
         let plain = with_form!(&*self.state, form => form.plain(self.state.created()))?;
         Some(Plain { deadline: self.deadline(me), replica: self.writer(me), ..plain })
     }
 
-    /// The delta for this node's stream: of members, only those that this node changed since the
-    /// last call.
+    /// Takes the delta for the next batch. Of a collection, it has only the members that this node
+    /// has changed since the last call.
     pub fn take_delta(&mut self, me: Replica) -> Key {
         let deadline = self.deadline(me);
         if let Some(members) = self.state.members_mut() {
@@ -71,13 +70,15 @@ impl Entry {
         }
     }
 
-    /// A part of the next delta, if a collection has more than `max` changed members.
+    /// Takes a part of the next delta, if the entry is a collection with more than `max` changed
+    /// members.
     pub fn take_part(&mut self, me: Replica, max: usize) -> Option<Key> {
         let part = self.state.members_mut()?.take_part(max)?;
         Some(Key::first_incarnation(self.deadline(me), Counter::default(), part))
     }
 
-    /// A part of the state of an entry that holds a large collection ([`Members::part_from`]).
+    /// Reads about `count` members of a larger collection, from a cursor on
+    /// ([`Members::part_from`]).
     ///
     /// [`Members::part_from`]: headcount_crdt::Members::part_from
     pub fn part_from(&self, cursor: Option<u64>, count: usize, me: Replica) -> Option<(Key, u64)> {
@@ -86,7 +87,7 @@ impl Entry {
         Some((Key::first_incarnation(self.deadline(me), Counter::default(), part), next))
     }
 
-    /// The present state of what `delta` has changed ([`Key::part`]).
+    /// The current state of those parts of the key that `delta` has changed ([`Key::part`]).
     pub fn part(&self, delta: &Key, me: Replica) -> Key {
         if let Some(members) = self.state.members() {
             let first = delta.incarnations().iter().find(|delta| delta.id() == Tag::NEVER);
@@ -101,7 +102,7 @@ impl Entry {
         }
     }
 
-    /// What this replica has counted on the key.
+    /// This replica's increments of the key.
     pub fn own(&self, me: Replica) -> LocalContribution {
         match self.is_of_another() {
             true => LocalContribution::default(),
@@ -109,8 +110,8 @@ impl Entry {
         }
     }
 
-    /// Adds the earlier contributions of this replica to members that it has changed since the last
-    /// drain.
+    /// Adds to `own` the baselines of the members that this replica has changed: its increments of
+    /// them as of the last drain.
     pub fn note_baselines(&self, own: &mut LocalContribution) {
         match (self.state.members(), self.key()) {
             (Some(members), _) => members.note_baselines(own),
@@ -119,7 +120,7 @@ impl Entry {
         }
     }
 
-    /// Only the tombstones of the key.
+    /// A copy of the key's tombstones, without its live state.
     pub fn only_tombstones(&self, me: Replica, now_ms: u64) -> Key {
         match self.key() {
             Some(key) => key.only_tombstones(now_ms),
@@ -127,7 +128,7 @@ impl Entry {
         }
     }
 
-    /// The key inside a whole form. This replica's slot in it may lag behind.
+    /// The whole key, if the entry holds one. It may lack this replica's latest increments.
     pub fn key(&self) -> Option<&Key> {
         self.state.as_whole().map(|whole| &whole.key)
     }
@@ -141,8 +142,8 @@ impl Entry {
         DeadlineRegister::written(Tag::new(self.deadline_stamp(), self.deadline_writer(me)), at_ms)
     }
 
-    /// Merges a plain state into an entry that is not due, by raising its counter. Returns false,
-    /// and changes nothing, if the merge needs more than that.
+    /// Merges a later state of the same counter cell into an entry that has not expired. Returns
+    /// false, and changes nothing, if `theirs` differs in anything but the cell's sums.
     pub fn catch_up(&mut self, theirs: &Plain<'_>, me: Replica) -> bool {
         let Some(mine) = self.plain(me) else { return false };
         let (Some(own), Some(other)) = (mine.counted, theirs.counted) else { return false };
@@ -154,9 +155,9 @@ impl Entry {
         both.map(|both| *self.state = State::counted(both, own.opened)).is_some()
     }
 
-    /// Forgets everything that this node has seen of the key (DEL).
+    /// DEL: resets everything that this node has seen of the key.
     pub fn delete(&mut self, me: Replica, write: &Write) {
-        // The entry keeps the deadline's stamp in the name of this replica.
+        // The inline tombstones can only keep a deadline that this replica has written.
         let is_own = !self.is_past(write.now_ms) && self.deadline_writer(me) == me;
         if let Some(state) = self.state.deleted().filter(|_| is_own) {
             let deadline = self.deadline(me);
@@ -168,7 +169,7 @@ impl Entry {
         self.set_key(whole, me, write.now_ms);
     }
 
-    /// Gives the entry another name. As nobody knows it by that name, the next delta is the whole
+    /// Renames the entry. The log knows nothing under the new name, so the next delta is the whole
     /// key.
     pub fn rename(&mut self, name: &[u8], tombstones: Tombstones) {
         self.name = Name::from_slice(name);
@@ -208,18 +209,18 @@ impl Entry {
         }
     }
 
-    /// Prepares an entry for a change by this replica. If another one wrote the state, the entry
-    /// holds a whole key then.
+    /// Prepares an entry for a change by this replica. A compact form that another replica has
+    /// written is converted to a whole key.
     pub fn make_changeable(&mut self, me: Replica, now_ms: u64) {
         if self.is_of_another() {
             let key = self.take_key(me);
             self.set_whole(key, me, now_ms);
-            // So that the account after the change shows only what the change has forgotten.
+            // Otherwise the conversion would look like new tombstones after the change.
             self.mark_tombstones(now_ms);
         }
     }
 
-    /// Replaces the state by a whole key as it stands.
+    /// Replaces the state by a whole key, without looking for a compact form.
     fn set_whole(&mut self, key: Key, me: Replica, now_ms: u64) {
         self.writer = None;
         self.set_deadline(Stamp::NEVER, key.deadline_ms(now_ms));
@@ -231,8 +232,8 @@ impl Entry {
         };
     }
 
-    /// Changes the state as a whole key. The entry holds that key meanwhile, so that no data is
-    /// lost if `edit` panics, and then the smallest form.
+    /// Runs `edit` on the state as a whole key, and then stores it in the smallest form. The key
+    /// stays in the entry during the edit, so that no data is lost if `edit` panics.
     pub fn edit_key<R>(
         &mut self,
         me: Replica,

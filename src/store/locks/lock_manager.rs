@@ -1,17 +1,17 @@
 //! The locks that come before those of the shards, and how long a thread waits for any of them.
 //!
 //! Locks are taken in this order: the script lock, the replication engine's lock (not held here),
-//! the multi-key lock, shards by rising number, a shard's list of dirty entries, the lock on new
+//! the multi-key lock, shards by ascending number, a shard's list of dirty entries, the lock on new
 //! databases, and the lists of the keyspace, which are locked one at a time. A thread that merges
 //! states from a peer holds the script lock shared, the engine, the multi-key lock exclusively, and
 //! one shard at a time.
 //!
 //! The script lock keeps scripts apart from operations on several shards. A script may touch any
-//! key, and which one is known only when it does. So it cannot lock its shards in rising order, as
-//! commands on several keys do. Instead there is one lock before all others. An operation holds it
-//! *shared* if it locks more than one shard (even one after the other, unless it can be postponed),
-//! or the engine and then a shard. A script holds it *exclusively*, locks shards in any order as it
-//! touches them, and keeps them to its end.
+//! key, and does not declare which. So it cannot lock its shards in ascending order, as commands on
+//! several keys do. Instead there is one lock before all others. An operation holds it *shared* if
+//! it locks more than one shard (even one after the other, unless it can be postponed), or the
+//! engine and then a shard. A script holds it *exclusively*, locks shards in any order as it
+//! touches them, and keeps them until it ends.
 //!
 //! This cannot deadlock. While a script runs, any other holder of a shard is a command on that one
 //! key or a background step on that one shard. These wait only for the last locks of the order,
@@ -45,7 +45,7 @@ pub struct LockManager {
     overrun: Arc<Overrun>,
     /// Whether a script holds the script lock.
     runs_script: AtomicBool,
-    /// Held by a drain beside a script, and by a script while it releases its keys.
+    /// Held by a drain that runs while a script does, and by a script while it releases its keys.
     releasing: Mutex<()>,
     /// The multi-key lock: held shared by commands on several keys; exclusively while their writes
     /// are drained together, and while states that arrived together from a peer are merged.
@@ -59,22 +59,23 @@ pub struct ScriptsBlocked<'k> {
     _shared: RwLockReadGuard<'k, ()>,
 }
 
-/// A hold of a scope on the script lock, until it is dropped.
+/// A scope's guard of the script lock.
 pub enum ScriptLockGuard<'k> {
     Shared { _held: ScriptsBlocked<'k> },
     Exclusive { _held: RwLockWriteGuard<'k, ()> },
 }
 
-/// Whether a thread that waits for a lock gives up when a script runs for too long.
+/// How long a thread waits for a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitPolicy {
     Endless,
     UntilBusy,
-    /// The thread serves others too, so it gives up after [`BRIEF`] and tries again after them.
+    /// The thread serves other clients too, so it gives up after [`BRIEF`] and retries after their
+    /// turn.
     Briefly,
     /// The thread does not wait at all.
     Never,
-    /// The caller blocks scripts already, so none can delay it.
+    /// The caller already blocks scripts, so the thread can wait without limit.
     Beside,
 }
 
@@ -126,7 +127,7 @@ impl LockManager {
         Some(ScriptLockGuard::Exclusive { _held })
     }
 
-    /// Notes that a script has released its keys for good. The caller has called
+    /// Records that a script has released its keys for good. The caller has called
     /// [`LockManager::lock_release`] and releases the script lock afterwards.
     pub(crate) fn end_script(&self) {
         self.runs_script.store(false, Ordering::Release);
@@ -136,13 +137,13 @@ impl LockManager {
         self.runs_script.load(Ordering::Acquire)
     }
 
-    /// Keeps a script from releasing keys while a drain runs beside it, and the other way round.
+    /// Takes the lock that keeps a script from releasing its keys in the middle of a drain.
     pub(crate) fn lock_release(&self) -> MutexGuard<'_, ()> {
         self.releasing.lock()
     }
 
-    /// Registers a command on several keys, until the result is dropped. Returns `None` if the
-    /// policy is to give up.
+    /// Takes the multi-key lock shared, for a command on several keys. Returns `None` if `wait`
+    /// gives up first.
     pub(crate) fn enter_multi_key(&self, wait: WaitPolicy) -> Option<RwLockReadGuard<'_, ()>> {
         self.read(&self.multi_key, wait)
     }
@@ -158,7 +159,7 @@ impl LockManager {
         self.new_databases.lock()
     }
 
-    /// Locks any lock shared. Returns `None` if the policy is to give up.
+    /// Takes a lock shared. Returns `None` if `wait` gives up first.
     #[inline]
     pub(crate) fn read<'k, T>(
         &self,
@@ -168,7 +169,7 @@ impl LockManager {
         lock.try_read().or_else(|| self.wait(wait, |time| read_for(lock, time)))
     }
 
-    /// Locks any lock exclusively. Returns `None` if the policy is to give up.
+    /// Takes a lock exclusively. Returns `None` if `wait` gives up first.
     #[inline]
     pub(crate) fn write<'k, T>(
         &self,

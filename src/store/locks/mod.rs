@@ -1,5 +1,5 @@
 //! The locks of the store. `lock_manager` explains the order in which they are taken, and why
-//! scripts cannot cause a deadlock; `overrun` finds out that a script takes too long.
+//! scripts cannot cause a deadlock; `overrun` detects that a script takes too long.
 
 mod lock_manager;
 mod overrun;

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Flag in the field `limit_word` of an [`Overrun`]: the script has exceeded its limit.
+/// The bit of an [`Overrun`]'s word that says that the script has exceeded its limit.
 const RAISED: u64 = 1 << 63;
 
 /// The time limit of the running script, and whether the script has exceeded it.

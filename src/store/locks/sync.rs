@@ -1,5 +1,6 @@
 //! Locks and atomics of the store's shared data. With the feature `model` they are replaced by
-//! versions whose interleavings `tests/simulation/model.rs` chooses, and which work only under its scheduler.
+//! versions whose interleavings `tests/simulation/model.rs` chooses, and which work only under its
+//! scheduler.
 
 #[cfg(not(feature = "model"))]
 pub use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -30,8 +31,8 @@ mod timed {
         lock.try_write_for(wait)
     }
 
-    /// Unlocks, and hands the lock to the threads that wait for it. Otherwise this thread would
-    /// have it again before they wake. It also yields, because they may be waiting for its core.
+    /// Unlocks fairly, so that waiting threads get the lock before this thread can take it again.
+    /// Also yields, because they may be waiting for this thread's core.
     pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         RwLockWriteGuard::unlock_fair(held);
         std::thread::yield_now();
@@ -45,22 +46,22 @@ mod model {
     use std::sync::PoisonError;
     use std::time::Duration;
 
-    /// Locks shared. A model has no time, so it waits without limit.
+    /// Locks shared. The model checker has no clock, so this waits without limit.
     pub fn read_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
         Some(lock.read())
     }
 
-    /// Locks exclusively, without limit as [`read_for`].
+    /// Locks exclusively. The model checker has no clock, so this waits without limit.
     pub fn write_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockWriteGuard<'_, T>> {
         Some(lock.write())
     }
 
-    /// Unlocks. The scheduler of a model decides which thread is next.
+    /// Unlocks. The model checker's scheduler decides which thread runs next.
     pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         drop(held);
     }
 
-    /// The scheduler's lock with the interface of `parking_lot`, which has no poisoning.
+    /// The model checker's lock, with the interface of `parking_lot`, which has no poisoning.
     #[derive(Debug, Default)]
     pub struct RwLock<T>(shuttle::sync::RwLock<T>);
 
@@ -90,7 +91,7 @@ mod model {
         }
     }
 
-    /// A mutex with the interface of `parking_lot`, as [`RwLock`].
+    /// The model checker's mutex, with the interface of `parking_lot`.
     #[derive(Debug, Default)]
     pub struct Mutex<T>(shuttle::sync::Mutex<T>);
 

@@ -1,4 +1,4 @@
-//! Events of keys and lookups of missing ones, as commands report them.
+//! Keyspace events that commands cause, including `keymiss`.
 
 use super::keys::Keys;
 use crate::key::KeyRef;
@@ -25,8 +25,8 @@ impl Keys<'_> {
         self.keyspace.observed.reports_events()
     }
 
-    /// Publishes the event `del` if the key existed before it was deleted, even if it has been
-    /// written anew.
+    /// Publishes the event `del` if the key existed (`was_there`), even if the command has written
+    /// it again since.
     pub fn notify_deleted(&self, was_there: bool, key: KeyRef<'_>) {
         if was_there {
             self.notify(EventClasses::GENERIC, "del", key);
@@ -40,7 +40,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Notes a lookup of a missing key. It is published once the command is known to be a read.
+    /// Records a lookup of a missing key. It is published once the command is known to be a read.
     pub(crate) fn note_miss(&self, key: KeyRef<'_>) {
         if self.keyspace.observed.wants(EventClasses::KEY_MISS.0).is_some() {
             self.missed.borrow_mut().push((key.db, Name::from_slice(key.name)));

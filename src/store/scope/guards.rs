@@ -30,8 +30,8 @@ impl<'k> Guard<'k> {
     }
 }
 
-/// Locked shards by lock number. Nearly every command has one key, and a variant of its own saves
-/// it a search.
+/// The locked shards of a scope, by lock number. Nearly every command has one key, which has its
+/// own variant to avoid a search.
 pub enum Guards<'k> {
     One(u32, Guard<'k>),
     /// Sorted by lock number.
@@ -53,7 +53,8 @@ impl<'k> Guards<'k> {
         Some(Guards::One(lock, Guard::lock(keyspace, lock, mode, wait)?))
     }
 
-    /// Takes `locks` in the given order, which must be rising: otherwise two scopes could deadlock.
+    /// Takes `locks` in the given order, which must be ascending: otherwise two scopes could
+    /// deadlock.
     pub fn many(
         keyspace: &'k Keyspace,
         locks: impl Iterator<Item = u32>,
@@ -67,8 +68,8 @@ impl<'k> Guards<'k> {
         Some(Guards::Many(held))
     }
 
-    /// Locks one more shard exclusively, for a scope that holds the script lock exclusively. Out of
-    /// order this is safe, because no other scope waits for a second shard meanwhile.
+    /// Locks one more shard exclusively, for a scope that holds the script lock exclusively. The
+    /// order does not matter then, because no other scope waits for a second shard.
     pub fn add(&mut self, keyspace: &'k Keyspace, lock: u32) {
         let held = match self {
             // Most scripts touch one shard.
@@ -114,7 +115,7 @@ impl<'k> Guards<'k> {
         }
     }
 
-    /// The lock numbers held, rising.
+    /// The lock numbers held, in ascending order.
     pub fn locks(&self) -> impl Iterator<Item = u32> {
         let (one, many) = match self {
             Guards::One(lock, _) => (Some(*lock), &[][..]),

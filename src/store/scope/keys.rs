@@ -23,7 +23,7 @@ pub enum Mode {
     Exclusive,
 }
 
-/// What the command does with a key that it has deleted.
+/// Whether a command writes a key again after deleting it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Afterwards {
     StaysDeleted,
@@ -48,19 +48,19 @@ pub struct Keys<'k> {
     pub(crate) replaces: bool,
     /// Whether to hide changes from clients that watch or cache the keys.
     pub(crate) is_quiet: bool,
-    /// The replica of a guest for which bits and registers are written now.
+    /// The replica of the external writer to which overlay cells are attributed at present, if any.
     pub(crate) cell_writer: Option<Replica>,
     pub(crate) guards: Guards<'k>,
-    /// Held by a command on several keys. So one drain takes all of its writes, and it sees all or
-    /// nothing of what a peer wrote together.
+    /// The multi-key lock, held by a command on several keys. It makes one drain take all of the
+    /// command's writes, and keeps the command from seeing half of a peer's batch.
     pub(crate) multi_key: Option<RwLockReadGuard<'k, ()>>,
-    /// Held by a scope that may lock several shards; released last.
+    /// The script lock, held by a scope that may lock several shards. It is released last.
     pub(crate) script_guard: Option<ScriptLockGuard<'k>>,
     /// Large removed values, freed after the locks are released.
     pub(crate) trash: Vec<Garbage>,
     /// Whether a background thread frees `trash`.
     frees_later: bool,
-    /// Whether expired members of a key are still to be purged, so that the scope must not be used.
+    /// Whether a key still has expired members to purge, so that the scope must not be used.
     pub(crate) needs_purge: bool,
 }
 
@@ -97,7 +97,8 @@ impl<'k> Keys<'k> {
         self.now_ms
     }
 
-    /// Whether the scope must not be used yet: see [`Keyspace::try_open_once`].
+    /// Whether the scope must be opened again, because a key still has expired members to purge.
+    /// See [`Keyspace::try_open_once`].
     #[inline]
     pub fn needs_purge(&self) -> bool {
         self.needs_purge
@@ -122,8 +123,8 @@ impl<'k> Keys<'k> {
     /// The visible type of a key.
     ///
     /// # Errors
-    /// [`AccessError::NeedsExclusive`], as for every read here, if expired data must be purged
-    /// first.
+    /// [`AccessError::NeedsExclusive`] if expired data must be purged first. Every read through a
+    /// shared scope may return it.
     pub fn kind(&self, key: KeyRef<'_>) -> Result<Option<Kind>, AccessError> {
         let entry = self.entry(key)?;
         self.note_lookup(key, entry.is_some());
@@ -147,8 +148,8 @@ impl<'k> Keys<'k> {
         Ok(self.entry(key)?.map(|entry| entry.heap_bytes() + size_of::<usize>()))
     }
 
-    /// EXPIRE, PERSIST: returns whether the key existed. A deadline that has passed removes the
-    /// key. A limit has none, because what was taken from it ends by itself.
+    /// EXPIRE, PERSIST: sets or removes the deadline; one that has passed removes the key. Returns
+    /// false if the key does not exist, or if its type takes no deadline.
     pub fn set_deadline(&mut self, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
         let me = self.keyspace.me();
         let visible = self.change(key, |entry, write| {
@@ -226,8 +227,8 @@ impl<'k> Keys<'k> {
         keyspace.purge_expired(self.shard_mut(key), key, now_ms);
     }
 
-    /// The entry of a visible key. Panics if the scope does not hold the key, which must not be
-    /// mistaken for a missing key.
+    /// The entry of a visible key. Panics if the scope has not locked the key, rather than report
+    /// it as missing.
     pub(crate) fn entry(&self, key: KeyRef<'_>) -> Result<Option<&Entry>, AccessError> {
         let Some(guard) = self.guard(key) else {
             assert!(self.guards.is_empty(), "a command reads a key that its row does not name");
@@ -238,7 +239,7 @@ impl<'k> Keys<'k> {
             return Ok(self.is_seen(entry).then_some(entry));
         }
         let is_past = entry.is_past(self.now_ms);
-        // Expiry has processed this entry, which is kept only for peers.
+        // Expiry has processed this entry, which is kept only as a tombstone.
         if is_past && self.keyspace.history.keeps_invisible_entries() && !entry.flags.has(VISIBLE) {
             return Ok(None);
         }
@@ -262,7 +263,7 @@ impl<'k> Keys<'k> {
     }
 
     fn is_seen(&self, entry: &Entry) -> bool {
-        // Without tombstones every entry that is not due is visible.
+        // On a node without tombstones, every entry that has not expired is visible.
         !self.keyspace.history.keeps_invisible_entries() || entry.kind(self.now_ms).is_some()
     }
 
@@ -280,7 +281,8 @@ impl<'k> Keys<'k> {
     }
 
     /// Changes an existing entry, visible or not, after purging its expired data, and removes the
-    /// entry if nothing remains. The [`ChangeOutcome`] of `change` tells whether users see a difference.
+    /// entry if nothing remains. The [`ChangeOutcome`] of `change` tells whether users see a
+    /// difference.
     pub(crate) fn change<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
@@ -384,8 +386,8 @@ impl<'k> Keys<'k> {
         }
     }
 
-    /// Notifies WATCH, blocked clients and caches after a change of a key that the scope holds, or
-    /// after a write that counts as one although the value is the same.
+    /// Notifies watching, blocked and caching clients that a key of this scope has changed. Some
+    /// writes count as changes although the value is the same.
     #[inline]
     pub fn notify_watchers(&self, key: KeyRef<'_>) {
         self.has_changed.set(true);
@@ -415,8 +417,8 @@ impl<'k> Keys<'k> {
     /// A shard that this scope holds exclusively.
     ///
     /// # Panics
-    /// Panics if the scope does not hold it so: the command's table row is wrong. Nothing has been
-    /// changed by then, and the dispatcher answers the client.
+    /// Panics if the scope does not hold the shard exclusively, which means that the command's
+    /// table row is wrong. Nothing has been changed by then, and the dispatcher answers the client.
     pub(crate) fn shard_by_lock(&mut self, lock: u32) -> &mut Shard {
         match self.guards.get_mut(lock) {
             Some(Guard::Exclusive(guard)) => guard,
@@ -425,9 +427,9 @@ impl<'k> Keys<'k> {
         }
     }
 
-    /// Reads a shard. A scope without locks locks each shard while it reads it. A scope with locks
-    /// must not wait for further ones, or two scopes could deadlock. To it, other shards appear
-    /// empty, such as those of a database that came into use after the scope was opened.
+    /// Reads a shard. A scope that holds no shards locks this one for the duration. A scope that
+    /// holds some must not wait for more, or two scopes could deadlock. So it sees other shards as
+    /// empty, such as those of a database that was created after the scope was opened.
     pub(crate) fn with_shard<R>(&self, lock: u32, look: impl FnOnce(&Shard) -> R) -> R {
         match self.guards.get(lock) {
             Some(guard) => look(guard.shard()),

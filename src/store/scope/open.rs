@@ -8,7 +8,7 @@ use crate::locks::{ScriptLockGuard, ScriptsBlocked, WaitPolicy};
 use crate::table::{Keyspace, Shard};
 use smallvec::SmallVec;
 
-/// Number of keys of a command that its pipeline has prefetched before.
+/// Number of a command's keys that the pipeline has already prefetched.
 const PREFETCHED_BY_PIPELINE: usize = 2;
 
 /// What a scope locks.
@@ -20,8 +20,8 @@ pub enum Scope<'a> {
     Keys(&'a [KeyRef<'a>]),
     /// All keys of one database.
     Database(u16),
-    /// All keys of the databases in use and of these ones, which the command may be the first to
-    /// write (SWAPDB).
+    /// All keys of the databases in use, and of the listed ones, which are created if necessary
+    /// (SWAPDB).
     All(&'a [u16]),
     /// No key: each shard is locked only while it is read (SCAN, DBSIZE).
     Scan,
@@ -78,10 +78,10 @@ impl Keyspace {
         }
     }
 
-    /// As [`Keyspace::try_open`], for a thread that serves others too. It must not wait for long
-    /// while another thread holds a shard, or until thousands of expired members are purged. So the
-    /// result may be `None`, or a scope that [`Keys::needs_purge`] and must not be used. The caller
-    /// then tries again after the others.
+    /// As [`Keyspace::try_open`], for a thread that serves other clients too, and so must not wait
+    /// long for a shard or for thousands of expired members to be purged. If the result is `None`,
+    /// or a scope that [`Keys::needs_purge`], the caller drops it and retries after the other
+    /// clients' turn.
     #[inline]
     pub fn try_open_once<'n>(
         &self,
@@ -192,7 +192,7 @@ impl Keyspace {
         Some(scope)
     }
 
-    /// Locks shards in the given order, which must be rising.
+    /// Locks shards in the given order, which must be ascending.
     fn open_shards(
         &self,
         locks: impl Iterator<Item = u32>,
@@ -232,7 +232,8 @@ impl Keys<'_> {
         matches!(self.script_guard, Some(ScriptLockGuard::Exclusive { .. }))
     }
 
-    /// Locks more for a script, which keeps it until its end or [`Keys::unlock_all`].
+    /// Adds keys to the scope of a script. They stay locked until the script ends or calls
+    /// [`Keys::unlock_all`].
     pub fn lock<'n>(&mut self, scope: impl Into<Scope<'n>>) {
         debug_assert!(self.is_of_script(), "others name their keys when they begin");
         let keyspace = self.keyspace;
@@ -269,7 +270,7 @@ impl Keys<'_> {
         self.release_script(false);
     }
 
-    /// Releases the keys of a script, which either `deadline` or continues with other keys.
+    /// Releases the keys of a script. `is_last` means that the script has ended.
     pub(crate) fn release_script(&mut self, is_last: bool) {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
@@ -279,8 +280,8 @@ impl Keys<'_> {
         }
     }
 
-    /// As [`Keys::purge_expired`], but while expiry is paused an expired key stays in place,
-    /// hidden. A command that changes the key purges it all the same.
+    /// As [`Keys::purge_expired`], but while expiry is paused an expired key stays in the table,
+    /// invisible, until a command changes it.
     pub fn purge_opened(&mut self, key: KeyRef<'_>) {
         while self.purge_opened_step(key) {}
     }

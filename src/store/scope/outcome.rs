@@ -24,21 +24,21 @@ impl ChangeOutcome for () {
     }
 }
 
-/// True if the operation found something to change.
+/// An operation returns true if it has changed something.
 impl ChangeOutcome for bool {
     fn has_changed(&self) -> bool {
         *self
     }
 }
 
-/// The new value of a counter, which always counts as a change.
+/// An increment, which returns the new value, always counts as a change.
 impl ChangeOutcome for i64 {
     fn has_changed(&self) -> bool {
         true
     }
 }
 
-/// The new length of a text, which always counts as a change.
+/// An edit of a string, which returns the new length, always counts as a change.
 impl ChangeOutcome for usize {
     fn has_changed(&self) -> bool {
         true

@@ -1,5 +1,5 @@
-//! Removing keys together with everything that is known of them, if no peer needs a tombstone
-//! ([`removals`](crate::table::removals)).
+//! Removes keys and members without leaving tombstones, where no other node needs them.
+//! `table/removals.rs` explains how the log records that.
 
 use super::keys::{Afterwards, Keys};
 use crate::forms::Entry;
@@ -9,14 +9,15 @@ use headcount_base::Name;
 use headcount_crdt::{Compact, MemberRemoval, Tombstones, Value};
 use smallvec::SmallVec;
 
-/// What a log has to record because a small collection has lost members without tombstones.
+/// The members that an edit has removed without tombstones, which the log has to record by name.
 #[derive(Debug, Default)]
 pub struct LoggedRemovals {
-    /// Whether the log can record it.
+    /// Whether the history policy allows removals without tombstones that the log records by name.
     pub is_allowed: bool,
     /// Members that were removed.
     pub members: SmallVec<[Name; 1]>,
-    /// Whether the key counts as removed, and its next delta is the whole key.
+    /// Whether the log has to record the removal of the whole key, followed by its complete new
+    /// state.
     pub is_restated: bool,
 }
 
@@ -34,7 +35,7 @@ impl LoggedRemovals {
         self.note(members.remove_logged(name, tombstones), name)
     }
 
-    /// Notes the result of removing a member; returns whether it existed.
+    /// Records the result of removing a member; returns whether it existed.
     pub fn note(&mut self, removal: MemberRemoval, name: &[u8]) -> bool {
         match removal {
             MemberRemoval::Absent | MemberRemoval::Done => {}
@@ -46,12 +47,12 @@ impl LoggedRemovals {
 }
 
 impl<'k> Keys<'k> {
-    /// Whether keys can be removed together with everything that is known of them.
+    /// Whether a deletion may remove the whole entry, because nobody needs a tombstone.
     pub(crate) fn needs_no_tombstones(&self) -> bool {
         self.keyspace.history.deletes_without_tombstones(self.now_ms)
     }
 
-    /// Takes out an entry, and notes its name for the log if there is one.
+    /// Removes an entry from its shard, and records its name for the log if there is one.
     pub(crate) fn take_entry(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let (keyspace, lock) = (self.keyspace, self.keyspace.lock_of(key));
         let shard = self.shard_by_lock(lock);
@@ -62,8 +63,8 @@ impl<'k> Keys<'k> {
         Some(entry)
     }
 
-    /// Notes that data of a shard was deleted without tombstones. Backups that may still hold it
-    /// are refused from now on, as after the collection of tombstones.
+    /// Records that data of a shard was deleted without tombstones. From now on, RESTORE … MERGE
+    /// refuses backups that may still hold that data, as it does after garbage collection.
     fn note_deletion(&mut self, lock: u32) {
         let (keyspace, gc_epoch) = (self.keyspace, self.keyspace.gc_epoch());
         let shard = self.shard_by_lock(lock);
@@ -75,8 +76,8 @@ impl<'k> Keys<'k> {
         }
     }
 
-    /// Has the log record that a key has lost a member, or else the removal of the key, whose whole
-    /// state follows.
+    /// Records the removal of a member for the log. Without a member, records the removal of the
+    /// key, whose complete new state the next drain reports.
     fn log_removal(&mut self, key: KeyRef<'_>, member: Option<Name>) {
         let (keyspace, lock) = (self.keyspace, self.keyspace.lock_of(key));
         let removal = Removal { key: Name::from_slice(key.name), member };
@@ -84,7 +85,7 @@ impl<'k> Keys<'k> {
         self.note_deletion(lock);
     }
 
-    /// Takes out an entry that is deleted or gets another name.
+    /// Removes the entry of a key that is deleted or renamed, and returns it.
     pub(crate) fn take_deleted(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let entry = self.take_entry(key)?;
         if self.keyspace.history.tracks_changes() {
@@ -93,7 +94,7 @@ impl<'k> Keys<'k> {
         Some(entry)
     }
 
-    /// Deletes a key without a tombstone. Returns whether users saw it.
+    /// Deletes a key without a tombstone. Returns whether it was visible.
     pub(crate) fn remove(&mut self, key: KeyRef<'_>) -> bool {
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
         let Some(entry) = self.take_deleted(key) else { return false };
@@ -107,8 +108,9 @@ impl<'k> Keys<'k> {
         visible
     }
 
-    /// Deletes a key that gets another value. Returns whether users saw it. The command promises
-    /// nothing about the memory of the old value, so a large one is freed on the background thread.
+    /// Deletes a key that is about to get another value. Returns whether it was visible. Such
+    /// commands do not promise to free memory at once, so a large value is freed on the background
+    /// thread.
     pub(crate) fn vacate(&mut self, key: KeyRef<'_>) -> bool {
         let was_visible = self.delete_before(key, Afterwards::IsWritten);
         if self.has_garbage() {
@@ -117,7 +119,7 @@ impl<'k> Keys<'k> {
         was_visible
     }
 
-    /// Removes what is left of a key that users do not see any more, unless tombstones are needed.
+    /// Removes the entry of a key that has become invisible, unless its tombstones are needed.
     #[cold]
     pub(crate) fn drop_remains(&mut self, key: KeyRef<'_>) {
         if self.needs_no_tombstones() {
@@ -130,7 +132,7 @@ impl<'k> Keys<'k> {
         LoggedRemovals { is_allowed, ..LoggedRemovals::default() }
     }
 
-    /// Runs `edit`, which may remove members of a key without tombstones if that can be logged.
+    /// Runs `edit`, and records for the log the members that it has removed without tombstones.
     pub(crate) fn log_removals<R>(
         &mut self,
         key: KeyRef<'_>,
@@ -139,7 +141,7 @@ impl<'k> Keys<'k> {
         let mut removals = self.new_removals();
         let result = edit(self, &mut removals);
         let LoggedRemovals { members, is_restated, .. } = removals;
-        // A key that was left empty is removed and noted already.
+        // If the edit has emptied the key, the key's own removal is already recorded.
         if (is_restated || !members.is_empty())
             && self.shard_mut(key).find(key.hash, key.name).is_some()
         {
@@ -151,8 +153,8 @@ impl<'k> Keys<'k> {
         result
     }
 
-    /// Moves a visible key to another name, in place of the key of that name. Returns false if
-    /// there is no such key.
+    /// Moves the entry of a visible key to the name `to`, replacing any key there. Returns false if
+    /// `from` does not exist.
     pub(crate) fn relocate(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
         self.purge_expired(from);
         if self.exists(from) != Ok(true) {
@@ -164,11 +166,13 @@ impl<'k> Keys<'k> {
         true
     }
 
-    /// Inserts an entry that was taken from another name, in place of the key of this name.
+    /// Inserts an entry that was removed under another name as the key `to`, replacing any key
+    /// there.
     pub(crate) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry) {
         self.vacate(to);
         if self.keyspace.history.tracks_changes() {
-            // Even if there was no entry, the log may have a later tombstone of that name.
+            // Even if `to` had no entry, the log may hold a tombstone for it that is later than the
+            // moved value, and would hide it on replay.
             self.log_removal(to, None);
         }
         entry.rename(to.name, self.keyspace.tombstones());

@@ -51,8 +51,8 @@ impl Keys<'_> {
         waiter
     }
 
-    /// Has all clients that are blocked on a key look for entries that they can claim, whatever the
-    /// time at which they expected one.
+    /// Makes all clients that are blocked on a stream check again for entries to claim, without
+    /// waiting for the time at which they expected one.
     pub fn recall_claimers(&mut self, key: KeyRef<'_>) {
         let Some(watched) = &self.shard_mut(key).watched else { return };
         let mut last = 0;

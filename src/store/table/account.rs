@@ -25,8 +25,8 @@ impl Keyspace {
         !self.history.keeps_invisible_entries() && entry.kind(now_ms).is_none()
     }
 
-    /// Updates flags and tombstones of an entry after a change at `now_ms`. `before` is what its
-    /// shard had counted about the entry before the change. The caller continues with
+    /// Updates the flags of an entry after a change, and queues new tombstones for garbage
+    /// collection. `before` is the entry's summary from before the change. The caller then calls
     /// [`Shard::note_change`](super::shard::Shard::note_change).
     pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &EntrySummary, now_ms: u64) {
         if db == TOKENS {
@@ -51,8 +51,8 @@ impl Keyspace {
         }
     }
 
-    /// Schedules the key for collection after the current GC epoch. `is_new` means that it gained a
-    /// tombstone other than removed members.
+    /// Queues the key for garbage collection after the current GC epoch. `is_new` means that it has
+    /// a new tombstone, other than that of a member.
     pub(crate) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool) {
         let gc_epoch = self.gc_epoch();
         if is_new {
@@ -66,12 +66,13 @@ impl Keyspace {
 }
 
 impl Entry {
-    /// A digest of what is forgotten or expired, as of the last [`Keyspace::account`]; 0 for
-    /// nothing. Removed members are left out, because they carry GC epochs of their own.
+    /// A digest of the entry's tombstones and expired state, as of the last [`Keyspace::account`];
+    /// 0 if it has none. Tombstones of members are left out, because they carry their own GC
+    /// epochs.
     pub fn tombstones_noted(&self) -> u64 {
         let is_past = self.flags.has(EXPIRED) && self.is_compact();
         let past = if is_past { self.deadline_stamp().0 << 1 | 1 } else { 0 };
-        // To forget the deadline of a removed key is one more change that peers have to confirm.
+        // Resetting the deadline of a deleted key is one more change that peers have to confirm.
         let has_unused_deadline = !self.flags.has(VISIBLE) && self.expires_at_ms() != NEVER_EXPIRES;
         match self.state.tombstones() ^ past {
             0 => 0,
@@ -79,8 +80,8 @@ impl Entry {
         }
     }
 
-    /// A hash of the writers of a compact form, whose digests have only stamps. Two nodes may write
-    /// with the same stamp.
+    /// A hash of the writers of a compact form. The form's own digest covers only stamps, and two
+    /// nodes may write with the same stamp.
     fn writers_hash(&self) -> u64 {
         let bits = |writer: Replica| u64::from(writer.epoch) << 32 | u64::from(writer.node);
         match self.is_compact() {

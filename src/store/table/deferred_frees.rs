@@ -14,7 +14,8 @@ pub enum Garbage {
     Entry(Entry),
 }
 
-/// Maximum number of removals that wait; beyond it the removing thread frees the values itself.
+/// Maximum number of removals that wait to be freed. Beyond it, the removing thread frees its
+/// values itself.
 const WAITING_MAX: usize = 256;
 
 /// Removed data that waits for [`DeferredFrees::free_all`].

@@ -1,4 +1,4 @@
-//! Dropping the keys of key slots that other nodes have.
+//! Drops the keys of hash slots that have moved to another node group.
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, lock_number};
@@ -9,9 +9,8 @@ use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
 
 impl Keyspace {
-    /// Removes the keys of some slots with all that is known of them, and leaves no tombstones.
-    /// Hidden databases stay. Returns false if keys are left because they were written since the
-    /// last drain.
+    /// Removes all keys of these hash slots, without tombstones. Hidden databases stay. Returns
+    /// false if some keys remain because they were written since the last drain.
     pub fn drop_slots(&self, slots: &SlotSet) -> bool {
         let databases = self.databases_in_use().into_iter().filter(|db| !is_hidden(*db));
         let shards = databases
@@ -19,7 +18,7 @@ impl Keyspace {
         shards.fold(true, |all, (db, shard)| self.drop_from_shard(db, shard, slots) && all)
     }
 
-    /// Whether users see any key of these slots.
+    /// Whether any visible key is in one of these hash slots.
     pub fn has_keys_in(&self, slots: &SlotSet) -> bool {
         self.databases_in_use()
             .into_iter()
@@ -43,7 +42,7 @@ impl Keyspace {
                 garbage.extend(shard.remove(key.hash, name).map(Garbage::Entry));
             }
         }
-        // Clients that are blocked on these keys have to wait elsewhere.
+        // Clients that are blocked on the dropped keys have to wait on the keys' new nodes.
         let waiters = shard.watched.iter().flat_map(|watched| watched.waiters());
         waiters.for_each(|waiter| waiter.look_again());
         drop(shard);

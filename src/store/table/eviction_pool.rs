@@ -18,7 +18,8 @@ pub struct Candidate {
 #[derive(Debug, Default)]
 pub struct EvictionState {
     pub(crate) pool: Mutex<Pool>,
-    /// When no candidate was found last, and under which policy.
+    /// When eviction last found no candidate, and under which policy, packed into one word; 0 after
+    /// a success.
     pub(crate) exhausted_at: AtomicU64,
 }
 

@@ -1,13 +1,13 @@
 //! Active expiry: reclaims the memory of expired data that nobody reads.
 //!
-//! Deadlines are stored in the entries. Each shard's expiry queue comes up no later than the first
-//! of them, so a heartbeat that extends a deadline only writes the entry. Reads never see expired
-//! data, whether it has been reclaimed or not.
+//! Deadlines are stored in the entries. Each shard's expiry queue lists an entry no later than its
+//! deadline, so extending a deadline only writes the entry. Reads never see expired data, whether
+//! it has been reclaimed or not.
 //!
-//! Thousands of members of one key may expire in the same moment. A command purges them before it
-//! reads the key, and other clients must not wait for that: they share its thread, or the shard. So
-//! the purge goes in steps, between which the shard is free, and a connection lets others of its
-//! thread have their turn ([`Keyspace::try_open_once`]).
+//! Thousands of members of one key may expire at the same moment. A command purges them before it
+//! reads the key, and clients that share its thread or the shard must not wait for that. So the
+//! purge runs in steps. Between two steps the shard is unlocked, and the thread serves its other
+//! connections ([`Keyspace::try_open_once`]).
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};
@@ -23,7 +23,8 @@ use std::time::Duration;
 /// The progress of expiry, and whether it is paused.
 #[derive(Debug, Default)]
 pub struct ExpirySweep {
-    /// Where the last tick ran out of budget, so that all shards get their turn.
+    /// The shard at which the last sweep ran out of budget. The next one starts there, so that all
+    /// shards get their turn.
     next: AtomicU32,
     paused_until_ms: AtomicU64,
 }
@@ -47,8 +48,8 @@ const PATIENCE: Duration = Duration::from_millis(1);
 /// Maximum number of entries and members processed before a shard's lock is released.
 const BATCH: usize = 64;
 
-/// Maximum number of members that are purged before the command that wants to read their key lets
-/// others have their turn. That takes about a millisecond.
+/// Maximum number of expired members that a command purges before it lets other clients have their
+/// turn. That takes about a millisecond.
 pub const PURGE_STEP: usize = 512;
 
 impl Keyspace {
@@ -99,7 +100,7 @@ impl Keyspace {
     pub(crate) fn expire_shard(&self, lock: u32, now_ms: u64, budget: usize) -> usize {
         let mut done = 0;
         while done < budget {
-            // Most shards have nothing due, and a shared lock is enough to find that out.
+            // In most shards nothing has expired, and a shared lock is enough to find that out.
             if self
                 .shard(lock)
                 .read()
@@ -118,8 +119,8 @@ impl Keyspace {
         done
     }
 
-    /// Processes an entry that came up, with at most `max` of its members. Returns the number of
-    /// items processed: 1 for the entry, and its expired members.
+    /// Processes an entry that was popped from the expiry queue, and purges at most `max` of its
+    /// members. Returns the work done: 1 for the entry, and 1 for each purged member.
     fn expire_entry(
         &self,
         lock: u32,
@@ -142,7 +143,7 @@ impl Keyspace {
         if unfinished.is_none() {
             return 1 + expired;
         }
-        // A collection with more expired members comes up again at once.
+        // The collection has more expired members, so it goes back to the head of the queue.
         shard.note_again(hash, first_expiry_ms);
         max
     }
@@ -154,7 +155,7 @@ impl Keyspace {
         });
     }
 
-    /// Purges expired data of a key, of which at most [`PURGE_STEP`] members. Returns whether more
+    /// Purges the expired data of a key, but at most [`PURGE_STEP`] members. Returns whether more
     /// have expired.
     pub(crate) fn purge_step(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) -> bool {
         let purged = self.purge_with(shard, key, now_ms, |entry| {
@@ -179,10 +180,10 @@ impl Keyspace {
             && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_due_members(now_ms))
     }
 
-    /// Purges the expired data of an entry, its members by `purge_members`, which returns how many
-    /// it purged. Returns that number, or `None` if nothing was due.
+    /// Purges the expired data of an entry, calling `purge_members` for its members. Returns the
+    /// number of purged members, or `None` if nothing had expired.
     ///
-    /// Expiry is not reported to peers, because they have clocks of their own.
+    /// Expiry is not replicated, because each peer expires the data by its own clock.
     pub(crate) fn purge_with(
         &self,
         shard: &mut Shard,
@@ -231,7 +232,7 @@ impl Keyspace {
         Some(expired)
     }
 
-    /// Publishes the events of an expiry. `members` is the type of a key of which members have
+    /// Publishes the keyspace events of an expiry. `members` is the key's type if members have
     /// expired; `key_expired` means that the key is no longer visible.
     fn notify_expired(&self, key: KeyRef<'_>, members: Option<Kind>, key_expired: bool) {
         let members = members.filter(|kind| kind.rules().announces_expired_members);

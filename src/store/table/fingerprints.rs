@@ -1,7 +1,7 @@
 //! The fingerprints of a shard's entries.
 
-/// Fingerprints by the positions of their entries in the table. They stand beside the table, so
-/// that they take no memory on a node without peers.
+/// The fingerprints of a shard's entries, by their positions in the table. They are stored outside
+/// the entries, so that they take no memory on a node without peers.
 #[derive(Debug, Default)]
 pub struct Fingerprints(Vec<u64>);
 
@@ -23,7 +23,7 @@ impl Fingerprints {
         self.0.get_mut(position).map_or(0, |place| std::mem::replace(place, fingerprint))
     }
 
-    /// Follows the removal of the entry at `position`, whose place the entry at `last` has taken.
+    /// Mirrors a removal from the table, which has moved the entry at `last` to `position`.
     pub fn remove(&mut self, position: usize, last: usize) {
         let moved = self.get(last);
         self.0.truncate(last);

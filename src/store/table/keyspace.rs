@@ -45,7 +45,7 @@ pub struct Database {
     pub digests: SlotDigests,
 }
 
-/// The sharded store of all databases. `lock_manager` has the order in which locks are taken.
+/// The sharded store of all databases. `lock_manager` explains the order in which locks are taken.
 pub struct Keyspace {
     /// The numbered databases, each created by the first write to it.
     databases: Box<[OnceLock<Database>]>,
@@ -61,38 +61,40 @@ pub struct Keyspace {
     me: AtomicU64,
     /// What the node remembers of its changes.
     pub(crate) history: HistoryPolicy,
-    /// Whether the data may have writes of a guest.
+    /// Whether the data may have writes of an external writer.
     pub(crate) has_external_writers: AtomicBool,
-    /// The current GC epoch, in which new tombstones are noted.
+    /// The current GC epoch, to which new tombstones belong.
     pub(crate) gc_epoch: AtomicU32,
-    /// What is known of removals, beside the shards.
+    /// The removals without tombstones, summed up over all shards.
     pub removals: Removals,
-    /// Keys whose tombstones were noted in the current GC epoch.
+    /// The keys that got tombstones in the current GC epoch.
     pub(crate) noted: Mutex<Vec<(u16, Name)>>,
-    /// Latest time at which a tombstone was noted, which reveals a clock that was set back.
+    /// The latest time at which a key got a tombstone, which reveals a clock that was set back.
     pub(crate) noted_ms: AtomicU64,
-    /// The same over all closed GC epochs. It never goes back.
+    /// The maximum of `noted_ms` over all closed GC epochs.
     pub(crate) ever_noted_ms: AtomicU64,
-    /// See [`Keyspace::take_retried`].
+    /// The tokens of ONCE that have to be checked for duplicate increments.
     pub(crate) retried: Mutex<Retried>,
     /// The records of ONCE that have large replies.
     pub large_replies: LargeReplies,
     /// When the last GC epoch was closed.
     pub(crate) closed_ms: AtomicU64,
-    /// Number of changes that garbage collection has made for peers to receive.
+    /// Number of changes that garbage collection has made and that have to be replicated.
     pub(crate) gc_changes: AtomicU64,
     /// The locks that come before those of shards.
     pub locks: LockManager,
-    /// Entries written by commands on several keys since the last drain: lock numbers and hashes.
+    /// The entries that commands on several keys have written since the last drain, as lock numbers
+    /// and hashes.
     pub(crate) grouped: sync::Mutex<Vec<(u32, u64)>>,
     pub(crate) counts: RemovalCounts,
-    /// Read on every change, so it has a cache line apart from fields that are written often.
+    /// The observer of changes. Every change reads it, so it shares no cache line with fields that
+    /// are written often.
     pub observed: CachePadded<Observed>,
     /// How far expiry has come, and whether it is paused.
     pub sweep: ExpirySweep,
     /// Large removed values that a background thread frees.
     pub deferred_frees: DeferredFrees,
-    /// What only eviction uses.
+    /// The pool of eviction candidates.
     pub eviction: EvictionState,
     /// The time of accesses, by which eviction chooses keys.
     pub access_clock: AccessClock,
@@ -102,8 +104,8 @@ pub struct Keyspace {
 }
 
 impl Keyspace {
-    /// Creates `databases` empty databases, written as replica `me`. `now_ms` is in Unix
-    /// milliseconds.
+    /// Creates a keyspace with `databases` empty databases, which writes as the replica `me`.
+    /// `now_ms` is in Unix milliseconds.
     pub fn new(databases: u16, me: Replica, history: ChangeHistory, now_ms: u64) -> Keyspace {
         Keyspace {
             databases: (0..databases).map(|_| OnceLock::new()).collect(),
@@ -156,7 +158,7 @@ impl Keyspace {
         self.me.store(pack(me), Ordering::Relaxed);
     }
 
-    /// Returns a stamp that this node's clock issues only once.
+    /// Issues a new stamp from this node's hybrid logical clock.
     pub fn stamp(&self, now_ms: u64) -> Stamp {
         self.clock.stamp(now_ms)
     }
@@ -200,7 +202,7 @@ impl Keyspace {
         })
     }
 
-    /// Figures for INFO. Visits every shard, but only a sample of the keys.
+    /// Statistics for INFO. Visits every shard, but only a sample of the keys.
     pub fn stats(&self, now_ms: u64) -> KeyspaceStats {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let databases = (0..self.databases()).map(|db| self.database_stats(db, now_ms));
@@ -232,13 +234,13 @@ impl Keyspace {
         self.functions_version.load(Ordering::Acquire)
     }
 
-    /// Notes that a function library has changed. The caller holds its shard.
+    /// Records that a function library has changed. The caller holds its shard.
     pub(crate) fn note_functions(&self) {
         self.functions_version.fetch_add(1, Ordering::Release);
     }
 
-    /// Number of idempotency tokens that ONCE has stored. Visits every shard. The records of single
-    /// users are in keys without a deadline, and repeat most tokens, so they are left out.
+    /// Number of idempotency tokens that ONCE has stored, counted by their shared records. The
+    /// tokens' hashes have no deadline, and are left out. Visits every shard.
     pub fn tokens(&self) -> u64 {
         self.shards_in_use(TOKENS).iter().map(|shard| shard.read().with_deadline() as u64).sum()
     }
@@ -271,7 +273,7 @@ impl Keyspace {
         stats
     }
 
-    /// Number of the lock of a key's shard. Locks are taken in rising order.
+    /// The lock number of a key's shard. Shards are locked in ascending order of these numbers.
     pub(crate) fn lock_of(&self, key: KeyRef<'_>) -> u32 {
         let shard = (key.hash >> SHARD_SHIFT) as usize % SHARDS;
         u32::from(key.db) * SHARDS as u32 + shard as u32
@@ -309,13 +311,13 @@ impl Keyspace {
         self.database(usize::from(db)).map_or(&[], |database| &database.shards)
     }
 
-    /// The lock numbers of a database, rising; none if it was never written to.
+    /// The lock numbers of a database, in ascending order; none if it was never written to.
     pub(crate) fn locks_of(&self, db: u16) -> impl Iterator<Item = u32> + use<> {
         let shards = self.shards_in_use(db).len() as u32;
         (0..shards).map(move |shard| lock_number(db, shard))
     }
 
-    /// The lock numbers of all databases in use, rising.
+    /// The lock numbers of all databases in use, in ascending order.
     pub(crate) fn locks_in_use(&self) -> impl Iterator<Item = u32> {
         let all = |db: u16| (0..SHARDS as u32).map(move |shard| lock_number(db, shard));
         self.all_databases().flat_map(move |(db, _)| all(db))

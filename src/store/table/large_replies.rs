@@ -1,4 +1,5 @@
-//! The records of ONCE that have large replies, in the order in which they give them up.
+//! Tracks the records of ONCE that have large replies, so that the oldest replies can be dropped
+//! first.
 
 use super::Keyspace;
 use crate::forms::Entry;
@@ -8,17 +9,17 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Size of the header of a record, which the reply follows.
+/// Size of a record's header, which precedes the reply.
 pub const RECORD_HEAD_BYTES: usize = 10;
 /// Replies up to this size are kept as long as their tokens.
 const SMALL_REPLY_BYTES: usize = 1024;
-/// The expiry time that is noted for a record whose reply has to be dropped in any case.
+/// The expiry time that marks a reply to be dropped at once, however little memory replies take.
 const AT_ONCE_MS: u64 = 0;
 
 /// The keys in the database of tokens that have large replies.
 #[derive(Debug, Default)]
 pub struct LargeReplies {
-    /// The size of all of them. It changes only while `keys` is locked.
+    /// The total size of the large records. It changes only while `keys` is locked.
     bytes: AtomicU64,
     keys: Mutex<ByAge>,
 }
@@ -41,7 +42,7 @@ pub fn is_large_record(record: &[u8]) -> bool {
     record.len() > RECORD_HEAD_BYTES + SMALL_REPLY_BYTES
 }
 
-/// Whether a field in the hash of a token is the record of a user, and not the note of a count.
+/// Whether a field in a token's hash is a user's record, and not the note of an increment.
 pub fn is_record_field(name: &[u8]) -> bool {
     name.first() != Some(&0)
 }
@@ -52,7 +53,7 @@ impl LargeReplies {
         self.bytes.load(Relaxed)
     }
 
-    /// Makes all replies that are stored now surplus (FLUSHALL).
+    /// Marks all large replies that are stored now to be dropped (FLUSHALL).
     pub fn give_up_all(&self) {
         let mut keys = self.keys.lock();
         keys.by_name.values_mut().for_each(|noted| noted.expires_at_ms = AT_ONCE_MS);
@@ -69,7 +70,7 @@ impl LargeReplies {
         (self.bytes() > max_bytes || *expires_at_ms == AT_ONCE_MS).then(|| name.clone())
     }
 
-    /// Notes that a key has large replies of this size now, which may be 0.
+    /// Records the current size of a key's large replies, which may be 0.
     pub(crate) fn note(&self, name: &Name, bytes: u64, mut expires_at_ms: u64) {
         if bytes == 0 && self.bytes() == 0 {
             return;
@@ -78,7 +79,7 @@ impl LargeReplies {
         if let Some(known) = keys.by_name.remove(name) {
             keys.in_order.remove(&(known.expires_at_ms, name.clone()));
             self.bytes.fetch_sub(known.bytes, Relaxed);
-            // A change that has left the replies as they are does not save them from FLUSHALL.
+            // A change that leaves the replies as they are must not undo the mark of FLUSHALL.
             if known.bytes == bytes {
                 expires_at_ms = expires_at_ms.min(known.expires_at_ms);
             }
@@ -92,7 +93,7 @@ impl LargeReplies {
 }
 
 impl Keyspace {
-    /// Accounts for a key in the database of tokens, after any change of it.
+    /// Updates [`LargeReplies`] after a change of a key in the database of tokens.
     pub(super) fn note_replies(&self, entry: &Entry, now_ms: u64) {
         let size = |record: &[u8]| if is_large_record(record) { record.len() as u64 } else { 0 };
         let bytes = match entry.string(now_ms) {

@@ -1,9 +1,9 @@
 //! Which keys have changed on this node since the last drain.
 //!
 //! An entry is marked as dirty *before* it is first changed, with its shard held. A drain holds the
-//! shard exclusively, so it sees either the mark or nothing of the change. The shard's bit is
-//! raised before the entry's flag: a thread that finds the entry marked knows that any later drain
-//! visits the shard.
+//! shard exclusively, so it sees either the mark or nothing of the change. The shard's bit is set
+//! before the entry's flag: a thread that finds the entry marked knows that any later drain visits
+//! the shard.
 
 use super::keyspace::{Keyspace, SHARDS};
 use crate::forms::{DIRTY, Entry, GROUPED};
@@ -15,17 +15,16 @@ use headcount_crdt::LocalContribution;
 #[derive(Debug)]
 pub struct Dirty {
     pub hash: u64,
-    /// What this replica had counted on the entry by the last drain.
+    /// This replica's increments of the key as of the last drain.
     pub baseline: LocalContribution,
-    /// A stamp no earlier than any that this replica had written by the last drain, and earlier
-    /// than all that it wrote afterwards.
+    /// A stamp that separates this replica's drained writes (at or before it) from its later ones.
     pub since: Stamp,
 }
 
 /// The dirty entries of a shard, in the order in which they were marked.
 pub type DirtyList = Mutex<DirtyEntries>;
 
-/// Dirty entries by hash. Their baselines are kept only if there may be peers that ask for them.
+/// The hashes of dirty entries, and their baselines if the history policy keeps those.
 #[derive(Debug, Default)]
 pub struct DirtyEntries {
     hashes: Vec<u64>,
@@ -52,7 +51,7 @@ impl DirtyEntries {
         self.baselines.shrink_to(KEPT);
     }
 
-    /// Adds entries that are still marked.
+    /// Adds entries back to the list that a drain has left dirty.
     pub fn keep(&mut self, hashes: Vec<u64>) {
         self.hashes.extend(hashes);
     }
@@ -63,7 +62,7 @@ impl DirtyEntries {
     }
 }
 
-/// Number of elements for which a drained list of a shard keeps its memory.
+/// The capacity to which a shard's lists shrink after a drain.
 pub const KEPT: usize = 16;
 
 const WORDS: usize = SHARDS.div_ceil(64);
@@ -78,8 +77,8 @@ impl Default for DirtyShards {
     }
 }
 
-// Sequentially consistent: a client that asks for the number of the next drain after its write
-// (`Progress::ticket`) relies on that drain to see the bit, even if the drain has begun meanwhile.
+// All accesses are sequentially consistent. After its write, a client asks for the number of the
+// next drain, and relies on that drain to see the bit even if it has begun meanwhile.
 impl DirtyShards {
     fn raise(&self, shard: usize) {
         let (word, bit) = (&self.0[shard / 64], 1 << (shard % 64));
@@ -97,7 +96,7 @@ impl DirtyShards {
         self.0.iter().any(|word| word.load(Ordering::SeqCst) != 0)
     }
 
-    /// The shards with dirty entries, rising.
+    /// The shards with dirty entries, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().flat_map(|(at, word)| bits(at, word.load(Ordering::SeqCst)))
     }
@@ -142,7 +141,7 @@ impl Keyspace {
         }
     }
 
-    /// Notes that an entry is changed together with others, so that one drain takes all of them.
+    /// Records that an entry is changed together with others, so that one drain takes all of them.
     pub(crate) fn group(&self, lock: u32, hash: u64, entry: &Entry) {
         if !entry.flags.has(GROUPED) {
             entry.flags.raise(GROUPED);

@@ -1,7 +1,7 @@
 //! All keys of a node: its databases (`keyspace`), and the shards that they are divided into, each
-//! with a lock of its own (`shard`). The other files do what has to be done for every change and
-//! every key: they keep counts, tell watchers, purge what has expired, and mark what peers and the
-//! disk have to learn.
+//! with a lock of its own (`shard`). The other files do the bookkeeping of every change: they keep
+//! counts, notify watchers, purge expired data, and mark keys as dirty. `history` decides how much
+//! of that a node needs.
 
 mod account;
 mod deferred_frees;

@@ -8,11 +8,11 @@ use crate::locks::sync::RwLockReadGuard;
 use smallvec::SmallVec;
 use std::hint::black_box;
 
-/// Number of keys looked up at once, which is enough to keep the memory busy.
+/// Number of keys that are prefetched together. More would not overlap more cache misses.
 pub const AT_ONCE: usize = 16;
 
-/// Loads entries into the cache, each of which is given by its shard and the hash of its name, and
-/// returns them. Each loop does one step for all of them, so that their cache misses overlap.
+/// Prefetches entries, each given by its shard and the hash of its name, and returns them. Each
+/// loop does one step for all of them, so that their cache misses overlap.
 pub fn load_entries<'s>(
     keys: impl Iterator<Item = (&'s Shard, u64)> + Clone,
 ) -> SmallVec<[&'s Entry; AT_ONCE]> {
@@ -28,12 +28,12 @@ impl Keyspace {
     /// overlap instead of following one another.
     ///
     /// Each loop does one step for all keys, and no step depends on another key's. The shards are
-    /// locked shared for that moment, skipping those that are not free. Between locking and
-    /// unlocking there are no atomics, which would keep the processor from running ahead.
+    /// locked shared meanwhile, and those that are not free are skipped. No atomic operation comes
+    /// between locking and unlocking, because it would keep the CPU from running ahead.
     pub fn prefetch(&self, db: u16, hashes: &[u64]) {
         let shards = self.shards_in_use(db);
-        // Two keys may share a shard, which is then locked twice. The model's lock does not support
-        // that: its `try_read` fails and still counts a reader, so writers would wait for ever.
+        // Two keys may share a shard, which is then locked twice. Under the model checker that
+        // `try_read` fails but still counts a reader, so writers would wait for ever.
         if shards.is_empty() || cfg!(feature = "model") {
             return;
         }

@@ -1,6 +1,6 @@
 //! Removals without tombstones, which a log has to record by name.
 //!
-//! Peers need a tombstone for each deletion. A node whose data no other node has does not: its log
+//! Peers need a tombstone for each deletion. If no other node has the data, none is needed: the log
 //! records which keys were removed, and a replay removes them as well. So a deletion takes the same
 //! time whatever the key holds, and leaves nothing to collect.
 
@@ -13,7 +13,8 @@ use headcount_base::Name;
 use headcount_crdt::{Delta, GcEpoch};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// Memory that a removal takes in a list with spare capacity, besides the bytes of its names.
+/// Memory that a removal takes besides the bytes of its names, including its share of a list's
+/// spare capacity.
 const REMOVAL_BYTES: u64 = 3 * size_of::<Removal>() as u64 / 2;
 
 /// A removal without a tombstone that a log has to record.
@@ -31,11 +32,11 @@ impl Removal {
     }
 }
 
-/// What is known of removals, beside the shards.
+/// The removals without tombstones, summed up over all shards.
 #[derive(Debug, Default)]
 pub struct Removals {
-    /// Whether keys were deleted without tombstones in even and in odd GC epochs, since that was
-    /// last asked.
+    /// For even and for odd GC epochs, whether keys were deleted without tombstones since the last
+    /// [`Keyspace::take_deleted_in`].
     deleted_in: [AtomicBool; 2],
     /// Memory taken by the names of removed keys until their shards are drained.
     unlogged_bytes: AtomicU64,
@@ -47,10 +48,10 @@ impl Removals {
         self.unlogged_bytes.load(Ordering::Relaxed)
     }
 
-    /// Notes that keys were deleted without tombstones in this GC epoch.
+    /// Records that keys were deleted without tombstones in this GC epoch.
     pub(crate) fn note_deletion(&self, gc_epoch: GcEpoch) {
         let deleted = &self.deleted_in[gc_epoch.0 as usize % 2];
-        // Reading is faster, and nearly always the flag is set already.
+        // The flag is nearly always set already, and a load is cheaper than a store.
         if !deleted.load(Ordering::SeqCst) {
             deleted.store(true, Ordering::SeqCst);
         }
@@ -58,8 +59,8 @@ impl Removals {
 }
 
 impl Keyspace {
-    /// Whether keys were deleted without tombstones in this GC epoch, or in the one before the
-    /// last, and that was not reported yet.
+    /// Returns whether keys were deleted without tombstones in this GC epoch, and clears that flag.
+    /// Epochs of the same parity share a flag.
     pub fn take_deleted_in(&self, gc_epoch: GcEpoch) -> bool {
         self.removals.deleted_in[gc_epoch.0 as usize % 2].swap(false, Ordering::SeqCst)
     }
@@ -73,20 +74,21 @@ impl Keyspace {
     /// As [`Keyspace::drop_key`], for a caller that holds the key's shard.
     pub(crate) fn forget_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
         if let Some(position) = shard.position(key.hash, key.name) {
-            // The node may have got peers since the log was written.
+            // The key has a fingerprint if the node was given peers after the log was written.
             self.put_fingerprint(key.db, shard, position, 0);
             shard.remove(key.hash, key.name);
         }
     }
 
-    /// Notes the removal of a key, or of a member of one, for the log.
+    /// Records the removal of a key, or of a member of one, for the log.
     pub(crate) fn note_removal(&self, lock: u32, shard: &mut Shard, removal: Removal) {
         self.removals.unlogged_bytes.fetch_add(removal.bytes(), Ordering::Relaxed);
         shard.removed.push(removal);
         self.raise_dirty(lock);
     }
 
-    /// Drains the removed keys of a shard, before the states of keys that were created anew.
+    /// Drains the removals of a shard. This must precede its dirty entries, which may have been
+    /// created again under the same names.
     pub(crate) fn drain_removed(
         &self,
         db: u16,
@@ -110,7 +112,8 @@ impl Keyspace {
         }
     }
 
-    /// Drains the keys of a shard that was emptied at once, without holding its lock meanwhile.
+    /// Drains the names of the keys that FLUSHDB has removed from a shard, without holding the
+    /// shard's lock meanwhile.
     pub(crate) fn drain_flushed(
         &self,
         lock: u32,

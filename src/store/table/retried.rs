@@ -1,17 +1,17 @@
-//! The tokens of ONCE that another node has used, too.
+//! The tokens of ONCE that another node may have used, too.
 
 use super::Keyspace;
 use headcount_base::Name;
 use headcount_crdt::{Field, Key};
 
-/// Maximum number of names that are kept.
+/// Maximum number of changed tokens that are listed. Beyond it, all tokens are scanned.
 const MAX: usize = 100_000;
 
-/// The names of keys with the records of tokens that a merge has changed.
+/// The names of the token keys that merges have changed.
 #[derive(Debug, Default)]
 pub struct Retried {
     names: Vec<Name>,
-    /// Whether there were too many.
+    /// Whether names were left out because the list was full.
     has_missed: bool,
 }
 
@@ -24,8 +24,8 @@ impl Retried {
     }
 }
 
-/// Whether a state in the database of tokens may show that a command has run twice, once it is
-/// merged into a key that `is_new` or not. The first note of a token cannot.
+/// Whether merging `theirs` into a key in the database of tokens may reveal that a command has run
+/// twice. `is_new` means that the key had no entry; a single note then reveals nothing.
 pub fn may_show_retry(theirs: &Key, is_new: bool) -> bool {
     theirs.incarnations().iter().any(|incarnation| {
         let notes = incarnation.members::<Field>();
@@ -34,14 +34,14 @@ pub fn may_show_retry(theirs: &Key, is_new: bool) -> bool {
 }
 
 impl Keyspace {
-    /// Takes the names of the records of tokens that a merge has changed. Returns `None` if there
-    /// were too many: then any record may have changed.
+    /// Takes the names of the token keys that merges have changed. Returns `None` if there were too
+    /// many to list, so that any token may have changed.
     pub(crate) fn take_retried(&self) -> Option<Vec<Name>> {
         let retried = std::mem::take(&mut *self.retried.lock());
         (!retried.has_missed).then_some(retried.names)
     }
 
-    /// Has the next [`Keyspace::take_retried`] return a name again.
+    /// Adds a name to those that the next [`Keyspace::take_retried`] returns.
     pub(crate) fn note_retried(&self, name: &[u8]) {
         self.retried.lock().note(name);
     }

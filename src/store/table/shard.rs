@@ -18,7 +18,7 @@ use std::hint::black_box;
 /// The entries whose hashes map to this shard, under one lock. Frequent operations on existing
 /// counters need the lock only shared.
 ///
-/// The fields keep their order, so that the table is in the same cache line as the lock.
+/// `repr(C)` keeps the table first, in the same cache line as the lock.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub struct Shard {
@@ -32,16 +32,16 @@ pub struct Shard {
     pub fingerprints: Fingerprints,
     /// Removals without tombstones since the last drain, if a log has to record them.
     pub removed: Vec<Removal>,
-    /// What the shard held before each time it was emptied since then.
+    /// The former contents of the shard, once for each FLUSHDB since the last drain.
     pub flushed: Vec<Shard>,
-    /// Deadlines of incarnations that every member knows to have expired, by the hash of the key's
-    /// name.
+    /// The deadlines of incarnations whose expiry is causally stable (known to all nodes), by the
+    /// hash of the key's name.
     pub stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
     /// [`watch`](crate::watchers::watch).
     pub watched: Option<Box<WatchTable>>,
-    /// The latest GC epoch of which anything was collected or sealed here; 0 if none since the
-    /// start.
+    /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
+    /// stable; 0 if there was none since startup.
     pub collected: GcEpoch,
 }
 
@@ -54,7 +54,7 @@ impl Shard {
         self.table.find_mut(hash, name)
     }
 
-    /// An entry that is about to be changed, and the list in which the change has to be noted.
+    /// Finds an entry that is about to be changed, and returns it with the shard's dirty list.
     pub fn find_to_change(&mut self, hash: u64, name: &[u8]) -> Option<(&mut Entry, &DirtyList)> {
         Some((self.table.find_mut(hash, name)?, &self.dirty))
     }
@@ -99,8 +99,8 @@ impl Shard {
         *self.dirty.get_mut() = dirty;
     }
 
-    /// Has the next drain visit entries that are still marked as dirty. Only nodes without peers
-    /// drain an entry in several steps, so there are no baselines.
+    /// Makes the next drain visit entries that are still marked as dirty. They have no baselines,
+    /// because only nodes without peers drain an entry in several steps.
     pub fn keep_dirty(&mut self, hashes: Vec<u64>) {
         self.dirty.get_mut().keep(hashes);
     }
@@ -109,12 +109,13 @@ impl Shard {
         self.dirty.lock().hashes().len() as u64
     }
 
-    /// Deadlines of a key's incarnations that every member knows to have expired.
+    /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
     pub fn sealed_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
         self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
     }
 
-    /// Forgets the sealed deadlines of a key that are not among those still `held`.
+    /// Drops those of a key's causally stable deadlines that are not in `held`, because their
+    /// incarnations are gone.
     pub fn keep_sealed(&mut self, hash: u64, held: &[Tag]) {
         if let Some(stable_deadlines) = self.stable_deadlines.get_mut(&hash) {
             stable_deadlines.retain(|tag| held.contains(tag));
@@ -129,7 +130,7 @@ impl Shard {
         self.table.iter_hash(hash).next()
     }
 
-    /// Reads the place in the table where the search for an entry begins.
+    /// Prefetches the bucket where the search for an entry begins.
     pub fn load_bucket(&self, hash: u64) {
         self.table.load_bucket(hash);
     }
@@ -165,7 +166,7 @@ impl Shard {
         Some(entry)
     }
 
-    /// Number of entries, including hidden ones.
+    /// Number of entries, including invisible ones.
     pub fn len(&self) -> usize {
         self.table.len()
     }
@@ -198,13 +199,13 @@ impl Shard {
         self.table.iter_mut()
     }
 
-    /// The entries that DBSIZE counts. Deleted ones behind the last of them are not visited.
+    /// The entries that DBSIZE counts. The iteration stops at the last of them.
     pub fn iter_visible(&self) -> impl Iterator<Item = &Entry> {
         self.table.iter().filter(|entry| entry.flags.has(VISIBLE)).take(self.visible)
     }
 
-    /// The first entry accepted by `wanted`, starting at a random place in the table. Only entries
-    /// that DBSIZE counts are considered.
+    /// The first entry that `wanted` accepts, from the position `start` on, wrapping around. Only
+    /// entries that DBSIZE counts are considered.
     pub fn sample(&self, start: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
         if self.visible == 0 {
             return None;
@@ -238,12 +239,12 @@ impl Shard {
         self.table.iter_hash(hash)
     }
 
-    /// When the first entry may be due.
+    /// The earliest time at which anything in the shard may expire.
     pub fn next_due_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
     }
 
-    /// Pops the hash of an entry that may be due from the expiry queue.
+    /// Pops the hash of an entry that may have expired at `now_ms` from the expiry queue.
     pub fn pop_due(&mut self, now_ms: u64) -> Option<u64> {
         self.expiry_queue.pop_due(now_ms)
     }
@@ -255,7 +256,7 @@ impl Shard {
         Some((entry.name.clone(), entry.first_expiry_ms()))
     }
 
-    /// Queues an entry again that came up before it was due because its deadline had been extended.
+    /// Puts an entry back into the expiry queue, for example because its deadline was extended.
     pub fn note_again(&mut self, hash: u64, first_expiry_ms: u64) {
         if first_expiry_ms != NEVER_EXPIRES {
             self.expiry_queue.note(first_expiry_ms, hash);
@@ -264,8 +265,8 @@ impl Shard {
 
     /// Updates the expiry queue and the counts after an entry changed at `now_ms`.
     ///
-    /// The queue holds each entry at its due time or earlier, until it comes up. An entry that
-    /// stays due, hidden and kept only for peers, need not come up again.
+    /// The queue lists each entry at its expiry time or earlier. An expired entry that is kept only
+    /// as a tombstone need not be queued again.
     pub fn note_change(
         &mut self,
         hash: u64,
@@ -302,7 +303,8 @@ impl Shard {
     }
 }
 
-/// What the shard counts about an entry, taken before and after a change.
+/// What a shard's counts and expiry queue need to know about an entry. Callers take one summary
+/// before a change, and one after it.
 #[derive(Clone, Copy, Debug)]
 pub struct EntrySummary {
     pub first_expiry_ms: u64,
@@ -311,12 +313,12 @@ pub struct EntrySummary {
     pub has_deadline: bool,
     pub key_tombstones: bool,
     pub expired: bool,
-    /// Digest of the noted tombstones, which changes with each new one.
+    /// The digest of the entry's tombstones, which changes with each new one.
     pub tombstones: u64,
 }
 
 impl EntrySummary {
-    /// Account of a key without an entry.
+    /// The summary of a key that has no entry.
     pub const NOTHING: EntrySummary = EntrySummary {
         first_expiry_ms: NEVER_EXPIRES,
         visible: false,
@@ -326,7 +328,7 @@ impl EntrySummary {
         tombstones: 0,
     };
 
-    /// Account of an entry as of the last `Keyspace::account`.
+    /// The summary of an entry as of the last `Keyspace::account`.
     pub fn of(entry: &Entry) -> EntrySummary {
         let visible = entry.flags.has(VISIBLE);
         EntrySummary {

@@ -1,4 +1,4 @@
-//! Digests of the live state, one number per key slot, by which nodes find where they differ.
+//! Digests of the live state, one number per hash slot, by which nodes find where they differ.
 
 use super::keyspace::{Keyspace, lock_number};
 use super::shard::Shard;
@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A set of key slots.
+/// A set of hash slots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlotSet(Box<[u64]>);
 
@@ -18,7 +18,7 @@ impl SlotSet {
         word.is_some_and(|word| word >> (slot % 64) & 1 != 0)
     }
 
-    /// The slots of the set, rising.
+    /// The slots of the set, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = u16> {
         slots_in(self.words())
     }
@@ -38,7 +38,7 @@ impl SlotSet {
     }
 }
 
-/// The slots whose bits are set, rising.
+/// The slots whose bits are set, in ascending order.
 fn slots_in(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u16> {
     (0u16..).zip(words).filter(|(_, word)| *word != 0).flat_map(|(at, word)| {
         let without_lowest = |left: &u64| Some(left & (left - 1)).filter(|left| *left != 0);
@@ -148,16 +148,16 @@ impl Keyspace {
         }
     }
 
-    /// The key slots that have live state, rising, each with its digest. Expired keys count until
-    /// they are reclaimed, and changes count once they are drained.
+    /// The hash slots that have live state, in ascending order, each with its digest. Expired keys
+    /// count until they are reclaimed, and changes count once they are drained.
     pub fn slot_digests(&self, db: u16) -> Vec<(u16, u64)> {
         let database = self.database(usize::from(db));
         database.map(|database| database.digests.get().collect()).unwrap_or_default()
     }
 
-    /// One digest over all slots of a database; 0 if nothing is live. Fingerprints cover the key's
-    /// name, so their sum detects differences as well as a hash over the slots would, and is
-    /// already at hand.
+    /// The sum of all slot digests of a database; 0 if nothing is live. Fingerprints cover the
+    /// key's name, so this sum detects differences as well as a hash over the slots would, and
+    /// costs nothing to read.
     pub fn root(&self, db: u16) -> u64 {
         let database = self.database(usize::from(db));
         database.map_or(0, |database| database.digests.all.load(Ordering::Relaxed))
@@ -171,7 +171,7 @@ impl Keyspace {
     /// Visits the live keys of some slots with their fingerprints, from the shard `cursor` on.
     /// Returns the shard to continue with, or `None` if all were visited.
     ///
-    /// A call ends with the shard in which it has read `limit` entries. Entries of other slots
+    /// The call returns after the shard in which it reaches `limit` entries. Entries of other slots
     /// count too, and so does expired data, which is reclaimed on the way.
     pub fn walk(
         &self,

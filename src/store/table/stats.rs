@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counters that are updated only on exclusive paths and for missing keys.
+/// Counts of the keys and members that expiry and eviction have removed.
 #[derive(Debug, Default)]
 pub struct RemovalCounts {
     pub expired_keys: AtomicU64,

@@ -1,4 +1,4 @@
-//! The watchers of keys: telling them of changes, and removing them.
+//! Notifies and removes the watchers of keys.
 
 use super::keyspace::Keyspace;
 use super::shard::Shard;
@@ -43,7 +43,8 @@ impl Shard {
 }
 
 impl Keyspace {
-    /// Reports a change that users see of a key. `by` is the client that made it, or 0.
+    /// Reports a visible change of a key to its watchers and the observer. `by` is the client that
+    /// made it, or 0.
     #[inline]
     pub(crate) fn notify_change(&self, shard: &Shard, key: KeyRef<'_>, by: u64) {
         shard.notify_watchers(key.hash);
@@ -53,8 +54,8 @@ impl Keyspace {
         }
     }
 
-    /// Stops watching keys. The caller holds no scope. Keys that a script holds for too long stay
-    /// watched for a while, which only sets a `watch` that nobody reads any more.
+    /// Stops watching keys. The caller holds no scope. A key that a script holds for too long stays
+    /// watched for a while, which is harmless because nobody reads that `watch` any more.
     pub fn unwatch(&self, keys: &[WatchedKey], watch: &Arc<Watch>) {
         for key in keys {
             self.remove_watcher(key.key(), Watcher::Watches(watch.clone()));
@@ -71,8 +72,7 @@ impl Keyspace {
         }
     }
 
-    /// Removes the watchers that had to stay because a script held their shards, where none does
-    /// any more.
+    /// Retries the removal of watchers whose shards a script was holding.
     pub fn forget_left_behind(&self) {
         let left = std::mem::take(&mut *self.stale_watchers.lock());
         for (lock, hash, watcher) in left {
@@ -94,9 +94,9 @@ impl Keyspace {
         shard.watched.as_ref()?.next_waiter(key, last.map_or(0, Waiter::number))
     }
 
-    /// Removes a client from those that wait. The caller holds no scope. If a script holds a key
-    /// for too long, the client stays in the table for a while, and a thread that tries to serve it
-    /// finds that its stage is `Over`.
+    /// Unregisters a blocked client. The caller holds no scope. If a script holds one of the keys
+    /// for too long, the client stays registered for a while, and a thread that tries to serve it
+    /// finds that it no longer waits.
     pub fn stop_waiting(&self, waiter: &Waiter) {
         for key in waiter.keys() {
             self.remove_watcher(key, Watcher::Waits(waiter.number()));

@@ -1,8 +1,8 @@
 //! Clients that are blocked until a key has elements (BLPOP).
 //!
-//! Blocked clients stand in their shard's table of watchers, in the order in which they came. A
-//! change that users see adds the key to [`Wakeups`] if a client waits for it. Afterwards, with no
-//! key held, the waiting clients are served. So each change costs one look at that table, whether a
+//! Blocked clients are registered in their shard's table of watchers, in order of arrival. A
+//! visible change adds the key to [`Wakeups`] if a client waits for it. The waiting clients are
+//! served afterwards, with no key locked. So each change costs one lookup in that table, whether a
 //! command, a script or a peer made it.
 
 use super::watch::WatchedKey;
@@ -40,19 +40,18 @@ pub struct BlockedRead {
     pub seen: Vec<(Name, EntryId)>,
     /// Maximum number of entries.
     pub count: Option<usize>,
-    /// The consumer as which the client reads, if it does.
+    /// The consumer that reads, for XREADGROUP; `None` for XREAD.
     pub reader: Option<BlockedConsumer>,
 }
 
-/// A consumer of a group that reads new entries.
+/// A member of a consumer group that waits for new entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockedConsumer {
     pub group: Name,
     pub consumer: Name,
     /// NOACK: the entries count as acknowledged.
     pub acknowledges: bool,
-    /// CLAIM: the consumer also reads entries that were delivered so long ago, and not acknowledged
-    /// since.
+    /// CLAIM: the consumer also reads pending entries that were delivered at least this long ago.
     pub claims_after_ms: Option<u64>,
 }
 
@@ -72,7 +71,7 @@ pub struct Served {
     pub wrote: u64,
 }
 
-/// The client that waits, as far as serving it depends on that.
+/// What is needed of a blocked client to run its operation and write its reply.
 #[derive(Debug)]
 pub struct Requester {
     /// The client's id.
@@ -94,11 +93,11 @@ pub enum WaitState {
 /// A client that waits for keys of one database.
 #[derive(Debug)]
 pub struct Waiter {
-    /// Rises in the order in which clients began to wait.
+    /// A sequence number, in the order in which clients began to wait.
     number: u64,
     keys: Vec<WatchedKey>,
-    /// For each key, when the client can claim an entry there at the earliest (XREADGROUP CLAIM).
-    /// Empty if it does not claim any.
+    /// For each key, the earliest time at which the client can claim an entry (XREADGROUP CLAIM).
+    /// Empty for other operations.
     claims_at_ms: Vec<AtomicU64>,
     wakeups: Arc<Wakeups>,
     pub requester: Requester,
@@ -122,25 +121,25 @@ impl Waiter {
         Waiter { number, keys, claims_at_ms, wakeups, requester, operation, stage }
     }
 
-    /// When the client can claim an entry of a key at the earliest; `None` if it does not claim
-    /// any.
+    /// The earliest time at which the client can claim an entry of this key; `None` if it does not
+    /// use CLAIM.
     pub fn claims_at(&self, key: KeyRef<'_>) -> Option<&AtomicU64> {
         let mut keys = self.keys().zip(&self.claims_at_ms);
         keys.find(|(known, _)| known.name == key.name).map(|(_, at_ms)| at_ms)
     }
 
-    /// When the client can claim an entry of any key at the earliest.
+    /// The earliest time at which the client can claim an entry of any of its keys.
     pub fn claims_next_ms(&self) -> Option<u64> {
         self.claims_at_ms.iter().map(|at_ms| at_ms.load(Ordering::Relaxed)).min()
     }
 
-    /// Has the client served as if its keys had changed.
+    /// Schedules another attempt to serve the client, as if its keys had changed.
     pub fn look_again(&self) {
         self.keys().for_each(|key| self.wakeups.add(key));
     }
 
-    /// Locks the stage, so that it cannot change meanwhile. This lock is taken last, with or
-    /// without keys.
+    /// Locks the client's state. This lock comes last in the lock order, and may be taken with or
+    /// without keys locked.
     pub fn stage(&self) -> MutexGuard<'_, WaitState> {
         self.stage.lock()
     }
@@ -164,7 +163,7 @@ impl Waiter {
         }
     }
 
-    /// Notes that a key with this hash has changed.
+    /// Records that a key with this hash has changed.
     pub(crate) fn wake(&self, hash: u64) {
         for key in self.keys.iter().map(WatchedKey::key).filter(|key| key.hash == hash) {
             self.wakeups.add(key);
@@ -186,7 +185,7 @@ impl Waiter {
     }
 }
 
-/// Keys that have changed while clients were blocked on them, and these clients not yet served.
+/// The changed keys whose blocked clients have not been served yet.
 #[derive(Debug, Default)]
 pub struct Wakeups {
     last_number: AtomicU64,

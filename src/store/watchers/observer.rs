@@ -23,7 +23,7 @@ pub trait Observer: Send + Sync {
     fn all_changed(&self);
 }
 
-/// Flag beside the bits of [`EventClasses`]: changes are wanted, too.
+/// A bit beside those of [`EventClasses`], which says that [`Observer::changed`] has to be called.
 const CHANGES: u32 = 1 << 31;
 
 /// The observer, and what it wants to receive.

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Whether one of the keys that a client watches has changed.
 #[derive(Debug, Default)]
 pub struct Watch {
-    // Written and read with a shard held, so that relaxed ordering is enough.
+    // The flag is written and read with a shard held, so relaxed ordering is enough.
     changed: AtomicBool,
 }
 
@@ -60,8 +60,8 @@ pub enum Watcher {
     Waits(u64),
 }
 
-/// Watchers still to be removed from shards that a script held for too long: lock numbers and
-/// hashes.
+/// Watchers that still have to be removed, because a script held their shards for too long. Each
+/// comes with its shard's lock number and its key's hash.
 pub type StaleWatchers = Mutex<Vec<(u32, u64, Watcher)>>;
 
 /// The clients that watch keys of a shard or are blocked on them, by the hashes of the keys' names.
@@ -84,7 +84,7 @@ impl WatchTable {
         watchers.waiters.values().next().inspect(|waiter| waiter.wake(hash));
     }
 
-    /// Returns false if the client watches the key already.
+    /// Registers a WATCH of a key. Returns false if the client watches the key already.
     pub fn add(&mut self, hash: u64, watch: &Arc<Watch>) -> bool {
         let watches = &mut self.0.entry(hash).or_default().watches;
         let is_new = !watches.iter().any(|known| Arc::ptr_eq(known, watch));

@@ -87,7 +87,7 @@ impl Mesh {
         }
     }
 
-    /// Runs an anti-entropy round: compares digests of key slots, then fingerprints of keys, and
+    /// Runs an anti-entropy round: compares digests of hash slots, then fingerprints of keys, and
     /// merges the states that differ.
     pub fn compare(&mut self, one: usize, other: usize) {
         let (one, other) = (&self.nodes[one], &self.nodes[other]);
@@ -158,7 +158,7 @@ impl Mesh {
         Ok(())
     }
 
-    /// Checks that DBSIZE counts the keys that are there, once everything that is due has been
+    /// Checks that DBSIZE counts the keys that are there, once all expired data has been
     /// reclaimed.
     pub fn check_counts(&self, node: usize) -> Result<(), TestCaseError> {
         let node = &self.nodes[node];

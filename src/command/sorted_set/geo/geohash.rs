@@ -1,4 +1,4 @@
-//! Places on the Earth, and the cells of the grids that divide its surface (geohashes).
+//! Points on the Earth, and the cells of the grids that divide its surface (geohashes).
 //!
 //! A grid of `n` steps halves longitude and latitude `n` times each. A cell's number interleaves
 //! the bits that tell the halves, so neighbours mostly have close numbers, and each cell of a
@@ -13,7 +13,7 @@ pub const FINEST: u32 = 26;
 const LONGITUDES: Degrees = Degrees { min: -180.0, max: 180.0 };
 const LATITUDES: Degrees = Degrees { min: -85.05112878, max: 85.05112878 };
 const EARTH_RADIUS_M: f64 = 6_372_797.560856;
-/// The digits of geohashes as texts.
+/// The digits of geohashes as strings.
 const DIGITS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
 
 /// Degrees from `min` to `max`.
@@ -42,7 +42,7 @@ impl Degrees {
     }
 }
 
-/// A place in degrees.
+/// A point on the Earth, in degrees.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
     pub longitude: f64,
@@ -50,12 +50,12 @@ pub struct Point {
 }
 
 impl Point {
-    /// Whether the grids cover the place.
+    /// Whether the grids cover the point.
     pub fn is_covered(self) -> bool {
         LONGITUDES.contains(self.longitude) && LATITUDES.contains(self.latitude)
     }
 
-    /// The place that a score stands for: the middle of a cell of the finest grid.
+    /// The point that a score encodes: the middle of a cell of the finest grid.
     pub fn of_score(score: f64) -> Point {
         let Area { longitudes, latitudes } = GridCell { bits: score as u64, steps: FINEST }.area();
         let middle =
@@ -63,7 +63,7 @@ impl Point {
         Point { longitude: middle(longitudes, LONGITUDES), latitude: middle(latitudes, LATITUDES) }
     }
 
-    /// The score that stands for the place.
+    /// The score that encodes the point.
     pub fn score(self) -> f64 {
         GridCell::at(self, FINEST).bits as f64
     }
@@ -80,8 +80,8 @@ impl Point {
         2.0 * EARTH_RADIUS_M * haversine.sqrt().asin()
     }
 
-    /// The place as a geohash of 11 characters. These have a grid of their own, which covers the
-    /// poles, too.
+    /// The point as a geohash of 11 characters. Such geohashes have a grid of their own, which also
+    /// covers the poles.
     pub fn text(self) -> [u8; 11] {
         let latitudes = Degrees { min: -90.0, max: 90.0 };
         let bits = interleave(
@@ -126,7 +126,7 @@ pub struct Area {
     pub latitudes: Degrees,
 }
 
-/// A cell of the grid of so many steps.
+/// A cell in the grid that has `steps` steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GridCell {
     bits: u64,
@@ -134,7 +134,7 @@ pub struct GridCell {
 }
 
 impl GridCell {
-    /// The cell that covers a place.
+    /// The cell that covers a point.
     pub fn at(point: Point, steps: u32) -> GridCell {
         let latitude = LATITUDES.part(point.latitude, steps);
         let bits = interleave(latitude, LONGITUDES.part(point.longitude, steps));
@@ -149,7 +149,8 @@ impl GridCell {
         }
     }
 
-    /// The cell so many columns further east and rows further north. Both wrap around.
+    /// The cell that is the given numbers of columns further east and rows further north. Both wrap
+    /// around.
     pub fn neighbour(self, east: i32, north: i32) -> GridCell {
         let (latitude, longitude) = separate(self.bits);
         // The edge at 180° has a number of its own, beyond that of the last column. As in Redis,
@@ -161,7 +162,7 @@ impl GridCell {
         GridCell { bits: interleave(moved(latitude, north), moved(longitude, east)), ..self }
     }
 
-    /// The scores of all places in the cell: from the first number up to, but not including, the
+    /// The scores of all points in the cell: from the first number up to, but not including, the
     /// second.
     pub fn scores(self) -> (f64, f64) {
         let of_finest = |bits: u64| (bits << (2 * (FINEST - self.steps))) as f64;
