@@ -216,7 +216,7 @@ impl Drain<'_> {
         entry.state.shrink_emptied(0);
         let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
         state.note_baselines(&mut baseline.own);
-        if keyspace.has_peers() {
+        if keyspace.history.keeps_digests() {
             let fingerprint = entry.fingerprint_of(&state, me, now_ms);
             keyspace.put_fingerprint(db, shard, position, fingerprint);
         }

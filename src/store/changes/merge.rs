@@ -158,13 +158,13 @@ impl Keyspace {
         now_ms: u64,
     ) -> (MergeOutcome, u64) {
         let (me, tombstones) = (self.me(), self.tombstones());
-        if self.has_peers()
+        if self.history.keeps_digests()
             && stable.is_empty()
             && let Some(fingerprint) = entry.merge_count(theirs, me, now_ms)
         {
             return (MergeOutcome::USUAL, fingerprint);
         }
-        if !self.has_peers()
+        if self.history.chunks_lists()
             && stable.is_empty()
             && let Some(whole) = entry.merge_list(theirs, me, tombstones, now_ms)
         {
