@@ -1,5 +1,6 @@
 //! The errors of commands.
 
+use headcount_resp::KnownError;
 use headcount_script::Failure;
 use headcount_store::AccessError;
 use std::borrow::Cow;
@@ -25,14 +26,12 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    pub const SYNTAX: CommandError = CommandError::fixed("ERR syntax error");
-    pub const NOT_INTEGER: CommandError =
-        CommandError::fixed("ERR value is not an integer or out of range");
+    pub const SYNTAX: CommandError = CommandError::fixed(KnownError::Syntax.text());
+    pub const NOT_INTEGER: CommandError = CommandError::fixed(KnownError::NotInteger.text());
     pub const NOT_FLOAT: CommandError = CommandError::fixed("ERR value is not a valid float");
     pub const OUT_OF_RANGE: CommandError =
         CommandError::fixed("ERR value is out of range, must be positive");
-    pub const OVERFLOW: CommandError =
-        CommandError::fixed("ERR increment or decrement would overflow");
+    pub const OVERFLOW: CommandError = CommandError::fixed(KnownError::Overflow.text());
     pub const INFINITE_VALUE: CommandError = CommandError::fixed("ERR value cannot be Infinity");
     /// The increment that INCREX would have to apply, after clamping to its bounds, is out of
     /// range.

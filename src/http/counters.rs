@@ -10,11 +10,12 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use headcount_base::number::parse_i64;
 use headcount_client::Reply;
+use headcount_resp::KnownError;
 use serde_json::{Value, json};
 
 /// The counter that is used by the routes without a key.
 const DEFAULT: &str = "counter";
-const OVERFLOW: &[u8] = b"ERR increment or decrement would overflow";
+const OVERFLOW: &[u8] = KnownError::Overflow.text().as_bytes();
 
 /// Returns the value of a counter. One that does not exist has not counted anything, so it is 0.
 pub async fn get(key: Option<Path<String>>, mut commands: Commands) -> Result<Response, Failure> {
@@ -22,7 +23,7 @@ pub async fn get(key: Option<Path<String>>, mut commands: Commands) -> Result<Re
     let value = match commands.link.call(&[b"GET", key.as_bytes()]).await? {
         Reply::Null => return Ok(counted(&key, 0, None)),
         Reply::Bulk(text) => parse_i64(&text)
-            .ok_or_else(|| Failure::of_reply(b"ERR value is not an integer or out of range"))?,
+            .ok_or_else(|| Failure::of_reply(KnownError::NotInteger.text().as_bytes()))?,
         other => return Err(unexpected(&other)),
     };
     let ttl_ms = match time_left_ms(&mut commands.link, &key).await {

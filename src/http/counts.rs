@@ -15,6 +15,7 @@ use headcount_base::number::parse_i64;
 use headcount_client::Reply;
 use headcount_node::Node;
 use headcount_replication::Sender;
+use headcount_resp::KnownError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -186,9 +187,8 @@ async fn count(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
                 Reply::Bulk(value) if value.starts_with(b"HYLL") => {
                     link.integer(&[b"PFCOUNT", key]).await
                 }
-                Reply::Bulk(value) => parse_i64(&value).ok_or_else(|| {
-                    Failure::of_reply(b"ERR value is not an integer or out of range")
-                }),
+                Reply::Bulk(value) => parse_i64(&value)
+                    .ok_or_else(|| Failure::of_reply(KnownError::NotInteger.text().as_bytes())),
                 other => Err(unexpected(&other)),
             };
         }

@@ -3,6 +3,7 @@
 use super::json::encode;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use headcount_resp::{ErrorCode, KnownError};
 use serde_json::json;
 use std::io;
 use tokio::task::JoinError;
@@ -26,17 +27,17 @@ impl Failure {
     /// Creates the failure for an error reply of the server.
     pub fn of_reply(text: &[u8]) -> Failure {
         let reason = String::from_utf8_lossy(text).into_owned();
-        let status = match reason.split(' ').next().unwrap_or_default() {
-            "NOAUTH" | "WRONGPASS" => StatusCode::UNAUTHORIZED,
-            "NOPERM" | "DENIED" => StatusCode::FORBIDDEN,
-            "WRONGTYPE" => StatusCode::CONFLICT,
-            "OOM" => StatusCode::INSUFFICIENT_STORAGE,
-            "ERR" if reason.contains("not an integer") || reason.contains("would overflow") => {
-                StatusCode::CONFLICT
-            }
-            "ERR" if reason.contains("under this token") => StatusCode::UNPROCESSABLE_ENTITY,
-            "ERR" if reason.contains("-tokens-max") => StatusCode::INSUFFICIENT_STORAGE,
-            "ERR" => StatusCode::BAD_REQUEST,
+        let status = match ErrorCode::of(text) {
+            Some(ErrorCode::NoAuth | ErrorCode::WrongPassword) => StatusCode::UNAUTHORIZED,
+            Some(ErrorCode::NoPermission | ErrorCode::Denied) => StatusCode::FORBIDDEN,
+            Some(ErrorCode::WrongType) => StatusCode::CONFLICT,
+            Some(ErrorCode::OutOfMemory) => StatusCode::INSUFFICIENT_STORAGE,
+            Some(ErrorCode::Generic) => match KnownError::of(text) {
+                Some(KnownError::NotInteger | KnownError::Overflow) => StatusCode::CONFLICT,
+                Some(KnownError::TokenReused) => StatusCode::UNPROCESSABLE_ENTITY,
+                Some(KnownError::TooManyTokens) => StatusCode::INSUFFICIENT_STORAGE,
+                _ => StatusCode::BAD_REQUEST,
+            },
             // LOADING, BUSY, MISCONF, NOQUORUM, CLUSTERDOWN, UNAVAILABLE, UNKNOWN and the like: a
             // later attempt may succeed.
             _ => StatusCode::SERVICE_UNAVAILABLE,

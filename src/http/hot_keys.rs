@@ -4,6 +4,7 @@ use super::error::Failure;
 use super::json::{of_reply, ok};
 use super::routes::Commands;
 use axum::response::Response;
+use headcount_resp::KnownError;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -19,7 +20,7 @@ pub async fn find(mut commands: Commands) -> Result<Response, Failure> {
         [b"HOTKEYS", b"START", b"METRICS", b"1", b"CPU", b"DURATION", seconds.as_bytes()];
     match link.call(&start).await {
         Ok(_) => sleep(DURATION).await,
-        Err(failure) if failure.reason.contains("already in progress") => {}
+        Err(failure) if KnownError::HotKeysRunning.matches(&failure.reason) => {}
         Err(failure) => return Err(failure),
     }
     let report = of_reply(&link.call(&[b"HOTKEYS", b"GET"]).await?);

@@ -6,7 +6,7 @@ use super::error::Failure;
 use axum::http::StatusCode;
 use headcount_client::{Reply, read_reply};
 use headcount_node::InternalConnector;
-use headcount_resp::{Protocol, ReplyScanner, ReplyWriter};
+use headcount_resp::{ErrorCode, Protocol, ReplyScanner, ReplyWriter};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -38,7 +38,7 @@ impl Link {
         }
         match link.call(&hello).await {
             // Redis's text explains the arguments of HELLO.
-            Err(failure) if failure.reason.starts_with("NOAUTH") => {
+            Err(failure) if ErrorCode::NoAuth.matches(&failure.reason) => {
                 Err(Failure::of_reply(b"NOAUTH Authentication required."))
             }
             Err(failure) => Err(failure),

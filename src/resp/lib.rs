@@ -4,6 +4,7 @@
 //! The crate has no knowledge of sockets and commands.
 
 mod error;
+mod error_code;
 pub mod info_text;
 mod inline;
 mod limits;
@@ -15,6 +16,7 @@ mod words;
 pub mod writer;
 
 pub use error::ProtocolError;
+pub use error_code::{ErrorCode, KnownError};
 pub use limits::Limits;
 pub use reply_scanner::{ReplyScanner, items};
 pub use reply_token::{MissingPart, ReplyToken};

@@ -7,6 +7,7 @@ use headcount_base::Name;
 use headcount_config::parse_address;
 use headcount_node::{Consensus, RequestedMembershipChange};
 use headcount_paxos::router::{MembershipChange, Voter, VoterRole};
+use headcount_resp::KnownError;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -22,8 +23,7 @@ pub const VOTER: Command = Command {
     ..BASE
 };
 
-const NO_PREFIX: CommandError =
-    CommandError::fixed("ERR there are no linearizable keys: linearizable-prefix is not set");
+const NO_PREFIX: CommandError = CommandError::fixed(KnownError::NoLinearizableKeys.text());
 const ENDED: CommandError = CommandError::fixed("ERR linearizable keys are not served any more");
 
 fn voter(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -6,6 +6,7 @@ use crate::request::redaction::hide;
 use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_acl::DEFAULT_USER;
+use headcount_resp::KnownError;
 
 pub const AUTH: Command = Command {
     name: "auth",
@@ -20,10 +21,7 @@ pub const AUTH: Command = Command {
     ..BASE
 };
 
-const NO_PASSWORD_SET: CommandError = CommandError::fixed(
-    "ERR AUTH <password> called without any password configured for the default user. Are you \
-     sure your configuration is correct?",
-);
+const NO_PASSWORD_SET: CommandError = CommandError::fixed(KnownError::NoPasswordSet.text());
 
 fn auth(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let has_no_password = || call.node.access.default_account().user().needs_no_password();

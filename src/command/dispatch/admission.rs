@@ -1,11 +1,12 @@
 //! Checks whether a request may run: its user, the connection's mode, and the state of the node.
 
 use super::*;
+use headcount_resp::KnownError;
 
 const NO_AUTH: &str = "NOAUTH Authentication required.";
 const NO_MULTI: &str = "ERR Command not allowed inside a transaction";
-const LOADING: &str = "LOADING Headcount is loading the dataset from its peers";
-const READING: &str = "LOADING Redis is loading the dataset in memory";
+const LOADING: &str = KnownError::LoadingFromPeers.text();
+const READING: &str = KnownError::LoadingFromDisk.text();
 const MONITOR_TOUCHES_KEYS: &str = "ERR Replica can't interact with the keyspace";
 const FOR_SUBSCRIBERS: &str = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this \
      context";

@@ -10,9 +10,10 @@ use crate::shared::stream_keys;
 use crate::table::{CommandGroup, Needs, Route, ScriptName, Split};
 use headcount_base::key_slot;
 use headcount_replication::{Owner, Owners, SlotPhase, SlotTable};
+use headcount_resp::KnownError;
 use std::sync::Arc;
 
-pub(super) const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
+pub(super) const CROSS_SLOT: &str = KnownError::CrossSlot.text();
 
 /// Where a request has to be executed.
 pub(super) enum Destination {

@@ -2,8 +2,9 @@
 
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
+use headcount_resp::KnownError;
 
-pub const OUT_OF_RANGE: CommandError = CommandError::fixed("ERR DB index is out of range");
+pub const OUT_OF_RANGE: CommandError = CommandError::fixed(KnownError::NoSuchDatabase.text());
 const NOT_32_BITS: CommandError =
     CommandError::fixed("ERR value is out of range, value must between -2147483648 and 2147483647");
 

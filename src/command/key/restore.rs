@@ -7,6 +7,7 @@ use crate::{Args, Call, CommandError};
 use headcount_base::Replica;
 use headcount_base::number::parse_i64;
 use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
+use headcount_resp::KnownError;
 use headcount_store::{EventClasses, KeyRef, Kind, NotMerged, Value};
 
 pub const RESTORE: Command = Command {
@@ -46,18 +47,9 @@ pub(super) const BAD_FORMAT: CommandError = CommandError::fixed("ERR Bad data fo
 
 const MERGED_TTL: CommandError =
     CommandError::fixed("ERR MERGE takes the deadline that is in the payload: the TTL must be 0");
-const NEEDS_TOMBSTONES: CommandError = CommandError::fixed(
-    "ERR MERGE needs a node that keeps tombstones: set appendonly or cluster-port",
-);
-// `headcount restore` recognises the first words of this error, of `NEEDS_TOMBSTONES` and of
-// `UNKNOWN_DELETIONS`.
-const STALE_PAYLOAD: CommandError = CommandError::fixed(
-    "STALE the payload may bring back deleted data, because it is too old to merge. RESTORE without \
-     MERGE writes it as new data",
-);
-const UNKNOWN_DELETIONS: CommandError = CommandError::fixed(
-    "TRYAGAIN this node has yet to learn from its peers what they have deleted: try again in a moment",
-);
+const NEEDS_TOMBSTONES: CommandError = CommandError::fixed(KnownError::MergeNeedsTombstones.text());
+const STALE_PAYLOAD: CommandError = CommandError::fixed(KnownError::PayloadTooOld.text());
+const UNKNOWN_DELETIONS: CommandError = CommandError::fixed(KnownError::DeletionsUnknown.text());
 const AHEAD_OF_SELF: CommandError = CommandError::fixed(
     "ERR the payload has newer counts of this node than the node itself, whose data must have been lost or \
      replaced by an older copy",
@@ -255,9 +247,8 @@ fn merge_payload(
         )),
         NotMerged::NotAdmitted(NotAdmitted::Stale) => STALE_PAYLOAD,
         NotMerged::NotAdmitted(NotAdmitted::Unknown) => UNKNOWN_DELETIONS,
-        // `headcount restore` recognises the first words of this error.
         NotMerged::NotAdmitted(why @ NotAdmitted::Removed(_)) => {
-            CommandError::text(format!("STALE the payload cannot be merged: {why}"))
+            CommandError::text(format!("{}{why}", KnownError::PayloadOfRemovedNode.text()))
         }
     })?;
     Ok(())

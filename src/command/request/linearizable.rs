@@ -13,7 +13,7 @@ use headcount_base::Name;
 use headcount_node::{Consensus, Node, Recorder};
 use headcount_paxos::Outcome;
 use headcount_paxos::operation::{Operation, Request};
-use headcount_resp::ReplyWriter;
+use headcount_resp::{KnownError, ReplyWriter};
 
 const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
 
@@ -147,7 +147,8 @@ pub fn refusal(
     {
         // `headcount follow` recognises the first words.
         return Some(format!(
-            "ERR linearizable keys ('{prefix}') cannot be used in transactions and scripts"
+            "{}('{prefix}') cannot be used in transactions and scripts",
+            KnownError::LinearizableKey.text()
         ));
     }
     // ONCE works on these keys if the command that it runs does.

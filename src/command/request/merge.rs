@@ -1,7 +1,7 @@
 //! Derives the reply to a request from the replies of several groups.
 
 use crate::table::Needs;
-use headcount_resp::{Protocol, ReplyToken, ReplyWriter, items};
+use headcount_resp::{ErrorCode, Protocol, ReplyToken, ReplyWriter, items};
 
 /// How the reply to a request follows from those to its pieces.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,12 +30,14 @@ impl Merge {
         let chosen = match (self, errors.clone().next()) {
             (Merge::Alike(Needs::Own), _) | (Merge::Alike(_), None) => replies.first(),
             (Merge::Alike(Needs::Any), first) => {
-                success.or(errors.find(|error| !error.starts_with(b"-NOTBUSY"))).or(first)
+                success.or(errors.find(|error| !ErrorCode::NotBusy.matches(error))).or(first)
             }
             (_, Some(error)) if writes && success.is_some() => {
                 return reply.error(&in_part(error));
             }
-            (_, first @ Some(_)) => errors.find(|error| error.starts_with(b"-UNKNOWN ")).or(first),
+            (_, first @ Some(_)) => {
+                errors.find(|error| ErrorCode::OutcomeUnknown.matches(error)).or(first)
+            }
             (Merge::Sum, None) => {
                 return reply.integer(replies.iter().filter_map(|reply| integer(reply)).sum());
             }
@@ -57,7 +59,8 @@ impl Merge {
 fn in_part(error: &[u8]) -> String {
     let text = error_text(error);
     let cause = text.strip_suffix(NOTHING_DONE).unwrap_or(&text);
-    format!("UNKNOWN the command has taken effect in some groups, but another has failed: {cause}")
+    let code = ErrorCode::OutcomeUnknown;
+    format!("{code} the command has taken effect in some groups, but another has failed: {cause}")
 }
 
 /// The end of every error that says that a forwarded request was not executed.

@@ -4,6 +4,7 @@ use crate::Args;
 use crate::registry::{self, CommandEntry};
 use headcount_config::Config;
 use headcount_node::{Disk, Node};
+use headcount_resp::KnownError;
 
 /// Maximum number of bytes that Redis quotes from a request.
 const QUOTED_MAX_BYTES: usize = 128;
@@ -111,7 +112,8 @@ fn unknown_command(name: &[u8], args: Args<'_>) -> Refusal {
     }
     let name = cut(name, QUOTED_MAX_BYTES);
     let advice = advice(name).unwrap_or_default().as_bytes();
-    error(&[b"ERR unknown command '", name, b"', with args beginning with: ", &quoted, advice])
+    let start = KnownError::UnknownCommand.text().as_bytes();
+    error(&[start, name, b"', with args beginning with: ", &quoted, advice])
 }
 
 /// What to use instead of a command that tools and scripts for Redis send.

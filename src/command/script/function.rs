@@ -9,6 +9,7 @@ use crate::{Call, CommandError, busy_with, subcommand_refused};
 use headcount_base::glob;
 use headcount_node::scripts::Kind;
 use headcount_rdb::{read_functions, write_functions};
+use headcount_resp::KnownError;
 use headcount_script::{Libraries, Library, LoadedLibrary, Registered};
 use std::sync::Arc;
 
@@ -174,7 +175,10 @@ fn load_one(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     }
     if after.remove(&name).is_some() && !replaces {
-        return Err(CommandError::text(format!("ERR Library '{name}' already exists")));
+        return Err(CommandError::text(format!(
+            "ERR Library '{name}'{}",
+            KnownError::AlreadyExists.text()
+        )));
     }
     refused(load(call.node, library).and_then(|loaded| after.add(loaded)))?;
     replace(call, &before, after);

@@ -4,6 +4,7 @@ use super::{ADMINISTRATION, BASE, HELP};
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
 use headcount_node::{HotKeysOptions, HotKeysReport};
+use headcount_resp::KnownError;
 use std::ops::RangeInclusive;
 
 pub const HOTKEYS: Command = Command {
@@ -60,7 +61,7 @@ fn start(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.node.hot_keys.is_active()
         && call.node.hot_keys.report(call.now_ms()).is_some_and(|it| it.is_active)
     {
-        return Err(CommandError::fixed("ERR hotkey tracking session already in progress"));
+        return Err(CommandError::fixed(KnownError::HotKeysRunning.text()));
     }
     let options = parse(call.args)?;
     call.node.hot_keys.start(options, call.now_ms());

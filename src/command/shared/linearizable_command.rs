@@ -10,7 +10,7 @@ use headcount_paxos::Outcome;
 use headcount_paxos::comparison::digest;
 use headcount_paxos::operation::{DeadlineChange, Operation, OperationError, Reply};
 use headcount_paxos::tokens::Token;
-use headcount_resp::ReplyWriter;
+use headcount_resp::{KnownError, ReplyWriter};
 use std::sync::Arc;
 
 /// Reply to an operation that may or may not have taken effect.
@@ -186,7 +186,7 @@ fn error_of(outcome: &Outcome) -> Option<String> {
         OperationError::WrongType => CommandError::WRONG_TYPE,
         OperationError::TooLong => CommandError::fixed("ERR a linearizable value is at most 1 MiB"),
         OperationError::TokenOfAnotherCommand => {
-            CommandError::fixed("ERR another command has run under this token")
+            CommandError::fixed(KnownError::TokenReused.text())
         }
         OperationError::TokensFull => {
             CommandError::fixed("ERR linearizable-tokens-max is reached: the command was not run")

@@ -4,6 +4,7 @@ use super::ids::parse_id;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_crdt::{PartName, TokenSettings};
+use headcount_resp::KnownError;
 use headcount_store::{EntryId, Missing, StreamEdit};
 use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_128;
@@ -16,7 +17,7 @@ const NO_TOKEN: CommandError =
     CommandError::fixed("ERR syntax error, IDMP requires a non-empty idempotent ID");
 const EMPTY_PRODUCER: CommandError = CommandError::fixed("ERR producer ID must be non-empty");
 const EMPTY_TOKEN: CommandError = CommandError::fixed("ERR idempotent ID must be non-empty");
-const NO_ENTRY: CommandError = CommandError::fixed("ERR No such message in stream");
+const NO_ENTRY: CommandError = CommandError::fixed(KnownError::NoStreamEntry.text());
 const OTHER_ENTRY: CommandError =
     CommandError::fixed("ERR IID already exists for this producer with a different stream ID");
 const NOTHING_TO_SET: CommandError =

@@ -11,7 +11,7 @@ use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
 use headcount_node::{Listing, Presence, Unblock};
 use headcount_replication::Owners;
-use headcount_resp::Protocol;
+use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
@@ -69,9 +69,9 @@ impl ExchangeFailure {
     pub fn text(&self, is_alone: bool) -> String {
         match self {
             ExchangeFailure::NotExecuted(why) if is_alone => {
-                format!("CLUSTERDOWN {why}{NOTHING_DONE}")
+                format!("{} {why}{NOTHING_DONE}", ErrorCode::ClusterDown)
             }
-            ExchangeFailure::NotExecuted(why) => format!("UNAVAILABLE {why}{NOTHING_DONE}"),
+            ExchangeFailure::NotExecuted(why) => format!("{} {why}{NOTHING_DONE}", ErrorCode::Unavailable),
             ExchangeFailure::Unknown => UNKNOWN.to_owned(),
         }
     }

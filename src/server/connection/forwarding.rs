@@ -14,7 +14,7 @@ use headcount_command::{ABORTED_BECAUSE, After, Batch};
 use headcount_node::Unblock;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Owners;
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{KnownError, Protocol, ReplyWriter};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -27,11 +27,11 @@ const FLUSH_REPEATS_MAX: usize = 2;
 
 /// Errors of a target that has done nothing, and that make some libraries send a whole pipeline
 /// again. Targets send them while they load their data, or if they run an older release.
-const RETRIED: [&str; 4] = [
-    "-LOADING Headcount is loading",
-    "-LOADING Redis is loading",
-    "-CLUSTERDOWN no node of group",
-    "-TRYAGAIN the keys are moving",
+const RETRIED: [KnownError; 4] = [
+    KnownError::LoadingFromPeers,
+    KnownError::LoadingFromDisk,
+    KnownError::GroupDown,
+    KnownError::KeysMoving,
 ];
 
 /// A round that has been sent.
@@ -314,7 +314,9 @@ impl Flight {
 
     /// Changes the code of the reply that begins at `start` if it is one of [`RETRIED`].
     fn disarm(&mut self, start: usize) {
-        let is_retried = RETRIED.iter().any(|text| self.out[start..].starts_with(text.as_bytes()));
+        let reply = &self.out[start..];
+        let is_retried = reply.starts_with(b"-")
+            && KnownError::of(reply).is_some_and(|it| RETRIED.contains(&it));
         if is_retried && !self.is_alone {
             let text = error_text(&self.out.split_off(start));
             let why = text.split_once(' ').map_or("", |(_, why)| why);

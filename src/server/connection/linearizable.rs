@@ -10,6 +10,7 @@ use headcount_paxos::Outcome;
 use headcount_paxos::change::ChangeError;
 use headcount_paxos::operation::Request;
 use headcount_paxos::router::MembershipChangeError;
+use headcount_resp::ErrorCode;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -62,12 +63,12 @@ impl Connection<'_> {
 }
 
 /// The error code. As for writes to keys, it shows whether the change may still take effect.
-fn code(error: MembershipChangeError) -> &'static str {
+fn code(error: MembershipChangeError) -> ErrorCode {
     match error {
-        MembershipChangeError::Change(ChangeError::NoQuorum) => "NOQUORUM",
+        MembershipChangeError::Change(ChangeError::NoQuorum) => ErrorCode::NoQuorum,
         MembershipChangeError::Change(ChangeError::Unknown) | MembershipChangeError::InProgress => {
-            "UNKNOWN"
+            ErrorCode::OutcomeUnknown
         }
-        _ => "ERR",
+        _ => ErrorCode::Generic,
     }
 }

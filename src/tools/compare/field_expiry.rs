@@ -4,6 +4,7 @@ use crate::remote::{self, Link, RemoteError, is_lasting, unexpected};
 use crate::transfer::MEMBERS;
 use crate::transfer::{expire_together, pipeline};
 use headcount_client::Reply;
+use headcount_resp::{ErrorCode, KnownError};
 use std::collections::BTreeSet;
 
 /// Number of fields that one server is asked about before the other is. The time between their
@@ -42,7 +43,7 @@ pub fn differing<'n>(
     let mut found = BTreeSet::new();
     let Some(first) = hashes.first() else { return Ok(found) };
     let probe = remote::ask(source, &[b"HPTTL", first.in_source, b"FIELDS", b"1", b"a"])?;
-    if matches!(probe, Reply::Error(text) if text.starts_with(b"ERR unknown command")) {
+    if matches!(probe, Reply::Error(text) if KnownError::UnknownCommand.matches(&text)) {
         return Ok(found);
     }
     for hashes in batches(hashes, |hash| hash.fields) {
@@ -86,7 +87,7 @@ fn batches<T>(items: &[T], fields: impl Fn(&T) -> usize) -> impl Iterator<Item =
 fn items(reply: Reply) -> Result<Vec<Reply>, RemoteError> {
     match reply {
         Reply::Array(items) => Ok(items),
-        Reply::Error(ref text) if is_lasting(text) || text.starts_with(b"NOPERM") => {
+        Reply::Error(ref text) if is_lasting(text) || ErrorCode::NoPermission.matches(text) => {
             Err(unexpected(&reply))
         }
         _ => Ok(Vec::new()),

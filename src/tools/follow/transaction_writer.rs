@@ -9,11 +9,9 @@ use super::error::MigrateError;
 use super::external_writes::Batch;
 use super::left_out::LeftOut;
 use crate::cli::{Login, MigrateOptions};
-use crate::remote::{
-    self, RemoteError, ask, call, databases, is_lasting, is_outcome_unknown, scan, unexpected,
-};
+use crate::remote::{self, RemoteError, ask, call, databases, is_lasting, scan, unexpected};
 use headcount_client::{Client, Reply};
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{ErrorCode, KnownError, Protocol, ReplyWriter};
 use memchr::memmem::find;
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -21,8 +19,6 @@ use std::time::Duration;
 
 /// Time between two attempts to reach the server, or to write while it refuses that.
 const RETRY: Duration = Duration::from_millis(500);
-/// How Headcount's error for a linearizable key in a transaction begins.
-const LINEARIZABLE: &[u8] = b"ERR linearizable keys ";
 
 pub struct Handover<'o> {
     login: &'o Login,
@@ -222,7 +218,7 @@ impl<'o> Handover<'o> {
         let (mut refusal, mut unfit) = (None, Vec::new());
         for place in std::iter::once(None).chain(sent.iter().map(|sent| sent.edit)) {
             match (self.client.receive().map_err(broken)?, place) {
-                (Reply::Error(text), Some(place)) if text.starts_with(LINEARIZABLE) => {
+                (Reply::Error(text), Some(place)) if KnownError::LinearizableKey.matches(&text) => {
                     unfit.push(place);
                 }
                 (Reply::Error(text), _) => {
@@ -329,17 +325,18 @@ fn broken(error: std::io::Error) -> Failure {
 
 fn failure(text: &[u8], login: &Login) -> Failure {
     let shown = String::from_utf8_lossy(text).into_owned();
-    if is_outcome_unknown(text) {
-        return Failure::Broken(RemoteError::Refused(shown));
+    match (ErrorCode::of(text), KnownError::of(text)) {
+        (Some(ErrorCode::OutcomeUnknown), _) => Failure::Broken(RemoteError::Refused(shown)),
+        (Some(ErrorCode::TryAgain | ErrorCode::Busy), _) => Failure::Refused(shown),
+        _ if is_lasting(text) => Failure::Refused(shown),
+        (_, Some(KnownError::CrossSlot)) => {
+            Failure::Fatal(MigrateError::Divided(login.target.clone()))
+        }
+        (_, Some(KnownError::UnknownCommand))
+            if shown.to_lowercase().contains("command 'guest'") =>
+        {
+            Failure::Fatal(MigrateError::OldTarget)
+        }
+        _ => Failure::Fatal(MigrateError::Rejected(RemoteError::Refused(shown))),
     }
-    if is_lasting(text) || text.starts_with(b"TRYAGAIN ") || text.starts_with(b"BUSY ") {
-        return Failure::Refused(shown);
-    }
-    if shown.contains("CROSSSLOT ") {
-        return Failure::Fatal(MigrateError::Divided(login.target.clone()));
-    }
-    Failure::Fatal(match shown.to_lowercase().contains("unknown command 'guest'") {
-        true => MigrateError::OldTarget,
-        false => MigrateError::Rejected(RemoteError::Refused(shown)),
-    })
 }

@@ -9,7 +9,7 @@ use super::summary::Summary;
 use crate::remote::{Link, RemoteError, ask, is_lasting, unexpected};
 use headcount_client::Reply;
 use headcount_rdb::Kind;
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{KnownError, Protocol, ReplyWriter};
 
 /// Number of commands at which a batch is sent. `BATCH_BYTES` is the same limit in bytes.
 const BATCH_COMMANDS: usize = 512;
@@ -250,7 +250,7 @@ impl Pipeline<'_> {
         for command in &missed.commands {
             let key = missed.key(command);
             match self.link.receive().map_err(RemoteError::Broken)? {
-                Reply::Error(text) if text.starts_with(b"ERR unknown command") => {
+                Reply::Error(text) if KnownError::UnknownCommand.matches(&text) => {
                     self.summary.skip("reference to a deleted entry".to_owned());
                 }
                 Reply::Error(text) if refused.replace(key) != Some(key) => {
@@ -378,7 +378,7 @@ fn has_missed_entry(reply: &Reply) -> bool {
     match reply {
         Reply::Array(claimed) => claimed.is_empty(),
         Reply::Integer(returned) => *returned == 0,
-        Reply::Error(text) => text == b"ERR No such message in stream",
+        Reply::Error(text) => KnownError::NoStreamEntry.matches(text),
         _ => false,
     }
 }

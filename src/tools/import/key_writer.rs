@@ -10,7 +10,7 @@ use crate::remote::Link;
 use crate::transfer::{reference_command, return_command, stream_commands};
 use headcount_client::Reply;
 use headcount_rdb::{Element, Key, Kind, StreamElement};
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{KnownError, Protocol, ReplyWriter};
 
 /// Number of elements at which a command for a large collection is sent. `PIECE_BYTES` is the same
 /// limit in bytes.
@@ -140,10 +140,12 @@ impl Writer<'_> {
         let reply = self.pipeline.call(&[words, &[code]].concat())?;
         let summary = self.summary();
         match reply {
-            Reply::Error(text) if text.starts_with(b"ERR unknown command") => {
+            Reply::Error(text) if KnownError::UnknownCommand.matches(&text) => {
                 summary.skip("function library".to_owned());
             }
-            Reply::Error(text) if text.ends_with(b"already exists") => summary.kept_libraries += 1,
+            Reply::Error(text) if KnownError::AlreadyExists.matches(&text) => {
+                summary.kept_libraries += 1
+            }
             Reply::Error(text) => {
                 let name = code.split(|byte| *byte == b'\n').next().unwrap_or_default();
                 summary.refuse(name, &String::from_utf8_lossy(&text));

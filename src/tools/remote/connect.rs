@@ -1,5 +1,6 @@
 //! Connects to a server and authenticates.
 
+use headcount_resp::{ErrorCode, KnownError};
 use std::io;
 use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
@@ -73,7 +74,7 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
         (Some(user), Some(password)) => ask(&mut client, target, &[b"AUTH", user, &password])?,
         // Like redis-cli, this ignores the error of a server that requires no password.
         (None, Some(password)) => ask(&mut client, target, &[b"AUTH", &password])?
-            .filter(|refusal| !refusal.starts_with("ERR AUTH ")),
+            .filter(|refusal| !KnownError::NoPasswordSet.matches(refusal)),
         (_, None) => None,
     };
     let refusal = match refusal {
@@ -81,7 +82,9 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
         refused => refused,
     };
     match refusal {
-        Some(reason) if !reason.starts_with("MISCONF ") => Err(refused(target.clone(), reason)),
+        Some(reason) if !ErrorCode::Misconfigured.matches(&reason) => {
+            Err(refused(target.clone(), reason))
+        }
         no_writes => Ok((client, no_writes)),
     }
 }
@@ -104,9 +107,9 @@ fn ask(
 }
 
 fn refused(target: Target, reason: String) -> RemoteError {
-    match reason.split(' ').next() {
-        Some("LOADING") => RemoteError::Loading(target),
-        Some("NOAUTH") => RemoteError::NoPassword(target),
+    match ErrorCode::of(&reason) {
+        Some(ErrorCode::Loading) => RemoteError::Loading(target),
+        Some(ErrorCode::NoAuth) => RemoteError::NoPassword(target),
         _ => RemoteError::Login { target, reason },
     }
 }

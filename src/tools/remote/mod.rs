@@ -21,25 +21,12 @@ pub use scan::{KeyPage, Page, Pages, databases, libraries, scan, select, texts, 
 
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
+use headcount_resp::ErrorCode;
 
 /// Default of `proto-max-bulk-len` in Redis, for servers that do not report theirs.
 const ARGUMENT_BYTES_MAX: usize = 512 << 20;
 /// Maximum number of bytes of a key's name that are shown.
 const NAME_BYTES: usize = 128;
-/// Codes of errors that are not about one key: further commands will fail too. The last three mean
-/// that other nodes do not answer.
-const LASTING: [&[u8]; 8] = [
-    b"OOM ",
-    b"MISCONF ",
-    b"READONLY ",
-    b"LOADING ",
-    b"NOAUTH ",
-    b"CLUSTERDOWN ",
-    b"UNAVAILABLE ",
-    UNKNOWN,
-];
-/// Code of the error after which a command may or may not have taken effect.
-const UNKNOWN: &[u8] = b"UNKNOWN ";
 
 /// Returns the maximum length of an argument in bytes. The server closes the connection if one is
 /// longer.
@@ -59,14 +46,12 @@ pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
     Ok(told.unwrap_or(ARGUMENT_BYTES_MAX))
 }
 
-/// Returns whether further commands will fail too after this error, whatever is in their keys.
+/// Whether an error concerns the server rather than one key, so that further commands fail too.
 pub fn is_lasting(error: &[u8]) -> bool {
-    LASTING.iter().any(|code| error.starts_with(code))
-}
-
-/// Returns whether a command may have taken effect in spite of this error.
-pub fn is_outcome_unknown(error: &[u8]) -> bool {
-    error.starts_with(UNKNOWN)
+    use ErrorCode::*;
+    let is_local = |code| matches!(code, OutOfMemory | Misconfigured | ReadOnly | Loading | NoAuth);
+    let is_of_peers = |code| matches!(code, ClusterDown | Unavailable | OutcomeUnknown);
+    ErrorCode::of(error).is_some_and(|code| is_local(code) || is_of_peers(code))
 }
 
 /// Formats a key's name for display. It is shortened, and control characters are escaped so that

@@ -4,6 +4,7 @@ use super::{Link, RemoteError, ask, call};
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_rdb::read_functions;
+use headcount_resp::KnownError;
 use std::collections::VecDeque;
 
 /// Maximum number of databases that are tried if the server does not list them.
@@ -42,9 +43,9 @@ fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
 /// Fails if the connection broke or the server refuses SELECT for another reason.
 pub fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
     match ask(link, &[b"SELECT", db.to_string().as_bytes()])? {
-        Reply::Error(text) if text.starts_with(b"ERR DB index") => Ok(false),
+        Reply::Error(text) if KnownError::NoSuchDatabase.matches(&text) => Ok(false),
         // A node of a cluster has only the first database, and refuses to select another one.
-        Reply::Error(text) if text.starts_with(b"ERR SELECT is not allowed") => Ok(false),
+        Reply::Error(text) if KnownError::SelectInCluster.matches(&text) => Ok(false),
         Reply::Error(text) => {
             Err(RemoteError::Refused(String::from_utf8_lossy(&text).into_owned()))
         }

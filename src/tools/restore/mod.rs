@@ -16,7 +16,7 @@ use headcount_base::key_slot;
 use headcount_client::{Client, Reply};
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{ErrorCode, KnownError, Protocol, ReplyWriter};
 use headcount_store::SlotSet;
 use retry::Retry;
 use summary::Summary;
@@ -27,25 +27,10 @@ const BATCH_BYTES: usize = 256 * 1024;
 
 const NO_DATABASE: &str = "the server has no such database";
 const TOO_LONG: &str = "it is longer than the server's proto-max-bulk-len";
-/// Codes of errors that say that nothing was done, and that may pass in a moment. All but the first
-/// are given while the new nodes of a group are starting.
-const PASSING: [&[u8]; 4] = [b"TRYAGAIN ", b"LOADING ", b"CLUSTERDOWN ", b"UNAVAILABLE "];
-/// Beginning of the error of a node that needs the report of each member before it merges.
-const UNINFORMED: &[u8] = b"TRYAGAIN this node has yet to learn";
 const MEMBER_AWAY: &str = "the server has not heard from all members. Start those that are down, or remove them by \
     CLUSTER FORGET. If the keys' group has lost its data since the backup, add --lost";
-/// Beginning of the error of a server that has dropped tombstones since the backup. It refuses keys
-/// that it does not have, because they may have been deleted.
-const STALE: &[u8] = b"STALE the payload may";
-/// Beginning of the error of a server that has removed a node since the backup.
-const NODE_REMOVED: &[u8] = b"STALE the payload cannot";
 const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
     --new` overwrites the keys. If their group has lost its data since, see docs/recovery.md#a-group-is-lost";
-/// Beginning of the error of a server without log and peers. It keeps no tombstones, so it cannot
-/// merge.
-const FORGETFUL: &[u8] = b"ERR MERGE needs";
-/// The error of a server that does not know the option LOST.
-const SYNTAX: &[u8] = b"ERR syntax error";
 const EARLIER_RELEASE: &str = "the group's nodes run an earlier release, which cannot restore a lost group. Upgrade \
     them, and restore again";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
@@ -230,21 +215,7 @@ impl Restore {
                 (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
                     return Err(stopped(name, &text));
                 }
-                (Reply::Error(text), _) if text.starts_with(STALE) => {
-                    self.summary.leave_deleted(name)
-                }
-                (Reply::Error(text), _) if text.starts_with(NODE_REMOVED) => {
-                    self.summary.refuse(name, MAY_COUNT_TWICE);
-                }
-                (Reply::Error(text), _) if text.starts_with(FORGETFUL) => {
-                    self.summary.refuse(name, CANNOT_MERGE);
-                }
-                (Reply::Error(text), _) if text == SYNTAX && self.is_lost => {
-                    self.summary.refuse(name, EARLIER_RELEASE);
-                }
-                (Reply::Error(text), _) => {
-                    self.summary.refuse(name, &String::from_utf8_lossy(&text));
-                }
+                (Reply::Error(text), _) => self.refuse(name, &text),
                 (_, Reply::Integer(0)) if batch.has_expired(sent) => self.summary.expired += 1,
                 (_, Reply::Integer(0)) => self.summary.leave_deleted(name),
                 _ if before == Reply::Integer(0) => self.summary.added += 1,
@@ -257,8 +228,27 @@ impl Restore {
     /// Whether a key is sent again after this error. A group that is down is waited for only if
     /// the user has named it or called it lost, and so has probably just started its nodes.
     fn may_pass(&self, error: &[u8]) -> bool {
-        let codes = if self.slots.is_some() || self.is_lost { &PASSING[..] } else { &PASSING[..1] };
-        codes.iter().any(|code| error.starts_with(code))
+        match ErrorCode::of(error) {
+            Some(ErrorCode::TryAgain) => true,
+            Some(ErrorCode::Loading | ErrorCode::ClusterDown | ErrorCode::Unavailable) => {
+                self.slots.is_some() || self.is_lost
+            }
+            _ => false,
+        }
+    }
+
+    /// Counts a key that the server has refused, with advice if there is any for the error.
+    fn refuse(&mut self, name: &[u8], error: &[u8]) {
+        let reason = match KnownError::of(error) {
+            Some(KnownError::PayloadTooOld) => return self.summary.leave_deleted(name),
+            Some(KnownError::PayloadOfRemovedNode) => MAY_COUNT_TWICE,
+            Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
+            Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,
+            // The server does not know the option LOST.
+            Some(KnownError::Syntax) if self.is_lost => EARLIER_RELEASE,
+            _ => &String::from_utf8_lossy(error),
+        };
+        self.summary.refuse(name, reason);
     }
 
     fn try_again(&mut self, mut batch: Batch) -> Result<(), BackupError> {
@@ -272,11 +262,8 @@ impl Restore {
         for Sent { name, error, .. } in &batch.keys {
             if is_lasting(error) {
                 return Err(stopped(name, error));
-            } else if error.starts_with(UNINFORMED) {
-                self.summary.refuse(name, MEMBER_AWAY);
-            } else {
-                self.summary.refuse(name, &String::from_utf8_lossy(error));
             }
+            self.refuse(name, error);
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use crate::cli::{Login, PlannedNode, Target};
 use crate::remote::{self, RemoteError, ask, call, texts, unexpected};
 use headcount_client::Reply;
+use headcount_resp::KnownError;
 use headcount_resp::info_text::{field, numbered, part};
 use std::thread;
 
@@ -102,7 +103,7 @@ fn view_of(address: &str, login: &Login) -> Result<ClusterView, RemoteError> {
     };
     let voters = match ask(&mut client, &[b"CLUSTER", b"VOTER", b"LIST"])? {
         Reply::Array(voters) => voters.into_iter().filter_map(voter_address).collect(),
-        Reply::Error(text) if text.starts_with(b"ERR there are no linearizable keys") => Vec::new(),
+        Reply::Error(text) if KnownError::NoLinearizableKeys.matches(&text) => Vec::new(),
         other => return Err(unexpected(&other)),
     };
     Ok(ClusterView {

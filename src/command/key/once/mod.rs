@@ -15,7 +15,7 @@ use crate::registry::CommandEntry;
 use crate::request::refusal::{Refusal, resolve};
 use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError, ResolvedRequest, request::permission};
-use headcount_resp::ReplyWriter;
+use headcount_resp::{KnownError, ReplyWriter};
 use headcount_store::KeyRef;
 use record::Record;
 use user_token::UserToken;
@@ -36,10 +36,8 @@ pub const ONCE: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-const ANOTHER_COMMAND: CommandError =
-    CommandError::fixed("ERR another command has run under this token");
-const NO_ROOM: CommandError =
-    CommandError::fixed("ERR once-tokens-max is reached: the command was not run");
+const ANOTHER_COMMAND: CommandError = CommandError::fixed(KnownError::TokenReused.text());
+const NO_ROOM: CommandError = CommandError::fixed(KnownError::TooManyTokens.text());
 
 fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let args = call.args;

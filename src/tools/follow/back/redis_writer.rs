@@ -13,7 +13,7 @@ use crate::transfer::pipeline;
 use crate::transfer::stream_commands;
 use headcount_client::{Client, Reply};
 use headcount_rdb::{Element, Value, read_payload, write_plain_payload};
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_resp::{ErrorCode, Protocol, ReplyWriter};
 
 /// Size from which collected commands are sent.
 const REQUEST_BYTES: usize = 4 << 20;
@@ -251,7 +251,7 @@ impl RedisWriter {
 
     fn heed(&mut self, command: &Collected, text: &[u8]) -> Result<(), MigrateError> {
         let reason = String::from_utf8_lossy(text).trim_end_matches('.').to_owned();
-        if is_lasting(text) || reason.starts_with("MOVED") {
+        if is_lasting(text) || ErrorCode::Moved.matches(text) {
             return Err(MigrateError::NotWritten { server: self.target.clone(), reason });
         }
         if command.is_restore {

@@ -9,6 +9,7 @@ use crate::follow::checkpoint::Position;
 use crate::follow::error::MigrateError;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
+use headcount_resp::{ErrorCode, KnownError};
 use std::io::{self, BufRead, Write};
 use std::time::{Duration, Instant};
 
@@ -32,10 +33,15 @@ const NEWEST: &str = "255.255.255";
 /// A port that does not exist. Sentinel takes every replica that names one for a server to which it
 /// can fail over.
 const NO_PORT: &str = "65536";
-/// Beginnings of temporary errors: the server is loading its data, or is itself a replica that has
-/// not synchronised yet. It will accept a replica later.
-const PASSING: [&str; 6] =
-    ["NOMASTERLINK", "LOADING", "MASTERDOWN", "TRYAGAIN", "BUSY", "ERR Can't SYNC"];
+/// Codes of temporary errors: the server is loading its data, or is itself a replica that has not
+/// synchronised yet. It will accept a replica later.
+const TEMPORARY: [ErrorCode; 5] = [
+    ErrorCode::NoMasterLink,
+    ErrorCode::Loading,
+    ErrorCode::MasterDown,
+    ErrorCode::TryAgain,
+    ErrorCode::Busy,
+];
 
 pub struct Source {
     client: Client,
@@ -88,8 +94,8 @@ impl Source {
             }
             _ => {
                 let reason = answer.trim_start_matches('-').to_owned();
-                let is_passing = PASSING.iter().any(|text| reason.starts_with(text));
-                return Err(match is_passing {
+                let is_temporary = ErrorCode::of(&reason).is_some_and(|it| TEMPORARY.contains(&it));
+                return Err(match is_temporary || KnownError::CannotSync.matches(&reason) {
                     true => MigrateError::NotReady(reason),
                     false => MigrateError::Refused(reason),
                 });
