@@ -41,4 +41,4 @@ pub use stream::StreamElement;
 pub use text::TEXT_BYTES_MAX;
 pub use types::Dialect;
 pub use value::Element;
-pub use writer::{Value, write_length, write_payload, write_plain_payload};
+pub use writer::{write_length, write_payload, write_value};

@@ -2,6 +2,7 @@
 
 use super::stream::StreamElement;
 use super::stream_node::write_node;
+use super::value::Element;
 use super::writer::{write_length, write_text};
 use headcount_base::EntryId;
 use std::collections::BTreeMap;
@@ -18,11 +19,12 @@ struct Group<'a> {
 }
 
 /// Writes a stream in the layout of Redis 7.0, which has no tokens.
-pub fn write_stream(elements: &[StreamElement<'_>], out: &mut Vec<u8>) {
+pub fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut Vec<u8>) {
     let (mut entries, mut groups) = (Vec::new(), BTreeMap::<&[u8], Group<'_>>::new());
     let mut totals = (EntryId::MIN, EntryId::MIN, 0);
     for element in elements {
-        match *element {
+        let Element::Stream(element) = element else { continue };
+        match element {
             StreamElement::Entry { id, fields } => entries.push((id, fields)),
             StreamElement::Totals { last, max_deleted, added } => {
                 totals = (last, max_deleted, added);

@@ -9,29 +9,53 @@ use super::stream_reader::StreamReader;
 use super::template::{Templated, Templates};
 use headcount_base::number::parse_i64;
 
-/// An element of a value.
+/// An element of a value. Values pass between files, payloads, the store and commands as sequences
+/// of elements, so that a large collection need not be in memory as a whole.
+///
+/// Deadlines are Unix times in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Element<'a> {
     /// A whole string.
     Text(&'a [u8]),
-    /// A member of a set, or an element of a list from left to right. Only members of sets have
-    /// deadlines, given as Unix times in milliseconds.
+    /// A member of a set, or an element of a list from left to right, which has no deadline.
     Member {
         member: &'a [u8],
         deadline_ms: Option<i64>,
     },
-    /// A field of a hash, with its deadline if it has one.
+    /// A field of a hash.
     Field {
         name: &'a [u8],
         value: &'a [u8],
         deadline_ms: Option<i64>,
     },
-    /// A member of a sorted set. The score is never NaN.
+    /// A member of a sorted set. The score is never NaN. RDB values have no such deadlines.
     Scored {
         member: &'a [u8],
         score: f64,
+        deadline_ms: Option<i64>,
     },
     Stream(StreamElement<'a>),
+}
+
+impl<'a> Element<'a> {
+    /// Returns the name of a member or field. The name of any other element is empty.
+    pub fn name(self) -> &'a [u8] {
+        match self {
+            Element::Member { member, .. } | Element::Scored { member, .. } => member,
+            Element::Field { name, .. } => name,
+            Element::Text(_) | Element::Stream(_) => &[],
+        }
+    }
+
+    /// Returns the deadline of a member or field, if it has one.
+    pub fn deadline_ms(self) -> Option<i64> {
+        match self {
+            Element::Member { deadline_ms, .. }
+            | Element::Field { deadline_ms, .. }
+            | Element::Scored { deadline_ms, .. } => deadline_ms,
+            Element::Text(_) | Element::Stream(_) => None,
+        }
+    }
 }
 
 /// Which items of a packed value form one element.
@@ -223,9 +247,11 @@ impl ValueReader {
             Item::Field(_) => {
                 Element::Field { name: &self.first, value: &self.second, deadline_ms }
             }
-            Item::Scored(form) => {
-                Element::Scored { member: &self.first, score: score(form, input)? }
-            }
+            Item::Scored(form) => Element::Scored {
+                member: &self.first,
+                score: score(form, input)?,
+                deadline_ms: None,
+            },
         })
     }
 
@@ -348,7 +374,7 @@ impl ValueReader {
             }
             Shape::Scored => {
                 let score = parse_score(second).ok_or(damage(Problem::Score))?;
-                Element::Scored { member: first, score }
+                Element::Scored { member: first, score, deadline_ms: None }
             }
         }))
     }

@@ -1,105 +1,89 @@
 //! Encodes values and payloads that Redis and Valkey can read.
 
 use super::input::CRC;
+use super::kind::Kind;
 use super::reader::FIELD;
-use super::stream::StreamElement;
 use super::stream_writer::write_stream;
+use super::value::Element;
 
 /// Name of the information field that contains Headcount's own state.
 pub const STATE_FIELD: &[u8] = b"headcount-state";
 
-/// A value as RDB files have it.
-pub enum Value<'v> {
-    Text(&'v [u8]),
-    List(Vec<&'v [u8]>),
-    Set(Vec<&'v [u8]>),
-    /// Members with their scores.
-    Scored(Vec<(&'v [u8], f64)>),
-    /// Fields and their values in turn.
-    Hash(Vec<&'v [u8]>),
-    /// Fields with their values and deadlines, as Unix times in milliseconds. Only Redis 7.4 and
-    /// later read it.
-    TimedHash(Vec<(&'v [u8], &'v [u8], Option<u64>)>),
-    /// Only Redis 7.0 and later read it, and Valkey.
-    Stream(Vec<StreamElement<'v>>),
-    /// A stream that is encoded already, beginning with its type.
-    EncodedStream(&'v [u8]),
+/// Appends the type and the elements of a value, and returns the lowest RDB version that has the
+/// type. Only [`Kind::TimedHash`] keeps the deadlines of its elements. Types that Headcount lacks
+/// cannot be written.
+pub fn write_value<'v>(
+    kind: Kind,
+    elements: impl Iterator<Item = Element<'v>>,
+    out: &mut Vec<u8>,
+) -> u16 {
+    match kind {
+        Kind::Stream => {
+            out.push(19);
+            write_stream(elements, out);
+            return 10;
+        }
+        Kind::TimedHash => {
+            out.push(24);
+            write_timed_fields(&elements.collect::<Vec<_>>(), out);
+            return 12;
+        }
+        Kind::String => out.push(0),
+        Kind::List => out.push(1),
+        Kind::Hash => out.push(4),
+        Kind::SortedSet => out.push(5),
+        _ => out.push(2),
+    }
+    let start = out.len();
+    let count = elements.map(|element| write_element(element, out)).fold(0, |count, ()| count + 1);
+    if kind != Kind::String {
+        let mut length = Vec::new();
+        write_length(count, &mut length);
+        out.splice(start..start, length);
+    }
+    9
 }
 
-impl Value<'_> {
-    /// The lowest RDB version that has the type.
-    fn version(&self) -> u16 {
-        match self {
-            Value::TimedHash(_) => 12,
-            Value::Stream(_) | Value::EncodedStream(_) => 10,
-            _ => 9,
+fn write_element(element: Element<'_>, out: &mut Vec<u8>) {
+    match element {
+        Element::Text(string) | Element::Member { member: string, .. } => write_text(string, out),
+        Element::Field { name, value, .. } => {
+            write_text(name, out);
+            write_text(value, out);
         }
-    }
-
-    /// Appends the type, the name if this is an entry of a file, and the value.
-    pub fn write(&self, name: Option<&[u8]>, out: &mut Vec<u8>) {
-        out.push(match self {
-            Value::Text(_) => 0,
-            Value::List(_) => 1,
-            Value::Set(_) => 2,
-            Value::Hash(_) => 4,
-            Value::Scored(_) => 5,
-            Value::Stream(_) => 19,
-            Value::EncodedStream(encoded) => encoded.first().copied().unwrap_or_default(),
-            Value::TimedHash(_) => 24,
-        });
-        name.into_iter().for_each(|name| write_text(name, out));
-        match self {
-            Value::Text(text) => write_text(text, out),
-            Value::List(items) | Value::Set(items) => {
-                write_length(items.len() as u64, out);
-                items.iter().for_each(|item| write_text(item, out));
-            }
-            Value::Hash(items) => {
-                write_length(items.len() as u64 / 2, out);
-                items.iter().for_each(|item| write_text(item, out));
-            }
-            Value::Scored(items) => {
-                write_length(items.len() as u64, out);
-                for (member, score) in items {
-                    write_text(member, out);
-                    out.extend_from_slice(&score.to_le_bytes());
-                }
-            }
-            Value::Stream(elements) => write_stream(elements, out),
-            Value::EncodedStream(encoded) => {
-                out.extend_from_slice(encoded.get(1..).unwrap_or_default());
-            }
-            Value::TimedHash(fields) => {
-                let soonest_ms = fields.iter().filter_map(|(_, _, at_ms)| *at_ms).min();
-                let soonest_ms = soonest_ms.unwrap_or_default();
-                out.extend_from_slice(&soonest_ms.to_le_bytes());
-                write_length(fields.len() as u64, out);
-                for (name, text, at_ms) in fields {
-                    write_length(at_ms.map_or(0, |at_ms| at_ms - soonest_ms + 1), out);
-                    write_text(name, out);
-                    write_text(text, out);
-                }
-            }
+        Element::Scored { member, score, .. } => {
+            write_text(member, out);
+            out.extend_from_slice(&score.to_le_bytes());
         }
+        Element::Stream(_) => {}
     }
 }
 
-/// Encodes a payload as Redis's own DUMP does.
-pub fn write_plain_payload(value: &Value<'_>) -> Vec<u8> {
-    let mut payload = Vec::new();
-    value.write(None, &mut payload);
-    sign(payload, value.version())
+/// Writes the earliest deadline, and each field after the distance of its own from that.
+fn write_timed_fields(fields: &[Element<'_>], out: &mut Vec<u8>) {
+    let soonest_ms = fields.iter().filter_map(|field| field.deadline_ms()).min().unwrap_or(0);
+    out.extend_from_slice(&soonest_ms.to_le_bytes());
+    write_length(fields.len() as u64, out);
+    for field in fields {
+        write_length(field.deadline_ms().map_or(0, |at_ms| at_ms.abs_diff(soonest_ms) + 1), out);
+        write_element(*field, out);
+    }
 }
 
-/// Encodes a DUMP payload. Redis restores the value and ignores the `state` after it.
-pub fn write_payload(value: &Value<'_>, state: &[u8]) -> Vec<u8> {
-    let mut payload = Vec::with_capacity(2 * state.len());
-    value.write(None, &mut payload);
-    payload.push(FIELD);
-    write_text(STATE_FIELD, &mut payload);
-    write_text(state, &mut payload);
-    sign(payload, value.version())
+/// Encodes a DUMP payload. Redis restores the value and ignores Headcount's `state` after it.
+pub fn write_payload<'v>(
+    kind: Kind,
+    elements: impl Iterator<Item = Element<'v>>,
+    state: Option<&[u8]>,
+) -> Vec<u8> {
+    let mut payload = Vec::with_capacity(state.map_or(0, |state| 2 * state.len()));
+    let version = write_value(kind, elements, &mut payload);
+    if let Some(state) = state {
+        payload.push(FIELD);
+        write_text(STATE_FIELD, &mut payload);
+        write_text(state, &mut payload);
+    }
+    sign(payload, version)
 }
 
 /// Appends the RDB version and the checksum that end a payload.

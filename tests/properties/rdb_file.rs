@@ -75,10 +75,10 @@ fn value(reader: &mut Reader<&[u8]>, kind: Kind) -> Result<Value, ReadError<Infa
             (Value::Nothing, Element::Field { name, value: text, deadline_ms }) => {
                 value = Value::Hash(vec![(name.to_vec(), text.to_vec(), deadline_ms)]);
             }
-            (Value::SortedSet(members), Element::Scored { member, score }) => {
+            (Value::SortedSet(members), Element::Scored { member, score, .. }) => {
                 members.push((member.to_vec(), score));
             }
-            (Value::Nothing, Element::Scored { member, score }) => {
+            (Value::Nothing, Element::Scored { member, score, .. }) => {
                 value = Value::SortedSet(vec![(member.to_vec(), score)]);
             }
             (Value::Stream(lines), Element::Stream(element)) => lines.push(line(element)),

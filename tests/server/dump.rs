@@ -4,7 +4,7 @@
 use crate::support::{Server, print};
 use headcount_client::{Client, Reply};
 use headcount_needs::needs;
-use headcount_rdb::state_in;
+use headcount_rdb::{Element, Kind, state_in, write_payload};
 
 fn call<A: AsRef<[u8]>>(client: &mut Client, command: &[A]) -> Reply {
     client.call(command).expect("a reply")
@@ -313,8 +313,8 @@ fn damaged_payloads_are_refused_and_newer_ones_by_their_number() {
     let expected = "(error) ERR the payload is written by a newer version of Headcount (format 9; this \
                     one reads 1)";
     assert_eq!(refusal, expected);
-    let value = headcount_rdb::Value::Text(b"1");
-    let readable = headcount_rdb::write_payload(&value, &newer);
+    let value = [Element::Text(b"1")].into_iter();
+    let readable = write_payload(Kind::String, value, Some(&newer));
     assert_eq!(restore(client, "readable", "0", &readable, ""), "OK");
     let longer = resealed(&|bytes| bytes.push(0));
     assert_eq!(restore(client, "other", "0", &longer, ""), "(error) ERR Bad data format");

@@ -32,6 +32,7 @@ mod stream_value;
 mod string;
 #[cfg(feature = "trial")]
 mod trial;
+mod value_elements;
 mod value_snapshot;
 
 pub use count_note::Increment;

@@ -1,8 +1,7 @@
 //! Compares the expiry times of hash fields between two servers.
 
-use crate::remote::{self, Link, RemoteError, is_lasting, unexpected};
-use crate::transfer::MEMBERS;
-use crate::transfer::{expire_together, pipeline};
+use crate::remote::{self, CommandBatch, Link, RemoteError, ask_each, is_lasting, unexpected};
+use crate::transfer::{ExpiryCommands, KeyCommand, MEMBERS_MAX, expire_together};
 use headcount_client::Reply;
 use headcount_resp::{ErrorCode, KnownError};
 use std::collections::BTreeSet;
@@ -19,20 +18,6 @@ pub struct HashPair<'n> {
     pub fields: usize,
 }
 
-/// Some fields of a hash, for one HPTTL on each server.
-struct Question<'q, 'n> {
-    hash: &'q HashPair<'n>,
-    count: String,
-    fields: &'q [Vec<u8>],
-}
-
-impl Question<'_, '_> {
-    fn command<'c>(&'c self, name: &'c [u8]) -> Vec<&'c [u8]> {
-        let head = [b"HPTTL", name, b"FIELDS", self.count.as_bytes()];
-        head.into_iter().chain(self.fields.iter().map(Vec::as_slice)).collect()
-    }
-}
-
 /// Returns the source's names of the hashes in which a field expires at different times. There are
 /// none if fields cannot expire in the source, as before Redis 7.4 and Valkey 9.
 pub fn differing<'n>(
@@ -47,20 +32,22 @@ pub fn differing<'n>(
         return Ok(found);
     }
     for hashes in batches(hashes, |hash| hash.fields) {
-        let commands: Vec<_> = hashes.iter().map(|hash| vec![b"HKEYS", hash.in_target]).collect();
-        let fields = pipeline(target, &commands)?.into_iter().map(items);
-        let fields = fields.map(|reply| reply.map(remote::texts)).collect::<Result<Vec<_>, _>>()?;
-        let questions = hashes.iter().zip(&fields).flat_map(|(hash, fields)| {
-            let chunks = fields.chunks(MEMBERS);
-            chunks.map(move |fields| Question { hash, count: fields.len().to_string(), fields })
-        });
-        for asked in batches(&questions.collect::<Vec<_>>(), |question| question.fields.len()) {
-            let here: Vec<_> = asked.iter().map(|it| it.command(it.hash.in_source)).collect();
-            let there: Vec<_> = asked.iter().map(|it| it.command(it.hash.in_target)).collect();
-            let replies = pipeline(source, &here)?.into_iter().zip(pipeline(target, &there)?);
-            for (question, (here, there)) in asked.iter().zip(replies) {
+        let names: Vec<_> = hashes.iter().map(|hash| hash.in_target).collect();
+        let mut questions = Vec::new();
+        for (hash, fields) in hashes.iter().zip(ask_each(target, b"HKEYS", &names)?) {
+            for fields in remote::texts(items(fields)?).chunks(MEMBERS_MAX) {
+                let get = ExpiryCommands::HASH.get(fields.iter().cloned());
+                questions.push((hash, KeyCommand { name: "HPTTL", ..get }));
+            }
+        }
+        for asked in batches(&questions, |(_, command)| command.args.len()) {
+            let here = CommandBatch::from_iter(asked.iter().map(|(of, it)| it.words(of.in_source)));
+            let there =
+                CommandBatch::from_iter(asked.iter().map(|(of, it)| it.words(of.in_target)));
+            let replies = here.run(source)?.into_iter().zip(there.run(target)?);
+            for ((hash, _), (here, there)) in asked.iter().zip(replies) {
                 if !are_alike(&items(here)?, &items(there)?) {
-                    found.insert(question.hash.in_source);
+                    found.insert(hash.in_source);
                 }
             }
         }

@@ -3,10 +3,10 @@
 mod field_expiry;
 
 use crate::cli::{KeyMap, MigrateOptions};
-use crate::follow::checkpoint::KEY_PREFIX;
-use crate::follow::error::MigrateError;
-use crate::remote::{self, AllKeys, KeyPage, Pages, call, grouped, keys, shown};
-use crate::transfer::{contents, pipeline};
+use crate::remote::{
+    self, AllKeys, CommandBatch, KeyPage, Pages, RemoteError, ask_each, call, grouped, keys, shown,
+};
+use crate::transfer::{digests, is_checkpoint};
 use field_expiry::HashPair;
 use headcount_client::{Client, Reply};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +25,15 @@ const DRAWN_AT_ONCE: u64 = 500;
 /// Number of differences after which no more are looked for, because each takes memory.
 const DIFFERENCES_MAX: usize = 1_000_000;
 
+/// Why a comparison has failed. The text is shown to the user.
+#[derive(Debug, thiserror::Error)]
+pub enum CompareError {
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    #[error("{} different", keys(*.0))]
+    Different(u64),
+}
+
 /// How a key differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Difference {
@@ -37,9 +46,9 @@ enum Difference {
 ///
 /// # Errors
 /// Fails if keys differ, or if a server cannot be asked.
-pub fn compare(options: &MigrateOptions) -> Result<(), MigrateError> {
+pub fn compare(options: &MigrateOptions) -> Result<(), CompareError> {
     let mut comparison = Comparison {
-        source: remote::connect(&options.source).map_err(MigrateError::Source)?,
+        source: remote::connect_redis(&options.source)?,
         target: remote::connect(&options.target)?,
         map: &options.map,
         compared: BTreeMap::new(),
@@ -83,7 +92,7 @@ pub fn compare(options: &MigrateOptions) -> Result<(), MigrateError> {
     report(&comparison, &suspects);
     match suspects.len() as u64 {
         0 => Ok(()),
-        count => Err(MigrateError::Different(count)),
+        count => Err(CompareError::Different(count)),
     }
 }
 
@@ -104,7 +113,7 @@ struct Comparison<'o> {
 impl Comparison<'_> {
     /// Selects a database of the source and the one that belongs to it. Returns whether the source
     /// and the target have them.
-    fn select(&mut self, db: u64) -> Result<(bool, bool), MigrateError> {
+    fn select(&mut self, db: u64) -> Result<(bool, bool), CompareError> {
         let is_here = remote::select(&mut self.source, db)?;
         Ok((is_here, remote::select(&mut self.target, self.map.database(db))?))
     }
@@ -114,7 +123,7 @@ impl Comparison<'_> {
         db: u64,
         names: &[Vec<u8>],
         suspects: &mut Suspects,
-    ) -> Result<(), MigrateError> {
+    ) -> Result<(), CompareError> {
         let (is_here, is_there) = self.select(db)?;
         let names: Vec<Vec<u8>> =
             names.iter().filter(|name| self.map.takes(name)).cloned().collect();
@@ -123,7 +132,7 @@ impl Comparison<'_> {
         let (source, target) = (&mut self.source, &mut self.target);
         // A database that does not exist is like an empty one.
         let read = |link: &mut Client, exists: bool, names: &[Vec<u8>]| match exists {
-            true => contents(link, names),
+            true => digests(link, names),
             false => Ok(vec![None; names.len()]),
         };
         let (here, there) = thread::scope(|scope| {
@@ -170,20 +179,18 @@ impl Comparison<'_> {
         &mut self,
         mut all: AllKeys,
         suspects: &mut Suspects,
-    ) -> Result<(), MigrateError> {
+    ) -> Result<(), CompareError> {
         while suspects.len() < DIFFERENCES_MAX
             && let Some((KeyPage { db: to, names }, _)) = all.next_page()?
         {
             let Some(db) = self.map.source_database(to) else { continue };
-            let is_copied = |name: &&Vec<u8>| !name.starts_with(KEY_PREFIX.as_bytes());
-            let names = names.iter().filter(is_copied);
+            let names = names.iter().filter(|name| !is_checkpoint(name));
             let names: Vec<Vec<u8>> =
                 names.filter_map(|name| Some(self.map.source_name(name)?.to_vec())).collect();
             let (is_here, _) = self.select(db)?;
-            let ask: Vec<Vec<&[u8]>> =
-                names.iter().map(|name| vec![&b"EXISTS"[..], name]).collect();
+
             let replies = match is_here {
-                true => pipeline(&mut self.source, &ask)?,
+                true => ask_each(&mut self.source, b"EXISTS", &names)?,
                 false => vec![Reply::Integer(0); names.len()],
             };
             let extra = names.iter().zip(replies).filter(|(_, reply)| *reply == Reply::Integer(0));
@@ -195,7 +202,7 @@ impl Comparison<'_> {
 }
 
 /// Draws keys at random. One may be drawn several times.
-fn sample(source: &mut Client, count: u64) -> Result<Vec<KeyPage>, MigrateError> {
+fn sample(source: &mut Client, count: u64) -> Result<Vec<KeyPage>, CompareError> {
     let mut drawn = Vec::new();
     for db in remote::databases(source)? {
         call(source, &[b"SELECT", db.to_string().as_bytes()])?;
@@ -203,8 +210,8 @@ fn sample(source: &mut Client, count: u64) -> Result<Vec<KeyPage>, MigrateError>
         while left > 0 {
             let page = left.min(DRAWN_AT_ONCE);
             left -= page;
-            let ask = vec![vec![&b"RANDOMKEY"[..]]; page as usize];
-            names.extend(remote::texts(pipeline(source, &ask)?));
+            let ask = CommandBatch::from_iter((0..page).map(|_| [&b"RANDOMKEY"[..]]));
+            names.extend(remote::texts(ask.run(source)?));
         }
         drawn.push(KeyPage { db, names: names.into_iter().collect() });
     }

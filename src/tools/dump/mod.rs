@@ -10,12 +10,11 @@ use std::time::Instant;
 use crate::backup::BackupError;
 use crate::backup::{BackupWriter, Saved};
 use crate::cli::Login;
-use crate::remote::{self, AllKeys, KeyPage, Link, Progress, RemoteError, grouped};
+use crate::remote::{self, AllKeys, CommandBatch, KeyPage, Link, Progress, grouped, receive};
 use headcount_client::Reply;
 use headcount_log::{FileHeader, LogIdentity, SnapshotTotals};
 use headcount_node::clock::unix_ms;
 use headcount_rdb::state_in;
-use headcount_resp::{Protocol, ReplyWriter};
 
 /// Number of keys that are requested at once.
 const AT_ONCE: usize = 256;
@@ -49,53 +48,35 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
 pub fn write_backup<W: Write>(
     all: &mut AllKeys,
     out: W,
-    progress: impl FnMut(u64, u64),
+    mut progress: impl FnMut(u64, u64),
 ) -> Result<(SnapshotTotals, u64), BackupError> {
     let header = FileHeader {
         identity: LogIdentity { node: node_id(all.link())?, incarnation: 0 },
         number: unix_ms(),
         salt: rand::random(),
     };
-    let mut dump = Dump { writer: BackupWriter::begin(out, &header)?, progress, keys: 0 };
+    let (mut writer, mut keys) = (BackupWriter::begin(out, &header)?, 0);
     while let Some((KeyPage { db, names }, link)) = all.next_page()? {
         for names in names.chunks(AT_ONCE) {
-            dump.keys(link, db, names)?;
-        }
-    }
-    let bytes = dump.writer.bytes();
-    Ok((dump.writer.finish()?, bytes))
-}
-
-struct Dump<W: Write, P> {
-    writer: BackupWriter<W>,
-    progress: P,
-    keys: u64,
-}
-
-impl<W: Write, P: FnMut(u64, u64)> Dump<W, P> {
-    fn keys(&mut self, link: &mut dyn Link, db: u64, names: &[Vec<u8>]) -> Result<(), BackupError> {
-        let mut commands = Vec::new();
-        let mut writer = ReplyWriter::new(&mut commands, Protocol::Resp2);
-        for name in names {
-            writer.request(&[b"DUMP", name]);
-        }
-        link.send(&commands).map_err(RemoteError::Broken)?;
-        for name in names {
-            match link.receive().map_err(RemoteError::Broken)? {
-                Reply::Bulk(payload) => {
-                    // Earlier releases return only the state.
-                    let payload = state_in(&payload).unwrap_or(payload);
-                    self.writer.add(Saved { db, name, payload: &payload })?;
-                    self.keys += 1;
+            CommandBatch::from_iter(names.iter().map(|name| [b"DUMP", &name[..]])).send(link)?;
+            for name in names {
+                match receive(link)? {
+                    Reply::Bulk(payload) => {
+                        // Earlier releases return only the state.
+                        let payload = state_in(&payload).unwrap_or(payload);
+                        writer.add(Saved { db, name, payload: &payload })?;
+                        keys += 1;
+                    }
+                    // The key was deleted or expired since SCAN returned it.
+                    Reply::Null => {}
+                    other => return Err(remote::unexpected(&other).into()),
                 }
-                // The key was deleted or expired since SCAN returned it.
-                Reply::Null => {}
-                other => return Err(remote::unexpected(&other).into()),
+                progress(writer.bytes(), keys);
             }
-            (self.progress)(self.writer.bytes(), self.keys);
         }
-        Ok(())
     }
+    let bytes = writer.bytes();
+    Ok((writer.finish()?, bytes))
 }
 
 /// Returns the node id of the server, which a backup contains for information only, or 0 if the

@@ -11,11 +11,12 @@
 use super::write_backup;
 use crate::backup::BackupError;
 use crate::remote::{self, AllKeys, Local, RemoteError};
+use crate::transfer::write_atomically;
 use headcount_config::Backups;
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
 use std::fs::{self, File};
-use std::io::{self, BufWriter};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -124,25 +125,11 @@ fn back_up(node: &Arc<Node>, backups: &Backups) -> bool {
 fn write(node: &Arc<Node>, folder: &Path) -> Result<PathBuf, BackupError> {
     fs::create_dir_all(folder).map_err(BackupError::Write)?;
     let path = folder.join(format!("{BEGIN}{}{END}", time()));
-    let unfinished = path.with_extension("part");
-    let written = write_file(node, &unfinished).and_then(|()| {
-        let named = fs::rename(&unfinished, &path).and_then(|()| File::open(folder)?.sync_all());
-        named.map_err(BackupError::Write)
-    });
-    if written.is_err() {
-        // It would only take space. The error that matters is the one of writing.
-        let _ = fs::remove_file(&unfinished);
-    }
-    written.map(|()| path)
-}
-
-/// Writes a backup, and waits until it is on disk.
-fn write_file(node: &Arc<Node>, path: &Path) -> Result<(), BackupError> {
-    let file = File::create(path).map_err(BackupError::Write)?;
-    let on_disk = file.try_clone().map_err(BackupError::Write)?;
-    let mut all = AllKeys::of(Local::running(node.clone()));
-    write_backup(&mut all, BufWriter::with_capacity(1 << 20, file), |_, _| {})?;
-    on_disk.sync_all().map_err(BackupError::Write)
+    write_atomically(&path.with_extension("part"), &path, BackupError::Write, |out| {
+        write_backup(&mut AllKeys::of(Local::running(node.clone())), out, |_, _| {}).map(drop)
+    })?;
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(BackupError::Write)?;
+    Ok(path)
 }
 
 /// The present time, such as `2026-12-20T22-15-57Z`.

@@ -3,23 +3,36 @@
 mod rdb_writer;
 
 use crate::cli::ExportOptions;
-use crate::follow::checkpoint::KEY_PREFIX;
-use crate::follow::error::MigrateError;
 use crate::remote::{
-    AllKeys, KeyPage, Link, Local, Progress, RemoteError, grouped, keys, libraries, unexpected,
+    AllKeys, CommandBatch, KeyPage, Link, Local, Progress, RemoteError, grouped, keys, libraries,
+    receive, unexpected,
 };
-use crate::transfer::send;
+use crate::transfer::{is_checkpoint, write_atomically};
 use headcount_client::Reply;
 use headcount_node::Node;
-use headcount_rdb::value_and_state;
+use headcount_rdb::{value_and_state, write_value};
 use headcount_replication::Payload;
 use headcount_store::{Kind, Value};
 use rdb_writer::{RdbWriter, Version};
 use std::fmt::Write as _;
-use std::fs::{self, File};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// Why a server cannot be exported. The text is shown to the user.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    #[error("The file cannot be written: {0}")]
+    Write(#[from] io::Error),
+    #[error(
+        "This server is older than `headcount export`, and cannot write its values for Redis. Update it first"
+    )]
+    OldServer,
+    #[error("An RDB file is not text, so write it to a file: headcount export > dump.rdb")]
+    Terminal,
+}
 
 /// Number of keys that are requested at once.
 const AT_ONCE: usize = 256;
@@ -33,9 +46,9 @@ With `appendonly yes` Redis ignores the file: start it with `--appendonly no`, t
 ///
 /// # Errors
 /// Fails if the server or standard output ended the export. The file then lacks its end.
-pub fn export(options: &ExportOptions) -> Result<(), MigrateError> {
+pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     if io::stdout().is_terminal() {
-        return Err(MigrateError::Terminal);
+        return Err(ExportError::Terminal);
     }
     let mut all = AllKeys::connect(&options.login)?;
     let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
@@ -55,19 +68,10 @@ pub fn export(options: &ExportOptions) -> Result<(), MigrateError> {
 /// Returns why there is no new file.
 pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
     let temporary = PathBuf::from(format!("temp-{}.rdb", std::process::id()));
-    let write = || {
-        let file = File::create(&temporary).map_err(MigrateError::Write)?;
-        let on_disk = file.try_clone().map_err(MigrateError::Write)?;
-        let out = BufWriter::with_capacity(1 << 20, file);
-        write_rdb(&mut AllKeys::of(Local::running(node.clone())), out, false, |_, _| {})?;
-        let named = on_disk.sync_all().and_then(|()| fs::rename(&temporary, path));
-        named.map_err(MigrateError::Write)
-    };
-    write().map_err(|error| {
-        // It would only take space. The error that matters is the one of writing.
-        let _ = fs::remove_file(&temporary);
-        error.to_string()
-    })
+    let written = write_atomically(&temporary, path, ExportError::Write, |out| {
+        write_rdb(&mut AllKeys::of(Local::running(node.clone())), out, false, |_, _| {}).map(drop)
+    });
+    written.map_err(|error| error.to_string())
 }
 
 /// Writes everything to `out`, and returns a summary for the user. `progress` gets the bytes and
@@ -77,18 +81,18 @@ fn write_rdb<W: Write>(
     out: W,
     field_deadlines: bool,
     progress: impl FnMut(u64, u64),
-) -> Result<String, MigrateError> {
+) -> Result<String, ExportError> {
     let libraries = libraries(all.link())?;
     let version = match (field_deadlines, libraries.is_empty()) {
         (true, _) => Version::WithFieldDeadlines,
         (false, false) => Version::WithFunctionsOrStreams,
         (false, true) => Version::Plain,
     };
-    let writer = RdbWriter::begin(out, version).map_err(MigrateError::Write)?;
+    let writer = RdbWriter::begin(out, version)?;
     let mut export = Export { writer, version, keys: 0, kept_for_ever: 0, limits: 0 };
     export.everything(all, &libraries, progress)?;
     let summary = summary(&export, libraries.len() as u64);
-    export.writer.finish().map_err(MigrateError::Write)?;
+    export.writer.finish()?;
     Ok(summary)
 }
 
@@ -137,18 +141,16 @@ impl<W: Write> Export<W> {
         all: &mut AllKeys,
         libraries: &[Vec<u8>],
         mut progress: impl FnMut(u64, u64),
-    ) -> Result<(), MigrateError> {
+    ) -> Result<(), ExportError> {
         for code in libraries {
-            self.writer.library(code).map_err(MigrateError::Write)?;
+            self.writer.library(code)?;
         }
         let mut selected = None;
-        while let Some((KeyPage { db, names }, client)) = all.next_page()? {
+        while let Some((KeyPage { db, mut names }, client)) = all.next_page()? {
             if selected.replace(db) != Some(db) {
-                self.writer.select(db).map_err(MigrateError::Write)?;
+                self.writer.select(db)?;
             }
-            // The positions of `headcount follow` mean nothing to Redis.
-            let is_data = |name: &Vec<u8>| !name.starts_with(KEY_PREFIX.as_bytes());
-            let names: Vec<_> = names.into_iter().filter(is_data).collect();
+            names.retain(|name| !is_checkpoint(name));
             for names in names.chunks(AT_ONCE) {
                 self.page(client, names)?;
                 progress(self.writer.bytes(), self.keys);
@@ -157,13 +159,11 @@ impl<W: Write> Export<W> {
         Ok(())
     }
 
-    fn page(&mut self, client: &mut dyn Link, names: &[Vec<u8>]) -> Result<(), MigrateError> {
-        let commands = |name| [vec![&b"PEXPIRETIME"[..], name], vec![&b"DUMP"[..], name]];
-        let commands: Vec<Vec<&[u8]>> = names.iter().flat_map(|name| commands(name)).collect();
-        send(client, &commands)?;
+    fn page(&mut self, client: &mut dyn Link, names: &[Vec<u8>]) -> Result<(), ExportError> {
+        let commands = names.iter().flat_map(|name| [[b"PEXPIRETIME", &name[..]], [b"DUMP", name]]);
+        CommandBatch::from_iter(commands).send(client)?;
         for name in names {
-            let mut receive = || client.receive().map_err(RemoteError::Broken);
-            match (receive()?, receive()?) {
+            match (receive(client)?, receive(client)?) {
                 (Reply::Integer(deadline_ms), Reply::Bulk(payload)) => {
                     self.key(name, u64::try_from(deadline_ms).ok(), &payload)?;
                 }
@@ -180,17 +180,17 @@ impl<W: Write> Export<W> {
         name: &[u8],
         deadline_ms: Option<u64>,
         payload: &[u8],
-    ) -> Result<(), MigrateError> {
+    ) -> Result<(), ExportError> {
         const STREAM: u8 = 19;
         let Some((encoded, state)) = value_and_state(payload) else {
             // Only what Redis does not have stands alone. Older servers do so with all types.
-            let state = Payload::decode(payload).map_err(|_| MigrateError::OldServer)?;
+            let state = Payload::decode(payload).map_err(|_| ExportError::OldServer)?;
             return match state.state.kind(state.read_ms) {
                 Some(Kind::Limit) | None => {
                     self.limits += 1;
                     Ok(())
                 }
-                Some(_) => Err(MigrateError::OldServer),
+                Some(_) => Err(ExportError::OldServer),
             };
         };
         if encoded.first() == Some(&STREAM) && self.version == Version::Plain {
@@ -198,7 +198,7 @@ impl<W: Write> Export<W> {
         }
         let timed = self.fields_with_deadlines(name, encoded, &state);
         let encoded = timed.as_deref().unwrap_or(encoded);
-        self.writer.key(name, deadline_ms, encoded).map_err(MigrateError::Write)?;
+        self.writer.key(name, deadline_ms, encoded)?;
         self.keys += 1;
         Ok(())
     }
@@ -218,24 +218,15 @@ impl<W: Write> Export<W> {
         }
         let Payload { state, read_ms, .. } = Payload::decode(state).ok()?;
         let value = Value::of_state(name, state, read_ms)?;
-        let lost = match &value {
-            Value::Hash(fields) => fields.iter().filter(|field| field.2.is_some()).count(),
-            Value::Set(members) => members.iter().filter(|member| member.1.is_some()).count(),
-            Value::Sorted(members) => members.iter().filter(|member| member.2.is_some()).count(),
-            Value::Text(_) | Value::List(_) | Value::Stream(_) | Value::Members(_) => 0,
-        };
-        match &value {
-            Value::Hash(fields) if lost > 0 && self.version == Version::WithFieldDeadlines => {
-                let fields =
-                    fields.iter().map(|(name, text, at_ms)| (&name[..], &text[..], *at_ms));
-                let mut timed = Vec::new();
-                headcount_rdb::Value::TimedHash(fields.collect()).write(None, &mut timed);
-                Some(timed)
-            }
-            _ => {
-                self.kept_for_ever += lost as u64;
-                None
-            }
+        let expiring = value.rdb_elements().filter(|it| it.deadline_ms().is_some()).count() as u64;
+        let is_kept =
+            matches!(value, Value::Hash(_)) && self.version == Version::WithFieldDeadlines;
+        if expiring > 0 && is_kept {
+            let mut timed = Vec::new();
+            write_value(headcount_rdb::Kind::TimedHash, value.rdb_elements(), &mut timed);
+            return Some(timed);
         }
+        self.kept_for_ever += expiring;
+        None
     }
 }

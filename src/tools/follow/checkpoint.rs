@@ -6,10 +6,8 @@
 use super::spool::Place;
 use crate::cli::{KeyMap, Target};
 use crate::remote::{Link, RemoteError, call};
+use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_client::Reply;
-
-/// Prefix of the keys that contain a position.
-pub const KEY_PREFIX: &str = "headcount:follow:";
 
 /// A position in a source's stream of changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,7 +57,7 @@ impl Stored {
 
 /// The key that contains the position in a server's stream. Each selection of keys has its own.
 pub fn key_of(source: &Target, map: &KeyMap) -> Vec<u8> {
-    format!("{KEY_PREFIX}{source}{map}").into_bytes()
+    format!("{CHECKPOINT_PREFIX}{source}{map}").into_bytes()
 }
 
 /// Reads what an earlier run, or an earlier connection, has stored.

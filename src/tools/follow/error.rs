@@ -2,8 +2,7 @@
 
 use crate::cli::Target;
 use crate::import::ImportError;
-use crate::remote::{RemoteError, grouped, keys};
-use headcount_node::system::error_text;
+use crate::remote::{RemoteError, grouped};
 use std::io;
 use std::path::PathBuf;
 
@@ -12,9 +11,6 @@ use std::path::PathBuf;
 pub enum MigrateError {
     #[error(transparent)]
     Remote(#[from] RemoteError),
-    /// An error of the connection to the Redis or Valkey server.
-    #[error("{}", of_source(.0))]
-    Source(RemoteError),
     #[error(
         "{0} is not a Headcount server. --host and --port name the Headcount server, and redis://HOST:PORT the Redis \
          server"
@@ -100,27 +96,6 @@ pub enum MigrateError {
     LeftOut(String),
     #[error("Cannot start: {0}")]
     Start(io::Error),
-    #[error("{} different", keys(*.0))]
-    Different(u64),
     #[error("The file cannot be written: {0}")]
     Write(io::Error),
-    #[error(
-        "This server is older than `headcount export`, and cannot write its values for Redis. Update it first"
-    )]
-    OldServer,
-    #[error("An RDB file is not text, so write it to a file: headcount export > dump.rdb")]
-    Terminal,
-}
-
-/// The options that other errors suggest are those for the Headcount server.
-fn of_source(error: &RemoteError) -> String {
-    match error {
-        RemoteError::Connect { target, error } => {
-            format!("Cannot connect to Redis at {target}: {}", error_text(error))
-        }
-        RemoteError::NoPassword(target) => {
-            format!("{target} needs a password: redis://[USER]:PASSWORD@HOST:PORT")
-        }
-        error => error.to_string(),
-    }
 }

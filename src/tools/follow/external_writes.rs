@@ -4,13 +4,16 @@
 //! what clients of the source have written.
 
 use crate::cli::KeyMap;
+use crate::remote::CommandBatch;
+use crate::transfer::push_arguments;
 use headcount_base::number::parse_i64;
-use headcount_crdt::{ConsumerActivity, PartKind};
+use headcount_crdt::{ConsumerActivity, PartKind, PlainPart};
 use headcount_node::clock::unix_ms;
-use headcount_resp::{Protocol, ReplyWriter};
+use headcount_rdb::Element;
 use headcount_store::Value;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem::discriminant;
 
 /// Maximum number of elements in one command.
 const CHUNK: usize = 1_000;
@@ -19,38 +22,33 @@ const NO_DEADLINE: &[u8] = b"-1";
 /// Headcount before its renewal arrives.
 const NEARLY_MS: u64 = 2_000;
 
-/// Commands for Headcount, encoded one after the other.
-#[derive(Default)]
-pub struct Batch {
-    bytes: Vec<u8>,
-    edits: Vec<Edit>,
-}
+/// Commands for Headcount.
+pub type Batch = CommandBatch<Edit>;
 
-/// A command of a batch.
+/// What is known of a command besides its words.
 #[derive(Clone, Copy)]
 pub struct Edit {
     /// The database of Headcount.
     pub db: u64,
     /// Name of the command in messages to the user.
     pub label: &'static str,
-    /// Where the command ends.
-    end: usize,
 }
 
-impl Batch {
-    pub fn is_empty(&self) -> bool {
-        self.edits.is_empty()
-    }
+/// The changes of GUEST that add, remove and expire the members of one type.
+#[derive(Clone, Copy)]
+pub struct MemberChanges {
+    pub add: &'static str,
+    pub remove: &'static str,
+    pub expire: &'static str,
+}
 
-    /// Each command with its encoded form.
-    pub fn iter(&self) -> impl Iterator<Item = (Edit, &[u8])> {
-        let mut begin = 0;
-        self.edits.iter().map(move |edit| {
-            let bytes = &self.bytes[begin..edit.end];
-            begin = edit.end;
-            (*edit, bytes)
-        })
-    }
+impl MemberChanges {
+    pub const SET: MemberChanges =
+        MemberChanges { add: "sadd", remove: "srem", expire: "sexpireat" };
+    pub const HASH: MemberChanges =
+        MemberChanges { add: "hset", remove: "hdel", expire: "hexpireat" };
+    pub const SORTED_SET: MemberChanges =
+        MemberChanges { add: "zadd", remove: "zrem", expire: "zexpireat" };
 }
 
 /// A key of the source, and its present deadline there.
@@ -75,6 +73,11 @@ pub fn has_nearly_expired(at_ms: u64, now_ms: u64) -> bool {
     at_ms <= now_ms.saturating_add(NEARLY_MS)
 }
 
+/// Returns the difference of two integers as a word of a command. A missing integer counts as 0.
+pub fn increment_of(before: Option<&[u8]>, after: &[u8]) -> Option<Vec<u8>> {
+    Some(parse_i64(after)?.checked_sub(before.map_or(Some(0), parse_i64)?)?.to_string().into())
+}
+
 /// A deadline as a word of a command.
 pub fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
     at_ms.map_or_else(|| NO_DEADLINE.to_vec(), |at_ms| at_ms.to_string().into_bytes())
@@ -92,7 +95,7 @@ impl<'m> Edits<'m> {
 
     /// Number of bytes of all commands.
     pub fn bytes(&self) -> usize {
-        self.batch.bytes.len()
+        self.batch.bytes().len()
     }
 
     pub fn take(&mut self) -> Batch {
@@ -110,12 +113,12 @@ impl<'m> Edits<'m> {
         let mut all = SmallVec::<[&[u8]; 16]>::new();
         all.extend([b"GUEST", &*name, guest, age_ms, &ends, change.as_bytes()]);
         all.extend_from_slice(words);
-        put(&mut self.batch, self.map.database(key.db), change, &all);
+        self.batch.push(Edit { db: self.map.database(key.db), label: change }, &all);
     }
 
     /// Adds a command unchanged.
     pub fn plain(&mut self, db: u64, label: &'static str, words: &[&[u8]]) {
-        put(&mut self.batch, db, label, words);
+        self.batch.push(Edit { db, label }, words);
     }
 
     /// Deletes a key of Headcount, no matter who has written it.
@@ -128,25 +131,22 @@ impl<'m> Edits<'m> {
     /// Adds what turns one value of the source into another. Integers are counted, so that what
     /// clients of Headcount have counted is kept.
     pub fn difference(&mut self, key: SourceKey<'_>, before: Option<&Value>, after: &Value) {
+        if before.is_some_and(|before| discriminant(before) != discriminant(after)) {
+            self.change(key, "del", &[]);
+            return self.difference(key, None, after);
+        }
         match (before, after) {
-            (None, Value::Text(text)) => self.text(key, None, text),
             (Some(Value::Text(before)), Value::Text(text)) => self.text(key, Some(before), text),
-            (None, Value::List(texts)) => self.list(key, &[], texts),
+            (_, Value::Text(text)) => self.text(key, None, text),
             (Some(Value::List(before)), Value::List(texts)) => self.list(key, before, texts),
-            (None, Value::Set(members)) => self.set(key, &[], members),
-            (Some(Value::Set(before)), Value::Set(members)) => self.set(key, before, members),
-            (None, Value::Hash(fields)) => self.hash(key, &[], fields),
-            (Some(Value::Hash(before)), Value::Hash(fields)) => self.hash(key, before, fields),
-            (None, Value::Sorted(members)) => self.sorted(key, &[], members),
-            (Some(Value::Sorted(before)), Value::Sorted(members)) => {
-                self.sorted(key, before, members);
-            }
-            (None, Value::Stream(parts)) => self.stream(key, &[], parts),
+            (_, Value::List(texts)) => self.list(key, &[], texts),
             (Some(Value::Stream(before)), Value::Stream(parts)) => self.stream(key, before, parts),
-            _ => {
-                self.change(key, "del", &[]);
-                self.difference(key, None, after);
-            }
+            (_, Value::Stream(parts)) => self.stream(key, &[], parts),
+            (_, Value::Set(_)) => self.members(key, MemberChanges::SET, before, after),
+            (_, Value::Hash(_)) => self.members(key, MemberChanges::HASH, before, after),
+            (_, Value::Sorted(_)) => self.members(key, MemberChanges::SORTED_SET, before, after),
+            // Redis has no such type.
+            (_, Value::Members(_)) => {}
         }
     }
 
@@ -154,96 +154,71 @@ impl<'m> Edits<'m> {
         if before == Some(after) {
             return;
         }
-        let counted = before.map_or(Some(0), parse_i64).zip(parse_i64(after));
-        match (counted.and_then(|(before, after)| after.checked_sub(before)), before) {
-            (Some(by), _) => self.change(key, "incrby", &[by.to_string().as_bytes()]),
+        match (increment_of(before, after), before) {
+            (Some(by), _) => self.change(key, "incrby", &[&by]),
             (None, None) => self.change(key, "set", &[after]),
             (None, Some(before)) => self.change(key, "amend", &[before, after]),
         }
     }
 
-    /// Whether a member may have expired in Headcount, so that it has to be written again.
-    fn may_be_over(&self, at_ms: Option<u64>) -> bool {
-        at_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, self.now_ms))
-    }
-
-    fn set(&mut self, key: SourceKey<'_>, before: &[Member], after: &[Member]) {
-        let known = before.iter().filter(|(_, at_ms)| !self.may_be_over(*at_ms));
-        let known: HashMap<&[u8], Option<u64>> =
-            known.map(|(name, at_ms)| (&name[..], *at_ms)).collect();
-        let is_new = |name: &[u8]| !known.contains_key(name);
-        let new = after.iter().map(|(name, _)| &name[..]).filter(|name| is_new(name));
-        self.chunks(key, "sadd", &new.collect::<Vec<_>>());
-        let deadlines = after.iter().map(|(name, at_ms)| (&name[..], *at_ms));
-        self.deadlines(key, "sexpireat", &known, deadlines);
-        self.remove(
-            key,
-            "srem",
-            before.iter().map(|(name, _)| &name[..]),
-            after.iter().map(|(name, _)| &name[..]),
-        );
-    }
-
-    fn hash(&mut self, key: SourceKey<'_>, before: &[Field], after: &[Field]) {
-        let known = before.iter().filter(|(_, _, at_ms)| !self.may_be_over(*at_ms));
-        let mut known: HashMap<&[u8], (&[u8], Option<u64>)> =
-            known.map(|(name, text, at_ms)| (&name[..], (&text[..], *at_ms))).collect();
-        let mut written: Vec<&[u8]> = Vec::new();
-        for (name, text, _) in after {
-            let before = known.get(&name[..]).map(|(text, _)| *text);
-            let counted = before.and_then(parse_i64).zip(parse_i64(text));
-            match counted.and_then(|(before, after)| after.checked_sub(before)) {
-                _ if before == Some(text) => {}
-                Some(by) => self.change(key, "hincrby", &[name, by.to_string().as_bytes()]),
-                None => {
-                    written.extend([&name[..], text]);
-                    // HSET removes the deadline, so it has to be sent again.
-                    known.remove(&name[..]);
-                }
+    /// Adds what turns one set, hash or sorted set into another.
+    fn members(
+        &mut self,
+        key: SourceKey<'_>,
+        changes: MemberChanges,
+        before: Option<&Value>,
+        after: &Value,
+    ) {
+        let deadline = |member: Element<'_>| member.deadline_ms().map(i64::cast_unsigned);
+        let before = || before.into_iter().flat_map(Value::rdb_elements);
+        // A member that may have expired in Headcount has to be written again.
+        let is_there = |member: &Element<'_>| {
+            deadline(*member).is_none_or(|at_ms| !has_nearly_expired(at_ms, self.now_ms))
+        };
+        let known: HashMap<_, _> = before().filter(is_there).map(|it| (it.name(), it)).collect();
+        let (mut written, mut by_deadline) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for member in after.rdb_elements() {
+            let kept = known.get(member.name()).filter(|old| self.increment(key, **old, member));
+            if kept.is_none() {
+                push_arguments(member, &mut written);
+            }
+            // A member that is written loses its deadline.
+            if kept.and_then(|old| deadline(*old)) != deadline(member) {
+                by_deadline.entry(deadline(member)).or_default().push(member.name());
             }
         }
-        self.chunks(key, "hset", &written);
-        let known: HashMap<_, _> =
-            known.into_iter().map(|(name, (_, at_ms))| (name, at_ms)).collect();
-        let deadlines = after.iter().map(|(name, _, at_ms)| (&name[..], *at_ms));
-        self.deadlines(key, "hexpireat", &known, deadlines);
+        self.chunks(key, changes.add, &written);
+        self.with_deadlines(key, changes.expire, by_deadline);
         self.remove(
             key,
-            "hdel",
-            before.iter().map(|(name, ..)| &name[..]),
-            after.iter().map(|(name, ..)| &name[..]),
+            changes.remove,
+            before().map(Element::name),
+            after.rdb_elements().map(Element::name),
         );
     }
 
-    fn sorted(&mut self, key: SourceKey<'_>, before: &[Scored], after: &[Scored]) {
-        let known = before.iter().filter(|(_, _, at_ms)| !self.may_be_over(*at_ms));
-        let known: HashMap<&[u8], (f64, Option<u64>)> =
-            known.map(|(name, score, at_ms)| (&name[..], (*score, *at_ms))).collect();
-        let mut written = Vec::new();
-        for (name, score, _) in after {
-            match known.get(&name[..]) {
-                Some((before, _)) if before == score => {}
-                Some((before, _)) => {
-                    let (before, score) = (before.to_string(), score.to_string());
-                    self.change(key, "zincrby", &[name, before.as_bytes(), score.as_bytes()]);
-                }
-                None => written.extend([score.to_string().into_bytes(), name.clone()]),
+    /// Adds the increment from one state of a member to the next, if they differ. Returns `false`
+    /// if the change is not an increment, so that the member has to be written.
+    fn increment(&mut self, key: SourceKey<'_>, before: Element<'_>, after: Element<'_>) -> bool {
+        match (before, after) {
+            (Element::Field { value: old, .. }, Element::Field { name, value, .. })
+                if old != value =>
+            {
+                let Some(by) = increment_of(Some(old), value) else { return false };
+                self.change(key, "hincrby", &[name, &by]);
             }
+            (Element::Scored { score: old, .. }, Element::Scored { member, score, .. })
+                if old != score =>
+            {
+                let (old, score) = (old.to_string(), score.to_string());
+                self.change(key, "zincrby", &[member, old.as_bytes(), score.as_bytes()]);
+            }
+            _ => {}
         }
-        self.chunks(key, "zadd", &written.iter().map(Vec::as_slice).collect::<Vec<_>>());
-        let known: HashMap<_, _> =
-            known.into_iter().map(|(name, (_, at_ms))| (name, at_ms)).collect();
-        let deadlines = after.iter().map(|(name, _, at_ms)| (&name[..], *at_ms));
-        self.deadlines(key, "zexpireat", &known, deadlines);
-        self.remove(
-            key,
-            "zrem",
-            before.iter().map(|(name, ..)| &name[..]),
-            after.iter().map(|(name, ..)| &name[..]),
-        );
+        true
     }
 
-    fn stream(&mut self, key: SourceKey<'_>, before: &[Field], after: &[Field]) {
+    fn stream(&mut self, key: SourceKey<'_>, before: &[PlainPart], after: &[PlainPart]) {
         let known: HashMap<&[u8], &[u8]> =
             before.iter().map(|(name, body, _)| (&name[..], &body[..])).collect();
         // The clock of the copy stands still, so it does not know when a consumer was active.
@@ -257,12 +232,7 @@ impl<'m> Edits<'m> {
                 by_deadline.entry(*at_ms).or_default().extend([&name[..], body]);
             }
         }
-        for (at_ms, words) in by_deadline {
-            let at_ms = deadline_word(at_ms);
-            for words in words.chunks(CHUNK) {
-                self.change(key, "xput", &[&[&at_ms[..]], words].concat());
-            }
-        }
+        self.with_deadlines(key, "xput", by_deadline);
         self.remove(
             key,
             "xdrop",
@@ -304,24 +274,17 @@ impl<'m> Edits<'m> {
         }
     }
 
-    /// Sends the deadlines of members that differ from the known ones, together for each deadline.
-    fn deadlines<'v>(
+    /// Adds a change whose first argument is a deadline, for the words that belong to each one.
+    fn with_deadlines(
         &mut self,
         key: SourceKey<'_>,
         change: &'static str,
-        known: &HashMap<&[u8], Option<u64>>,
-        after: impl Iterator<Item = (&'v [u8], Option<u64>)>,
+        by_deadline: BTreeMap<Option<u64>, Vec<&[u8]>>,
     ) {
-        let mut by_deadline: HashMap<Option<u64>, Vec<&[u8]>> = HashMap::new();
-        for (name, at_ms) in after {
-            if known.get(name).copied().flatten() != at_ms {
-                by_deadline.entry(at_ms).or_default().push(name);
-            }
-        }
-        for (at_ms, names) in by_deadline {
+        for (at_ms, words) in by_deadline {
             let at_ms = deadline_word(at_ms);
-            for names in names.chunks(CHUNK) {
-                self.change(key, change, &[&[&at_ms[..]], names].concat());
+            for words in words.chunks(CHUNK) {
+                self.change(key, change, &[&[&at_ms[..]], words].concat());
             }
         }
     }
@@ -338,16 +301,9 @@ impl<'m> Edits<'m> {
     }
 
     /// Adds a change of many elements, in commands of limited length.
-    pub fn chunks(&mut self, key: SourceKey<'_>, change: &'static str, words: &[&[u8]]) {
-        words.chunks(CHUNK).for_each(|words| self.change(key, change, words));
+    pub fn chunks(&mut self, key: SourceKey<'_>, change: &'static str, words: &[impl AsRef<[u8]>]) {
+        for words in words.chunks(CHUNK) {
+            self.change(key, change, &words.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+        }
     }
 }
-
-fn put(batch: &mut Batch, db: u64, label: &'static str, words: &[&[u8]]) {
-    ReplyWriter::new(&mut batch.bytes, Protocol::Resp2).request(words);
-    batch.edits.push(Edit { db, label, end: batch.bytes.len() });
-}
-
-type Member = (Vec<u8>, Option<u64>);
-type Field = (Vec<u8>, Vec<u8>, Option<u64>);
-type Scored = (Vec<u8>, f64, Option<u64>);

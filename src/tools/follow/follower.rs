@@ -100,13 +100,8 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
         let reason = match followed {
             Ok(None) => continue,
             Ok(Some(error)) => error.to_string(),
-            Err(
-                MigrateError::Remote(error @ RemoteError::Loading(_))
-                | MigrateError::Source(error @ RemoteError::Loading(_)),
-            ) => error.to_string(),
-            Err(error @ (MigrateError::Remote(_) | MigrateError::Source(_))) if was_reached => {
-                error.to_string()
-            }
+            Err(MigrateError::Remote(error @ RemoteError::Loading(_))) => error.to_string(),
+            Err(MigrateError::Remote(error)) if was_reached => error.to_string(),
             Err(MigrateError::NotReady(reason)) => reason,
             // The disk may have room again later.
             Err(error @ MigrateError::Folder { .. }) if follower.applier.is_some() => {

@@ -1,6 +1,6 @@
 //! All data of the source: loading it, writing it to Headcount, and comparing it with earlier data.
 
-use super::checkpoint::{KEY_PREFIX, Position, Progress, Stored};
+use super::checkpoint::{Position, Progress, Stored};
 use super::error::MigrateError;
 use super::external_writes::{Batch, Edits, SourceKey};
 use super::spool::Place;
@@ -8,10 +8,10 @@ use super::spool::segment::Segment;
 use super::transaction_writer::{Handover, Written};
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::import::{Loaded, load_file};
-use crate::remote::{self, KeyPage, Local, Pages, call, grouped, libraries};
+use crate::remote::{self, CommandBatch, KeyPage, Local, Pages, call, grouped, libraries};
+use crate::transfer::is_checkpoint;
 use headcount_client::Reply;
 use headcount_node::clock::unix_ms;
-use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::allocator::used_bytes;
 use headcount_store::{KeyRef, Value};
 use std::panic::resume_unwind;
@@ -119,8 +119,8 @@ fn delete_earlier_copy(
             let key = u16::try_from(db).map(|db| KeyRef::new(db, name));
             key.is_ok_and(|key| copy.open(key).exists(key) != Ok(true))
         };
-        let is_data = |name: &&Vec<u8>| !name.starts_with(KEY_PREFIX.as_bytes());
-        let names = names.iter().filter(is_data).filter_map(|name| map.source_name(name));
+        let names = names.iter().filter(|name| !is_checkpoint(name));
+        let names = names.filter_map(|name| map.source_name(name));
         for name in names.filter(is_gone) {
             edits.change(SourceKey { db, name, ends_ms: None }, "del", &[]);
         }
@@ -227,11 +227,11 @@ pub fn write_difference(
     after: &mut Local,
     segment: &Segment,
 ) -> Result<Changed, MigrateError> {
-    let mut out = Difference { segment, commands: Vec::new(), selected: None, changed: 0 };
+    let mut out = SegmentWriter { segment, commands: CommandBatch::default(), selected: None };
     for code in libraries(after)? {
-        out.command(0, &[b"FUNCTION", b"LOAD", b"REPLACE", &code]);
+        out.add(0, &[b"FUNCTION", b"LOAD", b"REPLACE", &code])?;
     }
-    let map = KeyMap::default();
+    let (map, mut changed) = (KeyMap::default(), Changed::default());
     let mut pages = Pages::of(after)?;
     while let Some(KeyPage { db, names }) = pages.next(after)? {
         for name in &names {
@@ -250,11 +250,11 @@ pub fn write_difference(
                 let ends = ends_ms.unwrap_or_default().to_string();
                 let words =
                     [b"RESTORE", &name[..], ends.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
-                out.key(db, &words)?;
+                changed.keys += 1;
+                out.add(db, &words)?;
             }
         }
     }
-    let mut changed = Changed::default();
     let mut pages = Pages::of(before)?;
     while let Some(KeyPage { db, names }) = pages.next(before)? {
         for name in &names {
@@ -263,12 +263,12 @@ pub fn write_difference(
             changed.looked += u64::from(is_expected);
             if deadline(after, db, name).is_none() {
                 changed.missing += u64::from(is_expected);
-                out.key(db, &[b"DEL", name])?;
+                changed.keys += 1;
+                out.add(db, &[b"DEL", name])?;
             }
         }
     }
-    out.flush()?;
-    changed.keys = out.changed;
+    append(segment, &out.commands)?;
     Ok(changed)
 }
 
@@ -279,44 +279,31 @@ pub fn write_difference(
 pub fn write_all(copy: &mut Local, segment: &Segment) -> Result<(), MigrateError> {
     let selected = copy.db();
     write_difference(&mut Local::scratch(), copy, segment)?;
-    let mut out = Difference { segment, commands: Vec::new(), selected: None, changed: 0 };
-    out.select(selected.into());
-    out.flush()
+    let select = CommandBatch::from_iter([[b"SELECT", selected.to_string().as_bytes()]]);
+    append(segment, &select)
 }
 
-struct Difference<'s> {
+/// Appends commands to a segment, each after the SELECT that it needs.
+struct SegmentWriter<'s> {
     segment: &'s Segment,
-    commands: Vec<u8>,
+    commands: CommandBatch<()>,
     selected: Option<u64>,
-    changed: u64,
 }
 
-impl Difference<'_> {
-    fn select(&mut self, db: u64) {
+impl SegmentWriter<'_> {
+    fn add(&mut self, db: u64, words: &[&[u8]]) -> Result<(), MigrateError> {
         if self.selected.replace(db) != Some(db) {
-            let db = db.to_string();
-            let select: [&[u8]; 2] = [b"SELECT", db.as_bytes()];
-            ReplyWriter::new(&mut self.commands, Protocol::Resp2).request(&select);
+            self.commands.push((), &[b"SELECT", db.to_string().as_bytes()]);
         }
-    }
-
-    fn command(&mut self, db: u64, words: &[&[u8]]) {
-        self.select(db);
-        ReplyWriter::new(&mut self.commands, Protocol::Resp2).request(words);
-    }
-
-    fn key(&mut self, db: u64, words: &[&[u8]]) -> Result<(), MigrateError> {
-        self.changed += 1;
-        self.command(db, words);
-        match self.commands.len() >= TRANSACTION_BYTES {
-            true => self.flush(),
-            false => Ok(()),
+        self.commands.push((), words);
+        if self.commands.is_full() {
+            append(self.segment, &std::mem::take(&mut self.commands))?;
         }
+        Ok(())
     }
+}
 
-    fn flush(&mut self) -> Result<(), MigrateError> {
-        let path = self.segment.path().to_owned();
-        let written = self.segment.append(&std::mem::take(&mut self.commands));
-        written.map_err(|error| MigrateError::Folder { path, error })
-    }
+fn append(segment: &Segment, commands: &CommandBatch<()>) -> Result<(), MigrateError> {
+    let written = segment.append(commands.bytes());
+    written.map_err(|error| MigrateError::Folder { path: segment.path().to_owned(), error })
 }

@@ -6,8 +6,8 @@
 
 mod back;
 mod capture;
-pub mod checkpoint;
-pub mod error;
+mod checkpoint;
+mod error;
 mod external_writes;
 mod follower;
 mod full_sync;

@@ -7,8 +7,8 @@ use super::external_writes::Edits;
 use super::left_out::LeftOut;
 use super::spool::Place;
 use super::spool::segment::Segment;
-use crate::remote::Local;
-use crate::transfer::{concerns, run_replicated, with_absolute_deadline};
+use crate::remote::{self, Local};
+use crate::transfer::{concerns, run_on, run_replicated, with_absolute_deadline};
 use headcount_command::Args;
 use headcount_node::clock::unix_ms;
 use headcount_resp::{Limits, RequestParser, Span};
@@ -52,12 +52,6 @@ pub enum Step {
     End,
 }
 
-/// Complete commands at the beginning of the input.
-struct Commands {
-    /// The arguments of each, and where it ends.
-    requests: Vec<(Vec<Span>, usize)>,
-}
-
 impl Applier {
     pub fn new(copy: Local) -> Applier {
         let (place, input) = (Place::default(), Vec::new());
@@ -69,15 +63,8 @@ impl Applier {
         self.place = Place { segment: segment.number, offset: 0 };
         self.input.clear();
         if let Some(db) = segment.db {
-            self.select(db);
+            remote::select(&mut self.copy, db).ok();
         }
-    }
-
-    fn select(&mut self, db: u64) {
-        let db = db.to_string();
-        let words = headcount_resp::Words::new([&b"SELECT"[..], db.as_bytes()].into_iter());
-        self.copy.execute(Args::of(&words));
-        self.copy.take_error();
     }
 
     /// Applies the next commands of the segment up to `limit`. Waits for a while if there are none.
@@ -91,7 +78,7 @@ impl Applier {
     ) -> Result<Step, MigrateError> {
         let mut is_open = true;
         let mut commands = self.commands()?;
-        if commands.requests.is_empty() {
+        if commands.is_empty() {
             let read = self.place.offset + self.input.len() as u64;
             let max = usize::try_from(limit.saturating_sub(read)).unwrap_or(READ_BYTES);
             let before = self.input.len();
@@ -103,12 +90,12 @@ impl Applier {
             }
             commands = self.commands()?;
         }
-        let Some((_, end)) = commands.requests.last() else {
+        let Some((_, end)) = commands.last() else {
             return Ok(if is_open { Step::Applied } else { Step::End });
         };
         let end = *end;
         let input = std::mem::take(&mut self.input);
-        for (spans, _) in &commands.requests {
+        for (spans, _) in &commands {
             self.run(Args::new(&input, spans), effects.as_mut());
         }
         self.input = input;
@@ -117,9 +104,9 @@ impl Applier {
         Ok(Step::Applied)
     }
 
-    /// Parses the complete commands of the input, up to the limit. A transaction counts as complete
-    /// with its EXEC.
-    fn commands(&mut self) -> Result<Commands, MigrateError> {
+    /// Parses the complete commands of the input, up to the limit, and returns the arguments and
+    /// the end of each. A transaction counts as complete with its EXEC.
+    fn commands(&mut self) -> Result<Vec<(Vec<Span>, usize)>, MigrateError> {
         let (mut parser, mut taken) = (RequestParser::default(), 0);
         let limits = Limits { authenticated: true, ..Limits::default() };
         let (mut requests, mut complete, mut is_in_transaction) = (Vec::new(), 0, false);
@@ -142,7 +129,7 @@ impl Applier {
             }
         }
         requests.truncate(complete);
-        Ok(Commands { requests })
+        Ok(requests)
     }
 
     fn run(&mut self, args: Args<'_>, sink: Option<&mut EffectSink<'_, '_>>) {
@@ -158,20 +145,17 @@ impl Applier {
         }
         let now_ms = unix_ms();
         self.has_relative_deadlines |= with_absolute_deadline(&name, args, now_ms).is_some();
-        let only_copy = |copy: &mut Local, args: Args<'_>| {
-            copy.execute(args);
-            copy.take_error().map_or(Ok(()), Err)
-        };
+
         let Some(EffectSink { edits, evicts, left_out }) = sink else {
             // What fails here was counted when it was handed over.
-            run_replicated(&mut self.copy, args, now_ms, only_copy).ok();
+            run_replicated(&mut self.copy, args, now_ms, run_on).ok();
             return;
         };
         if let Some(label) = ["publish", "spublish", "function"].into_iter().find(|it| *it == name)
         {
             // If it fails, Headcount says so.
             edits.plain(0, label, &args.iter().collect::<Vec<_>>());
-            only_copy(&mut self.copy, args).ok();
+            run_on(&mut self.copy, args).ok();
             return;
         }
         let (evicts, has_relative_deadlines) = (*evicts, self.has_relative_deadlines);

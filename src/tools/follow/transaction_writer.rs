@@ -4,15 +4,17 @@
 //! that its cluster had forgotten, and then the next transaction is not executed. The position is
 //! written as the guest, too, so that a node loses it exactly with the guest's changes.
 
-use super::checkpoint::{self, KEY_PREFIX, Progress, Stored};
+use super::checkpoint::{self, Progress, Stored};
 use super::error::MigrateError;
 use super::external_writes::Batch;
 use super::left_out::LeftOut;
 use crate::cli::{Login, MigrateOptions};
-use crate::remote::{self, RemoteError, ask, call, databases, is_lasting, scan, unexpected};
+use crate::remote::{
+    self, CommandBatch, RemoteError, ask, call, databases, is_lasting, scan_all, unexpected,
+};
+use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_client::{Client, Reply};
-use headcount_resp::{ErrorCode, KnownError, Protocol, ReplyWriter};
-use memchr::memmem::find;
+use headcount_resp::{ErrorCode, KnownError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::Duration;
@@ -69,8 +71,8 @@ impl<'o> Handover<'o> {
         left_out: LeftOut,
     ) -> Result<Handover<'o>, MigrateError> {
         let mut client = connect_loaded(&options.target)?;
-        let info = ask(&mut client, &[b"INFO", b"server"])?;
-        if matches!(&info, Reply::Bulk(text) if find(text, b"headcount_version").is_none()) {
+        if remote::info(&mut client, "server")?.is_some_and(|it| !it.contains("headcount_version"))
+        {
             return Err(MigrateError::NotHeadcount(options.target.target.clone()));
         }
         if !remote::has_all_keys(&mut client)? {
@@ -171,14 +173,10 @@ impl<'o> Handover<'o> {
         unfit: &mut BTreeSet<usize>,
         progress: Option<&Progress>,
     ) -> Result<(), Failure> {
-        let mut request = Vec::new();
-        let command = |request: &mut Vec<u8>, words: &[&[u8]]| {
-            ReplyWriter::new(request, Protocol::Resp2).request(words);
-        };
-        command(&mut request, &[b"MULTI"]);
-        let (mut selected, mut sent) = (None, Vec::new());
-        let of_own = |label| Sent { label, edit: None };
-        for (at, (edit, bytes)) in edits.iter().enumerate() {
+        let (mut batch, mut selected) = (CommandBatch::default(), None);
+        let own = |label| Sent { label, edit: None };
+        batch.push(own("MULTI"), &[b"MULTI"]);
+        for (at, (edit, words)) in edits.iter().enumerate() {
             if unfit.contains(&at) {
                 continue;
             }
@@ -191,49 +189,41 @@ impl<'o> Handover<'o> {
                 continue;
             }
             if selected.replace(edit.db) != Some(edit.db) {
-                command(&mut request, &[b"SELECT", edit.db.to_string().as_bytes()]);
-                sent.push(of_own("SELECT"));
+                batch.push(own("SELECT"), &[b"SELECT", edit.db.to_string().as_bytes()]);
             }
-            request.extend_from_slice(bytes);
-            sent.push(Sent { label: edit.label, edit: Some(at) });
+            batch.push(Sent { label: edit.label, edit: Some(at) }, &words);
         }
-        command(&mut request, &[b"SELECT", b"0"]);
-        sent.push(of_own("SELECT"));
+        batch.push(own("SELECT"), &[b"SELECT", b"0"]);
         if let Some(progress) = progress {
             let (guest, text) = (progress.guest.to_string(), progress.encode());
             let words = [b"GUEST", &self.key[..], guest.as_bytes(), b"0", b"-1", b"set", &text];
-            command(&mut request, &words);
-            sent.push(of_own("GUEST"));
+            batch.push(own("GUEST"), &words);
         }
-        command(&mut request, &[b"EXEC"]);
-        command(&mut request, &[b"WATCH", &self.key]);
+        batch.push(own("EXEC"), &[b"EXEC"]);
+        batch.push(own("WATCH"), &[b"WATCH", &self.key]);
         // The counts are on disk before the position moves past their writes.
         self.left_out.save();
-        self.client.send_raw(&request).map_err(broken)?;
-        self.replies(&sent)
+        self.execute(&batch)
     }
 
-    /// Reads the replies to MULTI, to each of the commands and to EXEC.
-    fn replies(&mut self, sent: &[Sent]) -> Result<(), Failure> {
+    /// Sends MULTI, the commands, EXEC and WATCH, and evaluates their replies.
+    fn execute(&mut self, batch: &CommandBatch<Sent>) -> Result<(), Failure> {
+        let mut replies = batch.run(&mut self.client).map_err(Failure::Broken)?;
+        // The server refuses WATCH only if it refuses the transaction, too.
+        replies.pop();
+        let result = replies.pop().unwrap_or(Reply::Null);
         let (mut refusal, mut unfit) = (None, Vec::new());
-        for place in std::iter::once(None).chain(sent.iter().map(|sent| sent.edit)) {
-            match (self.client.receive().map_err(broken)?, place) {
-                (Reply::Error(text), Some(place)) if KnownError::LinearizableKey.matches(&text) => {
-                    unfit.push(place);
-                }
-                (Reply::Error(text), _) => {
-                    refusal.get_or_insert(text);
-                }
-                _ => {}
+        for (sent, reply) in batch.tags().zip(replies) {
+            let Reply::Error(text) = reply else { continue };
+            match sent.edit.filter(|_| KnownError::LinearizableKey.matches(&text)) {
+                Some(at) => unfit.push(at),
+                None => refusal = refusal.or(Some(text)),
             }
         }
-        let result = self.client.receive().map_err(broken)?;
-        // It refuses WATCH only if it refuses the transaction, too.
-        self.client.receive().map_err(broken)?;
         match (refusal, result) {
             (None, _) if !unfit.is_empty() => Err(Failure::Unfit(unfit)),
             (None, Reply::Array(results)) => {
-                for (Sent { label, edit }, result) in sent.iter().zip(results) {
+                for (Sent { label, edit }, result) in batch.tags().skip(1).zip(results) {
                     let Reply::Error(text) = result else {
                         self.applied += u64::from(edit.is_some());
                         continue;
@@ -267,21 +257,13 @@ impl<'o> Handover<'o> {
     /// The positions of all moves, with their keys.
     pub fn positions(&mut self) -> Result<Vec<(Vec<u8>, Progress)>, MigrateError> {
         call(&mut self.client, &[b"SELECT", b"0"])?;
-        let (mut found, mut cursor) = (Vec::new(), b"0".to_vec());
-        let pattern = format!("{KEY_PREFIX}*");
-        loop {
-            let words = [b"SCAN", &cursor[..], b"MATCH", pattern.as_bytes(), b"COUNT", b"10000"];
-            let page = scan(&mut self.client, &words)?;
-            for key in page.found {
-                if let Stored::Progress(progress) = checkpoint::read(&mut self.client, &key)? {
-                    found.push((key, progress));
-                }
-            }
-            cursor = page.cursor;
-            if cursor == b"0" {
-                return Ok(found);
+        let mut found = Vec::new();
+        for key in scan_all(&mut self.client, format!("{CHECKPOINT_PREFIX}*").as_bytes())? {
+            if let Stored::Progress(progress) = checkpoint::read(&mut self.client, &key)? {
+                found.push((key, progress));
             }
         }
+        Ok(found)
     }
 
     /// Whether the same guest has also copied another selection of keys.
@@ -317,10 +299,6 @@ fn connect_loaded(login: &Login) -> Result<Client, RemoteError> {
             connected => return connected,
         }
     }
-}
-
-fn broken(error: std::io::Error) -> Failure {
-    Failure::Broken(RemoteError::Broken(error))
 }
 
 fn failure(text: &[u8], login: &Login) -> Failure {

@@ -4,17 +4,16 @@
 use super::Settings;
 use super::error::ImportError;
 use super::files::{FileSource, open};
-use super::key_writer::Writer;
-use super::rdb_import::KeyImport;
-use super::scratch_copy::Transfer;
+use super::key_writer::KeyWriter;
+use super::rdb_import::{Destination, import_rdb};
+use super::scratch_copy::copy_all;
 use super::summary::Summary;
-use crate::remote::Local;
-use crate::remote::{Link, Progress, shown};
-use crate::transfer::{concerns, run_replicated};
+use crate::remote::{Link, Local, Progress, shown};
+use crate::transfer::{concerns, run_on, run_replicated};
 use headcount_command::table::Flags;
 use headcount_command::{Args, registry};
 use headcount_node::clock::unix_ms;
-use headcount_rdb::{CommandReader, Damage, DataFile, Problem, ReadError, Reader};
+use headcount_rdb::{CommandReader, Damage, DataFile, Problem, ReadError};
 use headcount_resp::Words;
 use std::path::{Path, PathBuf};
 
@@ -50,11 +49,10 @@ impl<'a> Replay<'a> {
         if read.as_ref().is_err_and(|error| !error.is_of_file()) {
             return (self.summary, read);
         }
-        let mut writer = Writer::new(link, self.settings);
+        let mut writer = KeyWriter::new(link, self.settings);
         *writer.summary() = self.summary;
-        let mut transfer = Transfer { from: &mut self.scratch, writer: &mut writer };
-        let written = transfer.run();
-        (writer.into_summary(), written.and(read))
+        let written = copy_all(&mut self.scratch, &mut writer);
+        (writer.sender.summary, written.and(read))
     }
 
     fn read(&mut self, paths: &[PathBuf], first: DataFile<FileSource>) -> Result<(), ImportError> {
@@ -64,7 +62,10 @@ impl<'a> Replay<'a> {
             let mut log = match file {
                 DataFile::Log(log) => log,
                 DataFile::Rdb(mut reader) => {
-                    self.keys(path, &mut reader)?;
+                    let (link, to) = (&mut self.scratch, Destination::Scratch(&self.settings.map));
+                    let (summary, result) = import_rdb(path, &mut reader, link, to, self.progress);
+                    self.summary.add_problems(summary);
+                    result?;
                     CommandReader::behind(*reader)
                 }
             };
@@ -72,20 +73,6 @@ impl<'a> Replay<'a> {
             self.progress.next_file(log.offset());
         }
         Ok(())
-    }
-
-    /// Writes the keys of an RDB file to the scratch server.
-    fn keys(&mut self, file: &Path, reader: &mut Reader<FileSource>) -> Result<(), ImportError> {
-        let mut writer = Writer::new(&mut self.scratch, &Settings::default());
-        let import = KeyImport::new((file, reader), &mut writer, self.progress);
-        let result = import.and_then(|mut import| {
-            // The commands that follow may extend a deadline that has passed by now.
-            import.keeps_expired = true;
-            import.selection = self.settings.map.clone();
-            import.run()
-        });
-        self.summary.add_problems(writer.into_summary());
-        result
     }
 
     /// Replays the commands of a file. Only the last file may end within a command or a
@@ -146,10 +133,7 @@ impl<'a> Replay<'a> {
         if registry::named(args).is_some_and(|entry| is_harmless(entry.command.flags)) {
             return self.summary.skip(format!("command {}", shown(&name)));
         }
-        let result = run_replicated(&mut self.scratch, args, unix_ms(), |scratch, args| {
-            scratch.execute(args);
-            scratch.take_error().map_or(Ok(()), Err)
-        });
+        let result = run_replicated(&mut self.scratch, args, unix_ms(), run_on);
         if let Err(reason) = result
             && concerns(&self.settings.map, args)
         {

@@ -27,8 +27,7 @@ use crate::remote::{self, Link, Local, Progress};
 use aof_replay::Replay;
 use files::{FileSource, Files, open};
 use headcount_rdb::{DataFile, Reader};
-use key_writer::Writer;
-use rdb_import::KeyImport;
+use rdb_import::{Destination, import_rdb};
 use summary::Summary;
 
 /// Options of an import.
@@ -95,16 +94,10 @@ pub fn load_file(
     };
     let file_bytes = file.metadata().map_or(0, |metadata| metadata.len());
     let (begun, mut progress) = (Instant::now(), Progress::begin(file_bytes));
-    let mut writer = Writer::new(scratch, &Settings::default());
-    let import = KeyImport::new((file, &mut reader), &mut writer, &mut progress);
-    let loaded = import.and_then(|mut import| {
-        import.keeps_expired = true;
-        import.selection = selection.clone();
-        import.run()
-    });
+    let destination = Destination::Scratch(selection);
+    let (summary, loaded) = import_rdb(file, &mut reader, scratch, destination, &mut progress);
     progress.end();
     loaded.and_then(|()| check_end(file, &mut reader))?;
-    let summary = writer.into_summary();
     Ok(Loaded {
         report: summary.report(reader.offset(), begun.elapsed()),
         missing: summary.missing(),
@@ -134,12 +127,11 @@ impl RedisData {
         let Files { paths, is_log } = self.files;
         match (self.first, paths.as_slice()) {
             (DataFile::Rdb(mut reader), [file]) if !is_log && !reader.begins_log() => {
-                let mut writer = Writer::new(link, settings);
-                let import = KeyImport::new((file, &mut reader), &mut writer, progress);
-                let result = import.and_then(|mut import| import.run());
+                let destination = Destination::Server(settings);
+                let (summary, result) = import_rdb(file, &mut reader, link, destination, progress);
                 let result = result.and_then(|()| check_end(file, &mut reader));
                 progress.next_file(reader.offset());
-                (writer.into_summary(), result)
+                (summary, result)
             }
             (first, paths) => Replay::new(settings, progress).run(paths, first, link),
         }

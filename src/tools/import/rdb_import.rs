@@ -1,80 +1,94 @@
 //! Writes the keys of an RDB file to a server.
 
-use super::capabilities::Abilities;
+use super::Settings;
+use super::capabilities::supported_kinds;
 use super::error::ImportError;
 use super::files::FileSource;
-use super::key_writer::Writer;
+use super::key_writer::KeyWriter;
 use super::summary::Summary;
 use crate::cli::KeyMap;
-use crate::remote::Progress;
+use crate::remote::{Link, Progress, longest_argument};
 use crate::transfer::stream_commands;
 use headcount_node::clock::unix_ms;
-use headcount_rdb::{Element, Entry, Key, Reader};
+use headcount_rdb::{Element, Entry, Key, Kind, Reader};
 use std::path::Path;
 
 const TOO_LONG: &str = "a part of it is longer than the server's proto-max-bulk-len";
 
-/// An import of the keys of one RDB file.
-pub struct KeyImport<'a, 'l> {
-    file: &'a Path,
-    reader: &'a mut Reader<FileSource>,
-    writer: &'a mut Writer<'l>,
-    progress: &'a mut Progress,
-    abilities: Abilities,
-    /// Whether keys are also written if their deadline has passed.
-    pub keeps_expired: bool,
-    /// The keys that are copied in the end. Others are not reported if their type is missing.
-    pub selection: KeyMap,
-    /// Whether the server has the current database.
-    has_database: bool,
-    /// The last key, if it was written.
-    written: Option<Key>,
+/// Where the keys of an RDB file go.
+pub enum Destination<'a> {
+    /// The keys go to the user's server.
+    Server(&'a Settings),
+    /// All keys go to a scratch server, even expired ones, because later commands may renew them.
+    /// Only the keys that the map selects are reported if Headcount lacks their type.
+    Scratch(&'a KeyMap),
 }
 
-impl<'a, 'l> KeyImport<'a, 'l> {
-    /// Creates an import and queries the capabilities of the server.
-    pub fn new(
-        (file, reader): (&'a Path, &'a mut Reader<FileSource>),
-        writer: &'a mut Writer<'l>,
-        progress: &'a mut Progress,
-    ) -> Result<KeyImport<'a, 'l>, ImportError> {
-        Ok(KeyImport {
-            file,
-            reader,
-            abilities: writer.abilities()?,
-            writer,
-            progress,
-            keeps_expired: false,
-            selection: KeyMap::default(),
-            has_database: false,
-            written: None,
-        })
-    }
+/// Writes all keys and waits until the server has confirmed them. If the file is damaged, the keys
+/// before the damage are imported.
+pub fn import_rdb(
+    file: &Path,
+    reader: &mut Reader<FileSource>,
+    link: &mut dyn Link,
+    destination: Destination<'_>,
+    progress: &mut Progress,
+) -> (Summary, Result<(), ImportError>) {
+    let capabilities = supported_kinds(link).and_then(|it| Ok((it, longest_argument(link)?)));
+    let (kinds, argument_bytes_max) = match capabilities {
+        Ok(capabilities) => capabilities,
+        Err(error) => return (Summary::default(), Err(error.into())),
+    };
+    let (writer, selection, keeps_expired) = match destination {
+        Destination::Server(settings) => (KeyWriter::new(link, settings), &settings.map, false),
+        Destination::Scratch(map) => (KeyWriter::new(link, &Settings::default()), map, true),
+    };
+    let mut import = RdbImport {
+        file,
+        reader,
+        writer,
+        progress,
+        kinds,
+        argument_bytes_max,
+        keeps_expired,
+        selection,
+    };
+    let result = match import.entries() {
+        Err(error) if !error.is_of_file() => Err(error),
+        read => import.writer.sender.finish().and(read),
+    };
+    (import.writer.sender.summary, result)
+}
 
-    /// Writes all keys and waits until the server has confirmed them. If the file is damaged, the
-    /// keys before the damage are imported.
-    pub fn run(&mut self) -> Result<(), ImportError> {
-        match self.entries() {
-            Err(error) if error.is_of_file() => self.writer.finish().and(Err(error)),
-            Err(error) => Err(error),
-            Ok(()) => self.writer.finish(),
-        }
-    }
+struct RdbImport<'a, 'l> {
+    file: &'a Path,
+    reader: &'a mut Reader<FileSource>,
+    writer: KeyWriter<'l>,
+    progress: &'a mut Progress,
+    /// The types that the server supports.
+    kinds: Vec<Kind>,
+    argument_bytes_max: usize,
+    keeps_expired: bool,
+    selection: &'a KeyMap,
+}
 
+impl RdbImport<'_, '_> {
     fn entries(&mut self) -> Result<(), ImportError> {
-        self.select(0)?;
+        let mut has_database = self.writer.select(0)?;
+        // KeyDB stores the deadlines of members after their key.
+        let mut written = None;
         loop {
             let entry = self.reader.next_entry();
             match entry.map_err(|error| ImportError::file(self.file, error))? {
                 None => return Ok(()),
-                Some(Entry::Database(index)) => self.select(index)?,
+                Some(Entry::Database(index)) => has_database = self.writer.select(index)?,
                 Some(Entry::Key(key)) => {
-                    let is_written = self.writer.takes(&key.name) && self.key(&key)?;
-                    self.written = is_written.then_some(key);
+                    let is_written =
+                        self.writer.map.takes(&key.name) && self.key(&key, has_database)?;
+                    written = is_written.then_some(key);
                 }
                 Some(Entry::MemberDeadline { member, deadline_ms }) => {
-                    if let Some(key) = &self.written {
-                        self.writer.member_deadline(key, &member, deadline_ms)?;
+                    if let Some(key) = &written {
+                        self.writer.member_deadline(key, member, deadline_ms)?;
                     }
                 }
                 Some(Entry::Library(code)) => self.writer.library(&code)?,
@@ -86,23 +100,18 @@ impl<'a, 'l> KeyImport<'a, 'l> {
         }
     }
 
-    fn select(&mut self, index: u64) -> Result<(), ImportError> {
-        self.has_database = self.writer.select(index)?;
-        Ok(())
-    }
-
     /// Writes a key unless it has to be skipped, and returns whether it was written.
-    fn key(&mut self, key: &Key) -> Result<bool, ImportError> {
+    fn key(&mut self, key: &Key, has_database: bool) -> Result<bool, ImportError> {
         let is_past = |deadline_ms| deadline_ms <= unix_ms().cast_signed();
         if !self.keeps_expired && key.deadline_ms.is_some_and(is_past) {
             self.summary().expired += 1;
-        } else if !self.abilities.take(key.kind) {
+        } else if !self.kinds.contains(&key.kind) {
             if self.selection.takes(&key.name) {
                 self.summary().skip_key(key.kind);
             }
-        } else if !self.has_database {
+        } else if !has_database {
             self.summary().refuse(&key.name, "the server has no such database");
-        } else if key.name.len() > self.abilities.argument_bytes_max {
+        } else if key.name.len() > self.argument_bytes_max {
             self.summary().refuse(&key.name, TOO_LONG);
         } else {
             return self.write(key);
@@ -112,10 +121,10 @@ impl<'a, 'l> KeyImport<'a, 'l> {
 
     fn write(&mut self, key: &Key) -> Result<bool, ImportError> {
         let mut is_whole = true;
-        self.writer.begin();
+        self.writer.begin(key);
         loop {
             match self.reader.next_element() {
-                Ok(Some(element)) if longest(element) > self.abilities.argument_bytes_max => {
+                Ok(Some(element)) if longest(element) > self.argument_bytes_max => {
                     is_whole = false;
                 }
                 Ok(Some(element)) => self.writer.element(key, element)?,

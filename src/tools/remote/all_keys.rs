@@ -1,6 +1,6 @@
 //! Lists all keys of a server or, if its cluster has several groups of nodes, of the whole cluster.
 
-use super::{KeyPage, Link, Pages, RemoteError, ask, connect};
+use super::{KeyPage, Link, Pages, RemoteError, ask, connect, info};
 use crate::cli::{Login, Target};
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_client::Reply;
@@ -112,13 +112,9 @@ impl AllKeys {
 /// # Errors
 /// Fails if the connection broke.
 pub fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
-    Ok(match ask(link, &[b"INFO", b"replication"])? {
-        Reply::Bulk(info) => {
-            let slots = field(&String::from_utf8_lossy(&info), "slots").parse::<usize>();
-            !slots.is_ok_and(|slots| slots < KEY_SLOTS)
-        }
-        // The user may not run INFO.
-        _ => ranges(link)?.len() <= 1,
+    Ok(match info(link, "replication")? {
+        Some(info) => !field(&info, "slots").parse().is_ok_and(|slots: usize| slots < KEY_SLOTS),
+        None => ranges(link)?.len() <= 1,
     })
 }
 

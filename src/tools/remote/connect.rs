@@ -26,6 +26,15 @@ pub fn connect(login: &Login) -> Result<Client, RemoteError> {
     Ok(client)
 }
 
+/// Opens a connection to the server of a `redis://` URL, for which errors give other advice.
+pub fn connect_redis(login: &Login) -> Result<Client, RemoteError> {
+    connect(login).map_err(|error| match error {
+        RemoteError::Connect { target, error } => RemoteError::ConnectRedis { target, error },
+        RemoteError::NoPassword(target) => RemoteError::NoRedisPassword(target),
+        error => error,
+    })
+}
+
 /// Opens a connection for INFO, which a server also answers while it loads its data. A reply may
 /// take five seconds.
 ///

@@ -16,6 +16,10 @@ pub enum RemoteError {
         reason(error)
     )]
     Connect { target: Target, error: io::Error },
+    #[error("Cannot connect to Redis at {target}: {}", error_text(error))]
+    ConnectRedis { target: Target, error: io::Error },
+    #[error("{0} needs a password: redis://[USER]:PASSWORD@HOST:PORT")]
+    NoRedisPassword(Target),
     #[error("{0} is loading its data and serves clients when that is done")]
     Loading(Target),
     #[error(

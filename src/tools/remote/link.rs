@@ -1,9 +1,8 @@
 //! Interface to something that runs commands: a remote server, or a node in this process.
 
-use super::RemoteError;
+use super::{CommandBatch, RemoteError, receive, texts, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_command::LocalClient;
-use headcount_resp::{Protocol, ReplyWriter};
 use std::io;
 
 /// Runs commands and returns their replies in the same order.
@@ -46,10 +45,8 @@ impl Link for LocalClient {
 /// # Errors
 /// Fails if the connection broke.
 pub fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
-    let mut request = Vec::new();
-    ReplyWriter::new(&mut request, Protocol::Resp2).request(command);
-    link.send(&request).map_err(RemoteError::Broken)?;
-    link.receive().map_err(RemoteError::Broken)
+    CommandBatch::from_iter([command]).send(link)?;
+    receive(link)
 }
 
 /// Runs a command and returns its reply.
@@ -58,9 +55,21 @@ pub fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError>
 /// Fails if the reply is an error or the connection broke.
 pub fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
     match ask(link, command)? {
-        Reply::Error(text) => {
-            Err(RemoteError::Refused(String::from_utf8_lossy(&text).into_owned()))
-        }
+        error @ Reply::Error(_) => Err(unexpected(&error)),
         reply => Ok(reply),
     }
+}
+
+/// Returns a section of INFO, or `None` if the user may not run INFO.
+pub fn info(link: &mut dyn Link, section: &str) -> Result<Option<String>, RemoteError> {
+    let Reply::Bulk(info) = ask(link, &[b"INFO", section.as_bytes()])? else { return Ok(None) };
+    Ok(Some(String::from_utf8_lossy(&info).into_owned()))
+}
+
+/// Returns the value of a directive, or `None` if the server does not report it.
+pub fn config_value(link: &mut dyn Link, name: &str) -> Result<Option<Vec<u8>>, RemoteError> {
+    let Reply::Array(pair) = ask(link, &[b"CONFIG", b"GET", name.as_bytes()])? else {
+        return Ok(None);
+    };
+    Ok(texts(pair).into_iter().nth(1))
 }

@@ -6,21 +6,22 @@ mod connect;
 mod error;
 mod health;
 mod link;
+mod pipeline;
 mod progress;
 mod scan;
 
 pub use all_keys::{AllKeys, has_all_keys};
-pub use connect::{connect, connect_for_info, ping};
+pub use connect::{connect, connect_for_info, connect_redis, ping};
 pub use error::RemoteError;
 pub use headcount_command::LocalClient as Local;
 pub use headcount_node::health::text::grouped;
 pub use health::overview;
-pub use link::{Link, ask, call};
+pub use link::{Link, ask, call, config_value, info};
+pub use pipeline::{CommandBatch, Pipeline, ask_each, receive};
 pub use progress::{Progress, bar};
-pub use scan::{KeyPage, Page, Pages, databases, libraries, scan, select, texts, unexpected};
+pub use scan::{KeyPage, Pages, databases, libraries, scan_all, select, texts, unexpected};
 
 use headcount_base::number::parse_u64;
-use headcount_client::Reply;
 use headcount_resp::ErrorCode;
 
 /// Default of `proto-max-bulk-len` in Redis, for servers that do not report theirs.
@@ -34,16 +35,8 @@ const NAME_BYTES: usize = 128;
 /// # Errors
 /// Fails if the connection broke.
 pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
-    let told = match &ask(link, &[b"CONFIG", b"GET", b"proto-max-bulk-len"])? {
-        Reply::Array(pair) => match pair.get(1) {
-            Some(Reply::Bulk(digits)) => {
-                parse_u64(digits).and_then(|bytes| usize::try_from(bytes).ok())
-            }
-            _ => None,
-        },
-        _ => None,
-    };
-    Ok(told.unwrap_or(ARGUMENT_BYTES_MAX))
+    let bytes = config_value(link, "proto-max-bulk-len")?.and_then(|digits| parse_u64(&digits));
+    Ok(bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(ARGUMENT_BYTES_MAX))
 }
 
 /// Whether an error concerns the server rather than one key, so that further commands fail too.

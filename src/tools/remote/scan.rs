@@ -1,6 +1,6 @@
 //! Lists the databases, keys and function libraries of a server.
 
-use super::{Link, RemoteError, ask, call};
+use super::{Link, RemoteError, ask, call, info};
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_rdb::read_functions;
@@ -15,10 +15,7 @@ const TRIED: u64 = 16_384;
 /// # Errors
 /// Fails if the connection broke, or if the user may run neither INFO nor DBSIZE.
 pub fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
-    let Reply::Bulk(text) = ask(link, &[b"INFO", b"keyspace"])? else {
-        return try_databases(link);
-    };
-    let text = String::from_utf8_lossy(&text).into_owned();
+    let Some(text) = info(link, "keyspace")? else { return try_databases(link) };
     let lines = text.lines().filter_map(|line| line.strip_prefix("db")?.split(':').next());
     Ok(lines.filter_map(|number| number.parse().ok()).collect())
 }
@@ -46,34 +43,36 @@ pub fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
         Reply::Error(text) if KnownError::NoSuchDatabase.matches(&text) => Ok(false),
         // A node of a cluster has only the first database, and refuses to select another one.
         Reply::Error(text) if KnownError::SelectInCluster.matches(&text) => Ok(false),
-        Reply::Error(text) => {
-            Err(RemoteError::Refused(String::from_utf8_lossy(&text).into_owned()))
-        }
+        error @ Reply::Error(_) => Err(unexpected(&error)),
         _ => Ok(true),
     }
 }
 
-/// One page of the results of SCAN.
-pub struct Page {
-    /// Cursor of the next page, or `0` after the last page.
-    pub cursor: Vec<u8>,
-    pub found: Vec<Vec<u8>>,
+/// Runs SCAN with options, advances the cursor, and returns the names that were found.
+fn scan(
+    link: &mut dyn Link,
+    cursor: &mut Vec<u8>,
+    options: &[&[u8]],
+) -> Result<Vec<Vec<u8>>, RemoteError> {
+    let mut reply = call(link, &[&[b"SCAN", &cursor[..]], options].concat())?;
+    if let Reply::Array(parts) = &mut reply
+        && let [Reply::Bulk(next), Reply::Array(found)] = &mut parts[..]
+        && parse_u64(next).is_some()
+    {
+        *cursor = std::mem::take(next);
+        return Ok(texts(std::mem::take(found)));
+    }
+    Err(unexpected(&reply))
 }
 
-/// Runs SCAN or a related command. `command` includes the cursor.
-///
-/// # Errors
-/// Fails if the connection broke or the server returns an error.
-pub fn scan(link: &mut dyn Link, command: &[&[u8]]) -> Result<Page, RemoteError> {
-    match call(link, command)? {
-        Reply::Array(parts) => match <[Reply; 2]>::try_from(parts) {
-            Ok([Reply::Bulk(cursor), Reply::Array(found)]) if parse_u64(&cursor).is_some() => {
-                Ok(Page { cursor, found: texts(found) })
-            }
-            Ok(parts) => Err(unexpected(&Reply::Array(parts.into()))),
-            Err(parts) => Err(unexpected(&Reply::Array(parts))),
-        },
-        other => Err(unexpected(&other)),
+/// Returns the names of all keys of the selected database that match a pattern.
+pub fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, RemoteError> {
+    let (mut names, mut cursor) = (Vec::new(), END.to_vec());
+    loop {
+        names.extend(scan(link, &mut cursor, &[b"MATCH", pattern, b"COUNT", b"10000"])?);
+        if cursor == END {
+            return Ok(names);
+        }
     }
 }
 
@@ -127,12 +126,11 @@ impl Pages {
     pub fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
         let Some(&db) = self.databases.front() else { return Ok(None) };
         call(link, &[b"SELECT", db.to_string().as_bytes()])?;
-        let page = scan(link, &[b"SCAN", &self.cursor, b"COUNT", PAGE])?;
-        self.cursor = page.cursor;
+        let names = scan(link, &mut self.cursor, &[b"COUNT", PAGE])?;
         if self.cursor == END {
             self.databases.pop_front();
         }
-        Ok(Some(KeyPage { db, names: page.found }))
+        Ok(Some(KeyPage { db, names }))
     }
 }
 

@@ -1,29 +1,28 @@
 //! `headcount restore`: writes the keys of a backup to a running server.
 
 mod groups;
-mod retry;
 mod summary;
 
 use std::io::{self, IsTerminal, Write};
-use std::ops::Range;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::backup::BackupError;
 use crate::backup::{BackupReader, Input, Saved};
 use crate::cli::RestoreOptions;
-use crate::remote::{self, Progress, RemoteError, is_lasting, longest_argument};
+use crate::remote::{
+    self, CommandBatch, Pipeline, Progress, ask, is_lasting, longest_argument, receive,
+};
 use headcount_base::key_slot;
 use headcount_client::{Client, Reply};
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
-use headcount_resp::{ErrorCode, KnownError, Protocol, ReplyWriter};
+use headcount_resp::{ErrorCode, KnownError};
 use headcount_store::SlotSet;
-use retry::Retry;
-use summary::Summary;
+use summary::{DELETED, Summary};
 
-/// Number of keys at which a batch is sent. `BATCH_BYTES` is the same limit in bytes.
-const BATCH_KEYS: usize = 512;
-const BATCH_BYTES: usize = 256 * 1024;
+/// Time after which retries are given up, because the server's peers seem to be unreachable.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 const NO_DATABASE: &str = "the server has no such database";
 const TOO_LONG: &str = "it is longer than the server's proto-max-bulk-len";
@@ -59,9 +58,9 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         slots: named.map(|named| named.slots),
         argument_bytes_max,
         database: None,
-        filling: Batch::default(),
-        in_flight: Batch::default(),
-        retry: Retry::default(),
+        pipeline: Pipeline::default(),
+        retries: CommandBatch::default(),
+        retrying_since: None,
         summary: Summary::new(options.new),
     };
     let (begun, mut progress) = (Instant::now(), Progress::begin(input.bytes));
@@ -102,28 +101,23 @@ struct Restore {
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
     database: Option<(u64, bool)>,
-    filling: Batch,
-    in_flight: Batch,
-    retry: Retry,
+    pipeline: Pipeline<Vec<u8>>,
+    /// The keys that have to be sent again.
+    retries: RestoreBatch,
+    /// When the retries began that have not succeeded yet.
+    retrying_since: Option<Instant>,
     summary: Summary,
 }
 
-/// Encoded commands, three for each key: EXISTS, RESTORE and EXISTS again. The last one is needed
-/// because merging a key that was deleted succeeds without bringing the key back.
-#[derive(Debug, Default)]
-struct Batch {
-    bytes: Vec<u8>,
-    keys: Vec<Sent>,
-}
+/// Three commands for each key: EXISTS, RESTORE and EXISTS again. The last one is needed because
+/// merging a key that was deleted succeeds without bringing the key back. The tag of RESTORE is the
+/// error because of which it is sent again.
+type RestoreBatch = CommandBatch<Vec<u8>>;
 
-/// The commands for one key. The ranges refer to the batch's bytes.
-#[derive(Clone, Debug)]
-struct Sent {
-    commands: Range<usize>,
-    payload: Range<usize>,
-    name: Vec<u8>,
-    /// The error because of which the commands are sent again; empty the first time.
-    error: Vec<u8>,
+fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
+    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
+    batch.push(error, restore);
+    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
 }
 
 impl Restore {
@@ -135,21 +129,18 @@ impl Restore {
         } else if key.name.len().max(key.payload.len()) > self.argument_bytes_max {
             self.summary.refuse(key.name, TOO_LONG);
         } else if self.is_new {
-            self.write_anew(key);
+            self.replace(key);
         } else if self.is_lost {
-            self.filling.push((key.name, b"0", key.payload), &[b"MERGE", b"LOST"]);
+            self.add(&[b"RESTORE", key.name, b"0", key.payload, b"MERGE", b"LOST"]);
         } else {
-            self.filling.push((key.name, b"0", key.payload), &[b"MERGE"]);
+            self.add(&[b"RESTORE", key.name, b"0", key.payload, b"MERGE"]);
         }
-        match self.filling.is_full() {
-            true => self.send(),
-            false => Ok(()),
-        }
+        if self.pipeline.filling.is_full() { self.send() } else { Ok(()) }
     }
 
     /// Adds a key that replaces the existing one instead of being merged. RESTORE ignores the
     /// deadline in the payload in this case, so it is passed as an argument.
-    fn write_anew(&mut self, key: Saved<'_>) {
+    fn replace(&mut self, key: Saved<'_>) {
         let now_ms = unix_ms();
         let payload = match Payload::decode(key.payload) {
             Ok(payload) => payload,
@@ -161,7 +152,11 @@ impl Restore {
             return;
         }
         let ends_ms = ends_ms.unwrap_or(0).to_string();
-        self.filling.push((key.name, ends_ms.as_bytes(), key.payload), &[b"REPLACE", b"ABSTTL"]);
+        self.add(&[b"RESTORE", key.name, ends_ms.as_bytes(), key.payload, b"REPLACE", b"ABSTTL"]);
+    }
+
+    fn add(&mut self, restore: &[&[u8]]) {
+        push_key(&mut self.pipeline.filling, restore, Vec::new());
     }
 
     fn select(&mut self, db: u64) -> Result<bool, BackupError> {
@@ -171,7 +166,7 @@ impl Restore {
             return Ok(is_there);
         }
         self.finish()?;
-        let reply = self.client.call(&["SELECT", &db.to_string()]).map_err(RemoteError::Broken)?;
+        let reply = ask(&mut self.client, &[b"SELECT", db.to_string().as_bytes()])?;
         let is_there = !matches!(reply, Reply::Error(_));
         self.database = Some((db, is_there));
         Ok(is_there)
@@ -180,54 +175,58 @@ impl Restore {
     /// Sends all commands and waits for their replies.
     fn finish(&mut self) -> Result<(), BackupError> {
         self.send()?;
-        self.send()
+        self.settle()
     }
 
     /// Sends the current batch and reads the replies of the previous one.
     fn send(&mut self) -> Result<(), BackupError> {
-        self.client.send_raw(&self.filling.bytes).map_err(RemoteError::Broken)?;
-        let batch = std::mem::take(&mut self.in_flight);
-        let again = self.read_replies(&batch)?;
-        self.in_flight = std::mem::take(&mut self.filling);
-        if !again.keys.is_empty() {
-            // The replies of the batch just sent have to be read before any key is sent again.
-            let batch = std::mem::take(&mut self.in_flight);
-            let more = self.read_replies(&batch)?;
-            self.try_again(again)?;
-            if !more.keys.is_empty() {
-                self.try_again(more)?;
+        let previous = self.pipeline.advance(&mut self.client)?;
+        self.read_replies(&previous)?;
+        if self.retries.is_empty() { Ok(()) } else { self.settle() }
+    }
+
+    /// Reads all outstanding replies, and retries keys until they succeed or the time is up.
+    fn settle(&mut self) -> Result<(), BackupError> {
+        let batch = self.pipeline.take_in_flight();
+        self.read_replies(&batch)?;
+        while !self.retries.is_empty() {
+            let batch = std::mem::take(&mut self.retries);
+            if self.retrying_since.get_or_insert_with(Instant::now).elapsed() >= RETRY_TIMEOUT {
+                let mut keys = batch.iter().skip(1).step_by(3);
+                return keys.try_for_each(|(error, restore)| self.refuse(restore[1], error));
+            }
+            std::thread::sleep(RETRY_PAUSE);
+            batch.send(&mut self.client)?;
+            self.read_replies(&batch)?;
+            self.retrying_since.take_if(|_| self.retries.is_empty());
+        }
+        Ok(())
+    }
+
+    fn read_replies(&mut self, batch: &RestoreBatch) -> Result<(), BackupError> {
+        for (_, restore) in batch.iter().skip(1).step_by(3) {
+            let (name, payload, link) = (restore[1], restore[3], &mut self.client);
+            let (before, restored, after) = (receive(link)?, receive(link)?, receive(link)?);
+            match (restored, after) {
+                (Reply::Error(text), _) if self.is_temporary(&text) => {
+                    push_key(&mut self.retries, &restore, text)
+                }
+                (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
+                    self.refuse(name, &text)?
+                }
+                (Reply::Error(text), _) => self.refuse(name, &text)?,
+                (_, Reply::Integer(0)) if has_expired(payload) => self.summary.expired += 1,
+                (_, Reply::Integer(0)) => self.summary.refuse(name, DELETED),
+                _ if before == Reply::Integer(0) => self.summary.added += 1,
+                _ => self.summary.changed += 1,
             }
         }
         Ok(())
     }
 
-    /// Reads the replies of a batch and returns the keys that have to be sent again.
-    fn read_replies(&mut self, batch: &Batch) -> Result<Batch, BackupError> {
-        let mut again = Batch::default();
-        for sent in &batch.keys {
-            let mut receive = || self.client.receive().map_err(RemoteError::Broken);
-            let (before, restored, after) = (receive()?, receive()?, receive()?);
-            let name = &sent.name;
-            match (restored, after) {
-                (Reply::Error(text), _) if self.may_pass(&text) => {
-                    again.push_again(sent, batch, text);
-                }
-                (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
-                    return Err(stopped(name, &text));
-                }
-                (Reply::Error(text), _) => self.refuse(name, &text),
-                (_, Reply::Integer(0)) if batch.has_expired(sent) => self.summary.expired += 1,
-                (_, Reply::Integer(0)) => self.summary.leave_deleted(name),
-                _ if before == Reply::Integer(0) => self.summary.added += 1,
-                _ => self.summary.changed += 1,
-            }
-        }
-        Ok(again)
-    }
-
     /// Whether a key is sent again after this error. A group that is down is waited for only if
     /// the user has named it or called it lost, and so has probably just started its nodes.
-    fn may_pass(&self, error: &[u8]) -> bool {
+    fn is_temporary(&self, error: &[u8]) -> bool {
         match ErrorCode::of(error) {
             Some(ErrorCode::TryAgain) => true,
             Some(ErrorCode::Loading | ErrorCode::ClusterDown | ErrorCode::Unavailable) => {
@@ -237,90 +236,29 @@ impl Restore {
         }
     }
 
-    /// Counts a key that the server has refused, with advice if there is any for the error.
-    fn refuse(&mut self, name: &[u8], error: &[u8]) {
+    /// Counts a key that the server has refused, with advice if there is any for the error. Fails if
+    /// the server would refuse all further keys, too.
+    fn refuse(&mut self, name: &[u8], error: &[u8]) -> Result<(), BackupError> {
+        let text = String::from_utf8_lossy(error);
+        if is_lasting(error) {
+            return Err(BackupError::Stopped { key: remote::shown(name), reason: text.into() });
+        }
         let reason = match KnownError::of(error) {
-            Some(KnownError::PayloadTooOld) => return self.summary.leave_deleted(name),
+            Some(KnownError::PayloadTooOld) => DELETED,
             Some(KnownError::PayloadOfRemovedNode) => MAY_COUNT_TWICE,
             Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
             Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,
             // The server does not know the option LOST.
             Some(KnownError::Syntax) if self.is_lost => EARLIER_RELEASE,
-            _ => &String::from_utf8_lossy(error),
+            _ => &text,
         };
         self.summary.refuse(name, reason);
-    }
-
-    fn try_again(&mut self, mut batch: Batch) -> Result<(), BackupError> {
-        while !batch.keys.is_empty() && self.retry.pause() {
-            self.client.send_raw(&batch.bytes).map_err(RemoteError::Broken)?;
-            batch = self.read_replies(&batch)?;
-        }
-        if batch.keys.is_empty() {
-            self.retry.succeed();
-        }
-        for Sent { name, error, .. } in &batch.keys {
-            if is_lasting(error) {
-                return Err(stopped(name, error));
-            }
-            self.refuse(name, error);
-        }
         Ok(())
     }
 }
 
-fn stopped(name: &[u8], error: &[u8]) -> BackupError {
-    let reason = String::from_utf8_lossy(error).into_owned();
-    BackupError::Stopped { key: remote::shown(name), reason }
-}
-
-impl Batch {
-    fn is_full(&self) -> bool {
-        self.keys.len() >= BATCH_KEYS || self.bytes.len() >= BATCH_BYTES
-    }
-
-    /// Adds the commands for a key. `options` are the last arguments of RESTORE.
-    fn push(&mut self, (name, ttl, payload): (&[u8], &[u8], &[u8]), options: &[&[u8]]) {
-        let start = self.bytes.len();
-        let mut writer = ReplyWriter::new(&mut self.bytes, Protocol::Resp2);
-        let exists = |writer: &mut ReplyWriter<'_>| {
-            writer.array(2);
-            writer.bulk(b"EXISTS");
-            writer.bulk(name);
-        };
-        exists(&mut writer);
-        writer.array(4 + options.len());
-        [b"RESTORE", name, ttl, payload].into_iter().for_each(|word| writer.bulk(word));
-        let payload_end = self.bytes.len() - "\r\n".len();
-        let mut writer = ReplyWriter::new(&mut self.bytes, Protocol::Resp2);
-        options.iter().for_each(|word| writer.bulk(word));
-        exists(&mut writer);
-        self.keys.push(Sent {
-            commands: start..self.bytes.len(),
-            payload: payload_end - payload.len()..payload_end,
-            name: name.to_vec(),
-            error: Vec::new(),
-        });
-    }
-
-    /// Copies the commands for a key from another batch.
-    fn push_again(&mut self, sent: &Sent, from: &Batch, error: Vec<u8>) {
-        let start = self.bytes.len();
-        self.bytes.extend_from_slice(from.bytes.get(sent.commands.clone()).unwrap_or_default());
-        let payload_start = start + (sent.payload.start - sent.commands.start);
-        self.keys.push(Sent {
-            commands: start..self.bytes.len(),
-            payload: payload_start..payload_start + sent.payload.len(),
-            name: sent.name.clone(),
-            error,
-        });
-    }
-
-    /// Returns whether the key's deadline has passed.
-    fn has_expired(&self, sent: &Sent) -> bool {
-        let payload = self.bytes.get(sent.payload.clone()).unwrap_or_default();
-        let payload = Payload::decode(payload).ok();
-        let ends_ms = payload.and_then(|payload| payload.state.deadline_ms(payload.read_ms));
-        ends_ms.is_some_and(|ends_ms| ends_ms <= unix_ms())
-    }
+fn has_expired(payload: &[u8]) -> bool {
+    let payload = Payload::decode(payload).ok();
+    let expires_at_ms = payload.and_then(|payload| payload.state.deadline_ms(payload.read_ms));
+    expires_at_ms.is_some_and(|at_ms| at_ms <= unix_ms())
 }

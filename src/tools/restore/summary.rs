@@ -11,7 +11,7 @@ const NAMED: usize = 5;
 /// Maximum number of distinct reasons.
 const REASONS: usize = 50;
 
-const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
+pub const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
     again. If their group has lost its data since, see docs/recovery.md#a-group-is-lost";
 
 /// Counts of what happened to the keys of a backup.
@@ -44,11 +44,6 @@ impl Summary {
     /// Returns the number of keys that were added or changed.
     pub fn restored(&self) -> u64 {
         self.added + self.changed
-    }
-
-    /// Counts a key that was deleted since the backup and stays deleted.
-    pub fn leave_deleted(&mut self, name: &[u8]) {
-        self.refuse(name, DELETED);
     }
 
     pub fn refuse(&mut self, name: &[u8], reason: &str) {
@@ -105,7 +100,7 @@ mod tests {
     #[test]
     fn the_report_has_all_that_happened() {
         let mut summary = Summary { added: 1_230, changed: 4, expired: 2, ..Summary::default() };
-        (0..=NAMED).for_each(|_| summary.leave_deleted(b"a\n"));
+        (0..=NAMED).for_each(|_| summary.refuse(b"a\n", DELETED));
         summary.refuse(b"b", "ERR no");
         let report = summary.report(2_000_000, Duration::from_secs(4));
         let names = ["'a\\n'"; NAMED].join(", ");

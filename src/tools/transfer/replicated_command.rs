@@ -6,7 +6,7 @@
 
 use super::absolute_expiry::with_absolute_deadline;
 use crate::cli::KeyMap;
-use crate::remote::{Local, RemoteError, call, scan};
+use crate::remote::{Local, RemoteError, call, scan_all};
 use headcount_base::key_slot;
 use headcount_base::number::parse_u64;
 use headcount_command::{Args, find_keys, registry};
@@ -90,16 +90,15 @@ pub fn key_names(copy: &mut Local, db: u64) -> Result<Vec<Vec<u8>>, RemoteError>
     let selected = copy.db();
     let select = |copy: &mut Local, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
     select(copy, db)?;
-    let (mut names, mut cursor) = (Vec::new(), b"0".to_vec());
-    loop {
-        let page = scan(copy, &[b"SCAN", &cursor, b"COUNT", b"1000"])?;
-        names.extend(page.found);
-        cursor = page.cursor;
-        if cursor == b"0" {
-            select(copy, selected.into())?;
-            return Ok(names);
-        }
-    }
+    let names = scan_all(copy, b"*")?;
+    select(copy, selected.into())?;
+    Ok(names)
+}
+
+/// Runs a command on the copy, and returns its error reply if there is one.
+pub fn run_on(copy: &mut Local, args: Args<'_>) -> Result<(), String> {
+    copy.execute(args);
+    copy.take_error().map_or(Ok(()), Err)
 }
 
 fn words(words: &[&[u8]]) -> Words {
@@ -211,8 +210,7 @@ mod tests {
         let (words, mut seen) = (Words::new(command.split(' ').map(str::as_bytes)), Vec::new());
         let result = run_replicated(copy, Args::of(&words), 1_000, |copy, args| {
             seen.push(args.iter().map(String::from_utf8_lossy).collect::<Vec<_>>().join(" "));
-            copy.execute(args);
-            copy.take_error().map_or(Ok(()), Err)
+            run_on(copy, args)
         });
         (seen.join("; "), result.err())
     }

@@ -1,14 +1,13 @@
 //! The comparison of all keys by which `headcount follow --back` begins.
 
-use super::key_reader::{Found, read_keys};
+use super::key_reader::{KeyRead, read_keys};
 use super::own_slots::own_slots;
 use super::redis_writer::RedisWriter;
 use crate::cli::{KeyMap, MigrateOptions};
-use crate::follow::checkpoint::KEY_PREFIX;
 use crate::follow::error::MigrateError;
 use crate::follow::left_out::LeftOut;
-use crate::remote::{self, KeyPage, Pages, ask, databases, shown};
-use crate::transfer::{contents, pipeline};
+use crate::remote::{self, KeyPage, Pages, ask, ask_each, config_value, databases, shown};
+use crate::transfer::{KeyDigest, digests, is_checkpoint};
 use headcount_base::key_slot;
 use headcount_client::{Client, Reply};
 use headcount_store::SlotSet;
@@ -51,8 +50,7 @@ impl<'o> Servers<'o> {
 
     /// Reports what cannot be copied to Redis.
     pub fn report_limits(&mut self) -> Result<(), MigrateError> {
-        let deadlines = self.redis.deadlines;
-        let lacks = match (deadlines.hashes, deadlines.sets) {
+        let lacks = match (self.redis.expiry.hashes, self.redis.expiry.sets) {
             (true, true) => "members of sorted sets",
             (true, false) => "members of sets and sorted sets",
             (false, _) => "fields of hashes and members of sets and sorted sets",
@@ -62,12 +60,9 @@ impl<'o> Servers<'o> {
             "{redis} cannot expire {lacks}. This program removes them there when they expire in Headcount; once it has \
              ended, they stay for ever"
         );
-        let prefix: [&[u8]; 3] = [b"CONFIG", b"GET", b"linearizable-prefix"];
-        if let Reply::Array(pair) = ask(&mut self.headcount, &prefix)?
-            && let Some(Reply::Bulk(prefix)) = pair.get(1)
-            && !prefix.is_empty()
-        {
-            let prefix = shown(prefix);
+        let prefix = config_value(&mut self.headcount, "linearizable-prefix")?;
+        if let Some(prefix) = prefix.filter(|prefix| !prefix.is_empty()) {
+            let prefix = shown(&prefix);
             eprintln!("Linearizable keys, which begin with {prefix}, are not written to {redis}");
         }
         Ok(())
@@ -96,14 +91,14 @@ impl<'o> Servers<'o> {
             return Ok(None);
         }
         self.redis_databases.insert(from);
-        let is_data = |name: &&[u8]| !name.starts_with(KEY_PREFIX.as_bytes());
+
         let is_in =
             |name: &&[u8]| self.slots.as_ref().is_none_or(|slots| slots.contains(key_slot(name)));
         let pair = |name| {
             let there = self.map.source_name(name).filter(is_in)?;
             Some((<[u8]>::to_vec(name), there.to_vec()))
         };
-        Ok(Some(names.filter(is_data).filter_map(pair).unzip()))
+        Ok(Some(names.filter(|name| !is_checkpoint(name)).filter_map(pair).unzip()))
     }
 
     /// Writes those keys of a page of Headcount that differ.
@@ -111,16 +106,17 @@ impl<'o> Servers<'o> {
         let names = page.names.iter().map(Vec::as_slice);
         let Some((own, theirs)) = self.select(page.db, names)? else { return Ok(()) };
         let redis = &mut self.redis;
-        read_keys(&mut self.headcount, &own, redis.deadlines, |first, found| {
+        read_keys(&mut self.headcount, &own, redis.expiry, |first, found| {
             redis.flush()?;
             let names = theirs.get(first..first + found.len()).unwrap_or_default();
-            let there = contents(&mut redis.link, names)?;
+            let there = digests(&mut redis.link, names)?;
             for ((name, found), there) in names.iter().zip(found).zip(there) {
-                let Found::Key(key) = found else { continue };
-                let is_same = there.is_some_and(|there| there.is_like(&key.content()));
+                let KeyRead::Found(header, value) = found else { continue };
+                let here = KeyDigest::of(&header.kind, &value, header.ttl_ms);
                 // Deadlines of members are not compared, but always written.
-                if !is_same || !key.ends.is_empty() {
-                    redis.put(name, &key)?;
+                let has_deadlines = value.rdb_elements().any(|it| it.deadline_ms().is_some());
+                if has_deadlines || !there.is_some_and(|there| there.is_like(&here)) {
+                    redis.put(name, &value, header.expires_at_ms)?;
                 }
             }
             Ok::<(), MigrateError>(())
@@ -138,9 +134,8 @@ impl<'o> Servers<'o> {
         }
         let names: Vec<&Vec<u8>> = page.names.iter().filter(|name| self.map.takes(name)).collect();
         let own: Vec<_> = names.iter().map(|name| self.map.name(name)).collect();
-        let commands: Vec<Vec<&[u8]>> =
-            own.iter().map(|name| vec![&b"EXISTS"[..], &**name]).collect();
-        let missing = names.into_iter().zip(pipeline(&mut self.headcount, &commands)?);
+
+        let missing = names.into_iter().zip(ask_each(&mut self.headcount, b"EXISTS", &own)?);
         let missing = missing.filter(|(_, reply)| *reply == Reply::Integer(0));
         let missing: Vec<Vec<u8>> = missing.map(|(name, _)| name.clone()).collect();
         self.redis.deletable(&missing)

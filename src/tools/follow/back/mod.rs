@@ -12,17 +12,19 @@ mod key_reader;
 mod own_slots;
 mod redis_writer;
 
-use super::checkpoint::{self, KEY_PREFIX};
+use super::checkpoint;
 use super::error::MigrateError;
 use super::left_out::LeftOut;
 use super::until_signal::until_stopped;
 use crate::cli::MigrateOptions;
 use crate::remote::{self, RemoteError, ask, call, databases, grouped, keys, libraries};
+use crate::transfer::{CHECKPOINT_PREFIX, is_checkpoint};
 use changed_keys::{Name, Watch};
 use full_pass::{Pass, Servers};
-use headcount_client::{Client, Reply};
+use headcount_client::Reply;
 use headcount_rdb::read_functions;
-use key_reader::{Found, read_keys};
+use headcount_resp::info_text::field;
+use key_reader::{KeyRead, read_keys};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::thread;
@@ -66,15 +68,12 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
             is_in_step = session.is_in_step;
             ended
         });
-        let is_passing = match &error {
-            MigrateError::Remote(RemoteError::Loading(_))
-            | MigrateError::Source(RemoteError::Loading(_)) => true,
-            MigrateError::Remote(_) | MigrateError::Source(_) | MigrateError::NotWritten { .. } => {
-                has_begun
-            }
+        let is_temporary = match &error {
+            MigrateError::Remote(RemoteError::Loading(_)) => true,
+            MigrateError::Remote(_) | MigrateError::NotWritten { .. } => has_begun,
             _ => false,
         };
-        if !is_passing {
+        if !is_temporary {
             return Err(error);
         }
         if is_in_step {
@@ -109,7 +108,7 @@ impl<'o> Session<'o> {
         is_first: bool,
     ) -> Result<Session<'o>, MigrateError> {
         // If another `follow` copies in the opposite direction, its position moves.
-        let (prefix, positions) = (options.map.prefix.as_slice(), KEY_PREFIX.as_bytes());
+        let (prefix, positions) = (options.map.prefix.as_slice(), CHECKPOINT_PREFIX.as_bytes());
         let is_covered = positions.starts_with(prefix);
         let prefixes: &[&[u8]] = match prefix {
             [] => &[],
@@ -180,7 +179,7 @@ impl<'o> Session<'o> {
         if names.is_empty() {
             return Ok(0);
         }
-        for name in names.iter().filter(|name| name.starts_with(KEY_PREFIX.as_bytes())) {
+        for name in names.iter().filter(|name| is_checkpoint(name)) {
             if self.is_followed(name)? {
                 return Err(MigrateError::Circle(self.options.source.target.clone()));
             }
@@ -202,14 +201,14 @@ impl<'o> Session<'o> {
         };
         let (servers, queue) = (&mut self.servers, &self.watch.queue);
         let (redis, mut missing) = (&mut servers.redis, Vec::new());
-        read_keys(&mut servers.headcount, &own, redis.deadlines, |first, found| {
+        read_keys(&mut servers.headcount, &own, redis.expiry, |first, found| {
             let names = own.iter().zip(&theirs).skip(first);
             for ((own, name), found) in names.zip(found) {
                 match found {
-                    Found::Missing => missing.push(name.clone()),
-                    Found::Changing => {}
-                    Found::Key(key) => {
-                        let bytes = redis.put(name, &key)?;
+                    KeyRead::Missing => missing.push(name.clone()),
+                    KeyRead::Changing => {}
+                    KeyRead::Found(header, value) => {
+                        let bytes = redis.put(name, &value, header.expires_at_ms)?;
                         let pause = Duration::from_secs_f64(bytes as f64 / KEY_BYTES_PER_S);
                         if pause > PACE {
                             queue.lock().rest(&own[..].into(), Instant::now() + pause);
@@ -265,7 +264,7 @@ impl<'o> Session<'o> {
         }
         let Servers { headcount, redis, .. } = &mut self.servers;
         let before = call(headcount, &[b"GET", &key])?;
-        ask(&mut redis.link, &[b"PUBLISH", KEY_PREFIX.as_bytes(), b"Is anybody there?"])?;
+        ask(&mut redis.link, &[b"PUBLISH", CHECKPOINT_PREFIX.as_bytes(), b"Is anybody there?"])?;
         let begun = Instant::now();
         while begun.elapsed() < CIRCLE {
             thread::sleep(PACE);
@@ -282,19 +281,12 @@ impl<'o> Session<'o> {
         remote::select(headcount, 0)?;
         let Reply::Bulk(position) = ask(headcount, &[b"GET", key])? else { return Ok(false) };
         let position = String::from_utf8_lossy(&position);
-        let named = format!("{KEY_PREFIX}{}", self.options.source.target);
+        let named = format!("{CHECKPOINT_PREFIX}{}", self.options.source.target);
         // Redis gets a new id when its first replica connects, so it is not kept here.
-        Ok(match replication_id(&mut self.servers.redis.link)? {
-            Some(id) => position.contains(&id),
-            None => key.starts_with(named.as_bytes()),
+        let info = remote::info(&mut self.servers.redis.link, "replication")?.unwrap_or_default();
+        Ok(match field(&info, "master_replid") {
+            "" => key.starts_with(named.as_bytes()),
+            id => position.contains(id),
         })
     }
-}
-
-/// Returns Redis's replication id, unless the user may not ask for it.
-fn replication_id(redis: &mut Client) -> Result<Option<String>, MigrateError> {
-    let Reply::Bulk(info) = ask(redis, &[b"INFO", b"replication"])? else { return Ok(None) };
-    let info = String::from_utf8_lossy(&info).into_owned();
-    let id = info.lines().find_map(|line| line.strip_prefix("master_replid:"));
-    Ok(id.map(|id| id.trim().to_owned()).filter(|id| !id.is_empty()))
 }

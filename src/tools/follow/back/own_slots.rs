@@ -2,7 +2,7 @@
 
 use crate::cli::Target;
 use crate::follow::error::MigrateError;
-use crate::remote::{ask, call, unexpected};
+use crate::remote::{call, info, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_store::SlotSet;
 
@@ -11,9 +11,8 @@ use headcount_store::SlotSet;
 /// # Errors
 /// Fails if the node has no slots, as is the case with replicas.
 pub fn own_slots(redis: &mut Client, target: &Target) -> Result<Option<SlotSet>, MigrateError> {
-    match ask(redis, &[b"INFO", b"cluster"])? {
-        Reply::Bulk(info) if String::from_utf8_lossy(&info).contains("cluster_enabled:1") => {}
-        _ => return Ok(None),
+    if !info(redis, "cluster")?.is_some_and(|info| info.contains("cluster_enabled:1")) {
+        return Ok(None);
     }
     let me = call(redis, &[b"CLUSTER", b"MYID"])?;
     let Reply::Array(ranges) = call(redis, &[b"CLUSTER", b"SLOTS"])? else {

@@ -3,47 +3,33 @@
 //! RESTORE replaces a key at once. Where it is refused, a transaction deletes the key and creates
 //! it again.
 
-use super::key_reader::WholeKey;
 use crate::cli::{Login, Target};
 use crate::follow::error::MigrateError;
 use crate::follow::left_out::LeftOut;
-use crate::remote::{self, Link, RemoteError, is_lasting, longest_argument};
-use crate::transfer::MEMBERS;
-use crate::transfer::pipeline;
-use crate::transfer::stream_commands;
+use crate::remote::{self, CommandBatch, ask_each, is_lasting, longest_argument};
+use crate::transfer::{ExpiryCommands, MEMBERS_MAX, ValueEncoder};
 use headcount_client::{Client, Reply};
-use headcount_rdb::{Element, Value, read_payload, write_plain_payload};
-use headcount_resp::{ErrorCode, Protocol, ReplyWriter};
+use headcount_rdb::write_payload;
+use headcount_resp::ErrorCode;
+use headcount_store::Value;
+use std::collections::BTreeMap;
 
 /// Size from which collected commands are sent.
 const REQUEST_BYTES: usize = 4 << 20;
 
-/// Which collections can have deadlines for their members.
+/// Which members the server can expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberDeadlines {
-    /// Since Redis 7.4 and Valkey 9.
+pub struct MemberExpiry {
     pub hashes: bool,
-    /// Since Redis 8.12.
     pub sets: bool,
 }
 
-/// The commands for deadlines of members.
-#[derive(Clone, Copy)]
-pub struct Form {
-    pub ask: &'static [u8],
-    set: &'static [u8],
-    pub word: &'static [u8],
-}
-
-const OF_FIELDS: Form = Form { ask: b"HPEXPIRETIME", set: b"HPEXPIREAT", word: b"FIELDS" };
-const OF_MEMBERS: Form = Form { ask: b"SPEXPIRETIME", set: b"SPEXPIREAT", word: b"MEMBERS" };
-
-impl MemberDeadlines {
-    /// Returns the commands for a type, or `None` if its members have no deadlines.
-    pub fn of(self, kind: &str) -> Option<Form> {
-        match kind {
-            "hash" => self.hashes.then_some(OF_FIELDS),
-            "set" => self.sets.then_some(OF_MEMBERS),
+impl MemberExpiry {
+    /// Returns the commands for the members of a value, or `None` if the server cannot expire them.
+    pub fn commands_for(self, value: &Value) -> Option<ExpiryCommands> {
+        match value {
+            Value::Hash(_) => self.hashes.then_some(ExpiryCommands::HASH),
+            Value::Set(_) => self.sets.then_some(ExpiryCommands::SET),
             _ => None,
         }
     }
@@ -51,14 +37,13 @@ impl MemberDeadlines {
 
 pub struct RedisWriter {
     pub link: Client,
-    pub deadlines: MemberDeadlines,
+    pub expiry: MemberExpiry,
     pub target: Target,
     /// Whether the server accepts RESTORE.
     restores: bool,
     argument_bytes_max: usize,
-    request: Vec<u8>,
-    /// What the collected commands concern.
-    collected: Vec<Collected>,
+    /// The commands that have not been sent yet, each with the name of its key.
+    batch: CommandBatch<Vec<u8>>,
     /// Number of keys that were written or deleted.
     pub written: u64,
     /// Keys that RESTORE has not written, and that are to be written again.
@@ -67,27 +52,24 @@ pub struct RedisWriter {
     pub left_out: LeftOut,
 }
 
-struct Collected {
-    name: Vec<u8>,
-    is_restore: bool,
-}
-
 impl RedisWriter {
     pub fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, MigrateError> {
-        let mut link = remote::connect(login).map_err(MigrateError::Source)?;
-        let mut knows = |form: Form| {
-            let asked = remote::ask(&mut link, &[form.ask, b"headcount:", form.word, b"1", b"a"]);
-            asked.map(|reply| !matches!(reply, Reply::Error(_)))
+        let mut link = remote::connect_redis(login)?;
+        let mut knows = |commands: ExpiryCommands| {
+            let probe = commands.get([b"a".to_vec()].into_iter());
+            let reply = remote::ask(&mut link, &probe.words(b"headcount:"));
+            reply.map(|reply| !matches!(reply, Reply::Error(_)))
         };
-        let deadlines = MemberDeadlines { hashes: knows(OF_FIELDS)?, sets: knows(OF_MEMBERS)? };
         Ok(RedisWriter {
-            deadlines,
+            expiry: MemberExpiry {
+                hashes: knows(ExpiryCommands::HASH)?,
+                sets: knows(ExpiryCommands::SET)?,
+            },
             target: login.target.clone(),
             restores: true,
             argument_bytes_max: longest_argument(&mut link)?,
             link,
-            request: Vec::new(),
-            collected: Vec::new(),
+            batch: CommandBatch::default(),
             written: 0,
             again: Vec::new(),
             left_out,
@@ -95,86 +77,50 @@ impl RedisWriter {
     }
 
     /// Replaces a key of the selected database. Returns the size of what is sent.
-    pub fn put(&mut self, name: &[u8], key: &WholeKey) -> Result<usize, MigrateError> {
-        let before = self.request.len();
-        let Some(value) = key.value() else { return Ok(0) };
-        let deadline = key.deadline_ms.unwrap_or_default().to_string();
-        let payload = self.restores.then(|| write_plain_payload(&value));
-        match payload.filter(|payload| payload.len() <= self.argument_bytes_max) {
-            Some(payload) => {
-                let words =
-                    [b"RESTORE", name, deadline.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
-                self.command(name, &words);
+    pub fn put(
+        &mut self,
+        name: &[u8],
+        value: &Value,
+        expires_at_ms: Option<u64>,
+    ) -> Result<usize, MigrateError> {
+        let before = self.batch.bytes().len();
+        let Some(kind) = value.rdb_kind() else { return Ok(0) };
+        let mut push = |words: &[&[u8]]| self.batch.push(name.to_vec(), words);
+        let deadline = expires_at_ms.unwrap_or_default().to_string();
+        let payload = self.restores.then(|| write_payload(kind, value.rdb_elements(), None));
+        if let Some(payload) = payload.filter(|payload| payload.len() <= self.argument_bytes_max) {
+            push(&[b"RESTORE", name, deadline.as_bytes(), &payload, b"REPLACE", b"ABSTTL"]);
+        } else {
+            push(&[b"MULTI"]);
+            push(&[b"DEL", name]);
+            let mut encoder = ValueEncoder::new(kind);
+            let commands = value.rdb_elements().flat_map(|it| encoder.push(it).commands);
+            commands.for_each(|command| push(&command.words(name)));
+            encoder.flush().commands.iter().for_each(|command| push(&command.words(name)));
+            if expires_at_ms.is_some() {
+                push(&[b"PEXPIREAT", name, deadline.as_bytes()]);
             }
-            None => {
-                self.command(name, &[b"MULTI"]);
-                self.command(name, &[b"DEL", name]);
-                self.write_anew(name, &value);
-                if key.deadline_ms.is_some() {
-                    self.command(name, &[b"PEXPIREAT", name, deadline.as_bytes()]);
-                }
-                self.command(name, &[b"EXEC"]);
-            }
+            push(&[b"EXEC"]);
         }
-        for (at_ms, members) in key.ends.iter() {
-            let Some(form) = self.deadlines.of(&key.kind) else { break };
-            for members in members.chunks(MEMBERS) {
-                let (at_ms, count) = (at_ms.to_string(), members.len().to_string());
-                let mut words: Vec<&[u8]> =
-                    vec![form.set, name, at_ms.as_bytes(), form.word, count.as_bytes()];
-                words.extend(members.iter().map(Vec::as_slice));
-                self.command(name, &words);
+        if let Some(commands) = self.expiry.commands_for(value) {
+            let mut expiring = BTreeMap::<i64, Vec<Vec<u8>>>::new();
+            for (member, at_ms) in
+                value.rdb_elements().filter_map(|it| Some((it, it.deadline_ms()?)))
+            {
+                expiring.entry(at_ms).or_default().push(member.name().to_vec());
+            }
+            for (at_ms, members) in expiring {
+                members
+                    .chunks(MEMBERS_MAX)
+                    .for_each(|it| push(&commands.set(at_ms, it).words(name)));
             }
         }
         self.written += 1;
-        let bytes = self.request.len() - before;
-        if self.request.len() >= REQUEST_BYTES {
+        let bytes = self.batch.bytes().len();
+        if bytes >= REQUEST_BYTES {
             self.flush()?;
         }
-        Ok(bytes)
-    }
-
-    fn write_anew(&mut self, name: &[u8], value: &Value<'_>) {
-        let (command, items, size): (&[u8], Vec<&[u8]>, usize) = match value {
-            Value::Text(text) => return self.command(name, &[b"SET", name, text]),
-            Value::List(items) => (b"RPUSH", items.clone(), 1),
-            Value::Set(items) => (b"SADD", items.clone(), 1),
-            Value::Hash(items) => (b"HSET", items.clone(), 2),
-            Value::TimedHash(fields) => {
-                (b"HSET", fields.iter().flat_map(|(name, text, _)| [*name, *text]).collect(), 2)
-            }
-            Value::Scored(pairs) => {
-                for pairs in pairs.chunks(MEMBERS) {
-                    let scores: Vec<String> =
-                        pairs.iter().map(|(_, score)| score.to_string()).collect();
-                    let mut words: Vec<&[u8]> = vec![b"ZADD", name];
-                    for ((member, _), score) in pairs.iter().zip(&scores) {
-                        words.extend([score.as_bytes(), member]);
-                    }
-                    self.command(name, &words);
-                }
-                return;
-            }
-            Value::Stream(_) | Value::EncodedStream(_) => return self.write_stream(name, value),
-        };
-        for items in items.chunks(MEMBERS * size) {
-            self.command(name, &[&[command, name], items].concat());
-        }
-    }
-
-    fn write_stream(&mut self, name: &[u8], value: &Value<'_>) {
-        let payload = write_plain_payload(value);
-        let Some((_, mut reader)) = read_payload(&payload) else { return };
-        let mut exists = false;
-        while let Ok(Some(Element::Stream(element))) = reader.next_element() {
-            for command in stream_commands(element, exists) {
-                let mut words: Vec<&[u8]> = command.name.split(' ').map(str::as_bytes).collect();
-                words.push(name);
-                words.extend(command.args.iter().map(|arg| &**arg));
-                self.command(name, &words);
-                exists = true;
-            }
-        }
+        Ok(bytes - before)
     }
 
     /// Deletes keys of the selected database, except those of types that Headcount lacks, which it
@@ -187,7 +133,7 @@ impl RedisWriter {
     /// Deletes keys of the selected database.
     pub fn unlink(&mut self, names: &[Vec<u8>]) -> Result<(), MigrateError> {
         for name in names {
-            self.command(name, &[b"UNLINK", name]);
+            self.batch.push(name.clone(), &[b"UNLINK", name]);
             self.written += 1;
         }
         self.flush()
@@ -196,8 +142,7 @@ impl RedisWriter {
     /// Returns those keys of the selected database that exist and are of a type that Headcount has.
     pub fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, MigrateError> {
         self.flush()?;
-        let ask: Vec<Vec<&[u8]>> = names.iter().map(|name| vec![&b"TYPE"[..], name]).collect();
-        let kinds = pipeline(&mut self.link, &ask)?;
+        let kinds = ask_each(&mut self.link, b"TYPE", names)?;
         let is_known = |kind: &Reply| match kind {
             Reply::Simple(kind) => {
                 matches!(&kind[..], b"string" | b"list" | b"set" | b"hash" | b"zset" | b"stream")
@@ -231,36 +176,36 @@ impl RedisWriter {
 
     /// Sends the collected commands, and waits for the replies.
     pub fn flush(&mut self) -> Result<(), MigrateError> {
-        if self.request.is_empty() {
-            return Ok(());
-        }
-        let request = std::mem::take(&mut self.request);
-        self.link.send_raw(&request).map_err(RemoteError::Broken)?;
-        for command in std::mem::take(&mut self.collected) {
-            let reply = Link::receive(&mut self.link).map_err(RemoteError::Broken)?;
+        let batch = std::mem::take(&mut self.batch);
+        for ((name, words), reply) in batch.iter().zip(batch.run(&mut self.link)?) {
             // The reply of EXEC contains those of the commands before.
             let replies = if let Reply::Array(replies) = reply { replies } else { vec![reply] };
             for reply in replies {
                 if let Reply::Error(text) = reply {
-                    self.heed(&command, &text)?;
+                    self.handle_error(name, words[0], &text)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn heed(&mut self, command: &Collected, text: &[u8]) -> Result<(), MigrateError> {
+    fn handle_error(
+        &mut self,
+        name: &[u8],
+        command: &[u8],
+        text: &[u8],
+    ) -> Result<(), MigrateError> {
         let reason = String::from_utf8_lossy(text).trim_end_matches('.').to_owned();
         if is_lasting(text) || ErrorCode::Moved.matches(text) {
             return Err(MigrateError::NotWritten { server: self.target.clone(), reason });
         }
-        if command.is_restore {
+        if command == b"RESTORE" {
             // The provider does not allow it, or the server is too old for the payload.
             self.restores = false;
             self.written -= 1;
-            self.again.push(command.name.clone());
+            self.again.push(name.to_vec());
         } else {
-            self.refuse(&format!("{}: {reason}", remote::shown(&command.name)));
+            self.refuse(&format!("{}: {reason}", remote::shown(name)));
         }
         Ok(())
     }
@@ -270,11 +215,5 @@ impl RedisWriter {
         if self.left_out.count(what) {
             eprintln!("Not copied to {}: {what}", self.target);
         }
-    }
-
-    fn command(&mut self, name: &[u8], words: &[&[u8]]) {
-        ReplyWriter::new(&mut self.request, Protocol::Resp2).request(words);
-        let is_restore = words.first() == Some(&&b"RESTORE"[..]);
-        self.collected.push(Collected { name: name.to_vec(), is_restore });
     }
 }

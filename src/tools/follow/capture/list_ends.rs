@@ -47,7 +47,7 @@ impl Taken {
         edits: &mut Edits<'_>,
     ) {
         for (change, texts) in [("lpop", &self.left), ("rpop", &self.right)] {
-            edits.chunks(key, change, &texts.iter().map(Vec::as_slice).collect::<Vec<_>>());
+            edits.chunks(key, change, texts);
         }
         let is_target = args.get(2) == Some(key.name);
         let end =

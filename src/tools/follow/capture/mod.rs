@@ -8,11 +8,13 @@ mod footprint;
 mod list_ends;
 mod stream_parts;
 
-use super::external_writes::{Edits, SourceKey, deadline_word, has_nearly_expired};
+use super::external_writes::{
+    Edits, MemberChanges, SourceKey, deadline_word, has_nearly_expired, increment_of,
+};
 use crate::remote::{Local, RemoteError, call, databases};
-use crate::transfer::{copy_database, key_names};
+use crate::transfer::{copy_database, key_names, run_on};
 use footprint::Touch;
-use headcount_base::number::{parse_i64, parse_u64};
+use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::table::Flags;
@@ -79,24 +81,21 @@ impl Effects<'_, '_> {
             "flushall" => return self.flush(request, None),
             "flushdb" => return self.flush(request, Some(self.copy.db())),
             "swapdb" => return self.swap(request),
-            "eval" | "evalsha" => return self.execute(request).and(Err(WHOLE_SCRIPT.to_owned())),
-            _ if !entry.command.flags.has(Flags::WRITE) => return self.execute(request),
+            "eval" | "evalsha" => {
+                return run_on(self.copy, request.args).and(Err(WHOLE_SCRIPT.to_owned()));
+            }
+            _ if !entry.command.flags.has(Flags::WRITE) => return run_on(self.copy, request.args),
             _ => {}
         }
         let touch = Touch::of(name, args);
         let keys = self.keys(request, entry);
         let before: Vec<Before> =
             keys.iter().map(|(db, key)| self.before(*db, key, &touch, request)).collect();
-        self.execute(request)?;
+        run_on(self.copy, request.args)?;
         for ((db, key), before) in keys.iter().zip(before) {
             self.effect(*db, key, &before, &touch, request);
         }
         Ok(())
-    }
-
-    fn execute(&mut self, request: Request<'_>) -> Result<(), String> {
-        self.copy.execute(request.args);
-        self.copy.take_error().map_or(Ok(()), Err)
     }
 
     /// The keys that a command may change, with their databases. MOVE and COPY name another one.
@@ -208,7 +207,7 @@ impl Effects<'_, '_> {
                 self.edits.change(SourceKey { db: of, name: &name, ends_ms: None }, "del", &[]);
             }
         }
-        self.execute(request)
+        run_on(self.copy, request.args)
     }
 
     /// SWAPDB changes every key of two databases.
@@ -228,7 +227,7 @@ impl Effects<'_, '_> {
         let keys: Vec<(u16, &Vec<u8>)> = keys.collect();
         let before: Vec<Before> =
             keys.iter().map(|(db, name)| self.before(*db, name, &Touch::Any, request)).collect();
-        self.execute(request)?;
+        run_on(self.copy, request.args)?;
         for ((db, name), before) in keys.into_iter().zip(before) {
             self.effect(db, name, &before, &Touch::Any, request);
         }
@@ -351,9 +350,8 @@ fn count_member(
     if kind == Kind::SortedSet {
         return edits.change(key, "zincrby", &[name, before.unwrap_or(b"0"), after]);
     }
-    let before = before.map_or(Some(0), parse_i64);
-    match parse_i64(after).zip(before).and_then(|(after, before)| after.checked_sub(before)) {
-        Some(by) => edits.change(key, "hincrby", &[name, by.to_string().as_bytes()]),
+    match increment_of(before, after) {
+        Some(by) => edits.change(key, "hincrby", &[name, &by]),
         None => edits.change(key, "hset", &[name, after]),
     }
 }
@@ -371,10 +369,10 @@ fn members(
     let (mut written, mut removed): (Vec<Vec<u8>>, Vec<&[u8]>) = Default::default();
     let mut ends: Vec<(Option<u64>, &[u8])> = Vec::new();
     let kind = keys.kind(key).ok().flatten();
-    let (put, remove, expire) = match kind {
-        Some(Kind::Set) => ("sadd", "srem", "sexpireat"),
-        Some(Kind::Hash) => ("hset", "hdel", "hexpireat"),
-        _ => ("zadd", "zrem", "zexpireat"),
+    let MemberChanges { add, remove, expire } = match kind {
+        Some(Kind::Set) => MemberChanges::SET,
+        Some(Kind::Hash) => MemberChanges::HASH,
+        _ => MemberChanges::SORTED_SET,
     };
     for name in names {
         match member(keys, key, kind, name) {
@@ -386,7 +384,7 @@ fn members(
             None => removed.push(name),
         }
     }
-    edits.chunks(of, put, &written.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    edits.chunks(of, add, &written);
     edits.chunks(of, remove, &removed);
     for (at_ms, name) in ends {
         edits.change(of, expire, &[&deadline_word(at_ms), name]);

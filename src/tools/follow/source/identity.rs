@@ -5,11 +5,12 @@
 //! pattern.
 
 use crate::cli::{Login, MigrateOptions};
-use crate::follow::checkpoint::{KEY_PREFIX, Progress};
+use crate::follow::checkpoint::Progress;
 use crate::follow::error::MigrateError;
 use crate::follow::transaction_writer::Handover;
 use crate::remote;
-use headcount_client::Reply;
+use crate::transfer::CHECKPOINT_PREFIX;
+use headcount_resp::info_text::field;
 
 /// By what a source is recognised.
 pub struct Identity {
@@ -22,23 +23,16 @@ pub struct Identity {
 impl Identity {
     /// Asks the source. One that may not be asked has no ids.
     pub fn of(login: &Login) -> Identity {
-        let mut info = String::new();
-        if let Ok(mut client) = remote::connect(login) {
-            for section in ["replication", "cluster"] {
-                if let Ok(Reply::Bulk(text)) = client.call(&["INFO", section]) {
-                    info += &String::from_utf8_lossy(&text);
-                }
-            }
-        }
-        let id = |line: &str| {
-            let id = line.strip_prefix("master_replid:").or(line.strip_prefix("master_replid2:"))?;
-            // An id of zeros means that there is none.
-            Some(id.trim().to_owned()).filter(|id| !id.trim_matches('0').is_empty())
-        };
-        let ids = info.lines().filter_map(id);
-        let is_replica = info.lines().any(|line| line.trim() == "role:slave");
-        let is_in_cluster = info.lines().any(|line| line.trim() == "cluster_enabled:1");
-        Identity { ids: ids.collect(), is_cluster_replica: is_replica && is_in_cluster }
+        let info = remote::connect(login).map(|mut client| {
+            let section = |name| remote::info(&mut client, name).ok().flatten().unwrap_or_default();
+            ["replication", "cluster"].map(section).concat()
+        });
+        let info = info.unwrap_or_default();
+        let ids = ["master_replid", "master_replid2"].map(|name| field(&info, name).to_owned());
+        // An id of zeros means that there is none.
+        let ids = ids.into_iter().filter(|id| !id.trim_matches('0').is_empty()).collect();
+        let is_replica = field(&info, "role") == "slave";
+        Identity { ids, is_cluster_replica: is_replica && field(&info, "cluster_enabled") == "1" }
     }
 
     fn has(&self, progress: &Progress) -> bool {
@@ -63,7 +57,7 @@ pub fn recognise(
             continue;
         }
         let name = String::from_utf8_lossy(&key).into_owned();
-        let rest = name.strip_prefix(KEY_PREFIX).unwrap_or_default();
+        let rest = name.strip_prefix(CHECKPOINT_PREFIX).unwrap_or_default();
         let known = rest.split_once(" --").map_or(String::new(), |(_, map)| format!(" --{map}"));
         if known == selection {
             eprintln!(

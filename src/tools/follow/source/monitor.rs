@@ -7,7 +7,7 @@
 use crate::cli::Login;
 use crate::follow::checkpoint::Position;
 use crate::remote;
-use headcount_client::{Client, Reply};
+use headcount_client::Client;
 use headcount_node::clock::unix_ms;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -155,14 +155,7 @@ fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, observed:
 
 /// A section of INFO; `None` if the connection is broken or the user may not run INFO.
 fn section(client: &mut Option<Client>, name: &str) -> Option<String> {
-    match client.as_mut()?.call(&["INFO", name]) {
-        Ok(Reply::Bulk(text)) => Some(String::from_utf8_lossy(&text).into_owned()),
-        Ok(_) => None,
-        Err(_) => {
-            *client = None;
-            None
-        }
-    }
+    remote::info(client.as_mut()?, name).inspect_err(|_| *client = None).ok()?
 }
 
 fn line<'t>(info: &'t str, name: &str) -> Option<&'t str> {

@@ -10,6 +10,7 @@ use crate::follow::error::MigrateError;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
 use headcount_resp::{ErrorCode, KnownError};
+use std::io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
 use std::io::{self, BufRead, Write};
 use std::time::{Duration, Instant};
 
@@ -64,7 +65,7 @@ impl Source {
         login: &Login,
         position: Option<&Position>,
     ) -> Result<(Source, Beginning), MigrateError> {
-        let mut client = remote::connect(login).map_err(MigrateError::Source)?;
+        let mut client = remote::connect_redis(login)?;
         for words in [
             &["REPLCONF", "listening-port", NO_PORT][..],
             &["REPLCONF", "capa", "eof", "capa", "psync2"],
@@ -126,20 +127,24 @@ impl Source {
             return self.receive_until(mark.as_bytes(), out);
         }
         let length = head.strip_prefix('$').and_then(|digits| digits.parse().ok());
-        let length: u64 = length.ok_or(MigrateError::Protocol(head))?;
-        let mut left = length;
+        let mut left: usize = length.ok_or(MigrateError::Protocol(head))?;
         while left > 0 {
-            let input = self.client.input();
-            let read = input.fill_buf().map_err(RemoteError::Broken)?;
-            if read.is_empty() {
-                return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into()).into());
-            }
-            let count = read.len().min(usize::try_from(left).unwrap_or(usize::MAX));
-            out.write_all(&read[..count]).map_err(MigrateError::Write)?;
-            input.consume(count);
-            left -= count as u64;
+            let read = self.read(left)?;
+            out.write_all(&read).map_err(MigrateError::Write)?;
+            left -= read.len();
         }
         Ok(())
+    }
+
+    /// Waits for input, and returns at most `max` bytes of it.
+    fn read(&mut self, max: usize) -> Result<Vec<u8>, RemoteError> {
+        let input = self.client.input();
+        let read = match input.fill_buf().map_err(RemoteError::Broken)? {
+            [] => return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into())),
+            read => read[..max.min(read.len())].to_vec(),
+        };
+        input.consume(read.len());
+        Ok(read)
     }
 
     fn receive_until(&mut self, mark: &[u8], out: &mut impl Write) -> Result<(), MigrateError> {
@@ -151,15 +156,8 @@ impl Source {
         // The last bytes are held back, because they may be the mark.
         let mut held: Vec<u8> = Vec::new();
         loop {
-            let input = self.client.input();
-            let read = input.fill_buf().map_err(RemoteError::Broken)?;
-            if read.is_empty() {
-                return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into()).into());
-            }
             // The mark is the last thing that is sent until the replica answers.
-            let count = read.len();
-            held.extend_from_slice(read);
-            input.consume(count);
+            held.extend(self.read(usize::MAX)?);
             let whole = held.len().saturating_sub(MARK_BYTES);
             out.write_all(&held[..whole]).map_err(MigrateError::Write)?;
             held.drain(..whole);
@@ -173,29 +171,20 @@ impl Source {
     /// whether that was all.
     pub fn receive_changes(&mut self, changes: &mut Vec<u8>) -> Result<bool, RemoteError> {
         self.client.set_timeout(Some(READ)).map_err(RemoteError::Broken)?;
-        let input = self.client.input();
-        let count = match input.fill_buf() {
-            Ok([]) => return Err(RemoteError::Broken(io::ErrorKind::UnexpectedEof.into())),
+        match self.read(usize::MAX) {
             Ok(read) => {
-                changes.extend_from_slice(read);
+                changes.extend_from_slice(&read);
                 self.has_begun = true;
-                read.len()
+                Ok(read.len() < BUFFER_BYTES)
             }
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    io::ErrorKind::WouldBlock
-                        | io::ErrorKind::TimedOut
-                        // The process was suspended for a while.
-                        | io::ErrorKind::Interrupted
-                ) =>
+            // A read is interrupted if the process was suspended for a while.
+            Err(RemoteError::Broken(error))
+                if matches!(error.kind(), WouldBlock | TimedOut | Interrupted) =>
             {
-                0
+                Ok(true)
             }
-            Err(error) => return Err(RemoteError::Broken(error)),
-        };
-        input.consume(count);
-        Ok(count < BUFFER_BYTES)
+            Err(error) => Err(error),
+        }
     }
 
     /// Acknowledges the changes up to `offset`, if that is due or the server has asked for it.

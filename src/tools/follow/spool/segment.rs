@@ -30,14 +30,6 @@ pub struct Segment {
     has_grown: Condvar,
 }
 
-/// The content of the first line, and its length.
-struct Header {
-    number: u64,
-    source: Option<Position>,
-    db: Option<u64>,
-    head_bytes: u64,
-}
-
 #[derive(Clone, Copy)]
 struct State {
     bytes: u64,
@@ -64,8 +56,9 @@ impl Segment {
         }
         head.push('\n');
         file.write_all(head.as_bytes())?;
-        let header = Header { number, source, db, head_bytes: head.len() as u64 };
-        Ok(Segment::of(path, file, header, State { bytes: 0, is_open: true }))
+        let (head_bytes, state) =
+            (head.len() as u64, Mutex::new(State { bytes: 0, is_open: true }));
+        Ok(Segment { number, source, db, path, file, head_bytes, state, has_grown: Condvar::new() })
     }
 
     /// Opens a segment of an earlier run. Returns `None` if the file is none.
@@ -85,14 +78,8 @@ impl Segment {
         let (offset, db) = (number_of(), number_of());
         let source = id.zip(offset).map(|(id, offset)| Position { id, offset, db: 0 });
         let bytes = file.metadata()?.len().saturating_sub(head_bytes);
-        let header = Header { number, source, db, head_bytes };
-        Ok(Some(Segment::of(path, file, header, State { bytes, is_open: false })))
-    }
-
-    fn of(path: PathBuf, file: File, header: Header, state: State) -> Segment {
-        let Header { number, source, db, head_bytes } = header;
-        let (state, has_grown) = (Mutex::new(state), Condvar::new());
-        Segment { number, source, db, path, file, head_bytes, state, has_grown }
+        let (state, has_grown) = (Mutex::new(State { bytes, is_open: false }), Condvar::new());
+        Ok(Some(Segment { number, source, db, path, file, head_bytes, state, has_grown }))
     }
 
     pub fn path(&self) -> &Path {

@@ -1,0 +1,51 @@
+//! Reads whole values from Headcount, Redis or Valkey by ordinary commands.
+
+use crate::remote::texts;
+use headcount_client::Reply;
+use headcount_rdb::read_payload;
+use headcount_store::Value;
+
+/// Returns the command that reads a key for which TYPE has returned `kind`. Of other types it only
+/// asks whether the key exists.
+pub fn read_command<'n>(kind: &str, name: &'n [u8]) -> Vec<&'n [u8]> {
+    match kind {
+        "string" => vec![b"GET", name],
+        "set" => vec![b"SMEMBERS", name],
+        "hash" => vec![b"HGETALL", name],
+        "list" => vec![b"LRANGE", name, b"0", b"-1"],
+        "zset" => vec![b"ZRANGE", name, b"0", b"-1", b"WITHSCORES"],
+        "stream" => vec![b"DUMP", name],
+        _ => vec![b"EXISTS", name],
+    }
+}
+
+/// Decodes the reply to [`read_command`], which has no expiry times of members. Returns the reply
+/// itself if it is not a value.
+pub fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
+    match (kind, reply) {
+        ("string", Reply::Bulk(string)) => Ok(Value::Text(string)),
+        ("list", Reply::Array(items)) => Ok(Value::List(texts(items))),
+        ("set", Reply::Array(items)) => {
+            Ok(Value::Set(texts(items).into_iter().map(|member| (member, None)).collect()))
+        }
+        ("hash", Reply::Array(items)) => {
+            Ok(Value::Hash(pairs(items).map(|(name, value)| (name, value, None)).collect()))
+        }
+        ("zset", Reply::Array(items)) => {
+            let score = |digits: Vec<u8>| String::from_utf8(digits).ok()?.parse().ok();
+            let scored = pairs(items).filter_map(|(name, it)| Some((name, score(it)?, None)));
+            Ok(Value::Sorted(scored.collect()))
+        }
+        ("stream", Reply::Bulk(payload)) => {
+            let read = read_payload(&payload);
+            let value = read.and_then(|(kind, mut it)| Value::empty(kind)?.filled_from(&mut it));
+            value.ok_or(Reply::Bulk(payload))
+        }
+        (_, reply) => Err(reply),
+    }
+}
+
+fn pairs(items: Vec<Reply>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+    let mut items = texts(items).into_iter();
+    std::iter::from_fn(move || items.next().zip(items.next()))
+}
