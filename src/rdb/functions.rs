@@ -1,9 +1,9 @@
 //! Function libraries in the payload format of FUNCTION DUMP and FUNCTION RESTORE: the source code
 //! of each library after its opcode, as in an RDB file, then the version and a checksum.
 
-use super::input::Input;
+use super::input::RdbInput;
 use super::payload::{WRONG, body};
-use super::writer::{sign, write_text};
+use super::writer::{sign, write_string};
 
 /// RDB version of Redis 7.0, the first release with functions.
 const VERSION: u16 = 10;
@@ -15,7 +15,7 @@ pub fn write_functions<'t>(texts: impl Iterator<Item = &'t [u8]>) -> Vec<u8> {
     let mut payload = Vec::new();
     for text in texts {
         payload.push(FUNCTION2);
-        write_text(text, &mut payload);
+        write_string(text, &mut payload);
     }
     sign(payload, VERSION)
 }
@@ -27,7 +27,7 @@ pub fn write_functions<'t>(texts: impl Iterator<Item = &'t [u8]>) -> Vec<u8> {
 /// Returns Redis's error message for the problem.
 pub fn read_functions(payload: &[u8]) -> Result<Vec<Vec<u8>>, &'static str> {
     let (_, body) = body(payload).ok_or(WRONG)?;
-    let (mut input, mut texts) = (Input::new(body), Vec::new());
+    let (mut input, mut texts) = (RdbInput::new(body), Vec::new());
     while input.offset() < body.len() as u64 {
         match input.byte().unwrap_or_default() {
             FUNCTION2 => {}

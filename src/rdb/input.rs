@@ -12,7 +12,7 @@ pub static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Source of the bytes of a file.
-pub trait Source {
+pub trait ByteSource {
     type Error;
 
     /// Reads the next bytes into the beginning of `buffer`, which is not empty, and returns how
@@ -29,7 +29,7 @@ pub trait Source {
 }
 
 /// A file in memory.
-impl Source for &[u8] {
+impl ByteSource for &[u8] {
     type Error = Infallible;
 
     fn read(&mut self, buffer: &mut [u8]) -> result::Result<usize, Infallible> {
@@ -46,10 +46,10 @@ impl Source for &[u8] {
     }
 }
 
-pub type Result<T, S> = result::Result<T, ReadError<<S as Source>::Error>>;
+pub type Result<T, S> = result::Result<T, ReadError<<S as ByteSource>::Error>>;
 
-/// Buffered input from a [`Source`] that is read once, from beginning to end.
-pub struct Input<S> {
+/// Buffered input from a [`ByteSource`] that is read once, from beginning to end.
+pub struct RdbInput<S> {
     source: S,
     buffer: Box<[u8]>,
     /// Range of the buffer that has not been consumed yet.
@@ -64,9 +64,9 @@ pub struct Input<S> {
     pub(super) packed: Vec<u8>,
 }
 
-impl<S: Source> Input<S> {
-    pub fn new(source: S) -> Input<S> {
-        Input {
+impl<S: ByteSource> RdbInput<S> {
+    pub fn new(source: S) -> RdbInput<S> {
+        RdbInput {
             buffer: vec![0; source.buffer_bytes()].into_boxed_slice(),
             source,
             start: 0,
@@ -192,7 +192,7 @@ mod tests {
     /// Source that returns one byte at a time.
     struct Drops<'a>(&'a [u8]);
 
-    impl Source for Drops<'_> {
+    impl ByteSource for Drops<'_> {
         type Error = Infallible;
 
         fn read(&mut self, buffer: &mut [u8]) -> result::Result<usize, Infallible> {
@@ -203,10 +203,10 @@ mod tests {
     #[test]
     fn the_checksum_is_redis_s_however_the_bytes_come() {
         // The checksum of "123456789" is documented in Redis's crc64.c.
-        let mut whole = Input::new(&b"123456789"[..]);
+        let mut whole = RdbInput::new(&b"123456789"[..]);
         whole.skip(9).expect("nine bytes");
         assert_eq!(whole.checksum(), 0xe9c6_d914_c4b8_d9ca);
-        let mut drops = Input::new(Drops(b"123456789rest"));
+        let mut drops = RdbInput::new(Drops(b"123456789rest"));
         assert_eq!(drops.array::<5>().expect("five bytes"), *b"12345");
         drops.skip(4).expect("four more");
         assert_eq!((drops.checksum(), drops.offset()), (0xe9c6_d914_c4b8_d9ca, 9));
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn an_end_is_told_with_its_place() {
-        let mut input = Input::new(Drops(b"abc"));
+        let mut input = RdbInput::new(Drops(b"abc"));
         let error = input.append(u64::MAX, &mut Vec::new()).expect_err("too few");
         let ReadError::Damaged(damage) = error;
         assert_eq!(damage, Damage { offset: 3, problem: Problem::CutShort });

@@ -1,7 +1,7 @@
 //! Reads the data files of Redis and Valkey: RDB files, and append-only files, which may begin with
 //! an RDB file. Writes values and DUMP payloads that both can read.
 //!
-//! The module has no file or socket I/O; bytes come from a [`Source`]. Memory does not depend on
+//! The module has no file or socket I/O; bytes come from a [`ByteSource`]. Memory does not depend on
 //! the size of the file: only the current element or packed value is kept, and the field names that
 //! hashes share. Lengths in the file allocate nothing in advance, so a damaged one cannot exhaust
 //! memory.
@@ -31,7 +31,7 @@ mod writer;
 
 pub use error::{Damage, Problem, ReadError};
 pub use functions::{read_functions, write_functions};
-pub use input::Source;
+pub use input::ByteSource;
 pub use kind::{Kind, ModuleName};
 pub use log::{CommandReader, DataFile};
 pub use lzf::decompress;

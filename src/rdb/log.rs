@@ -2,7 +2,7 @@
 //! that begin with `#`. The file may begin with an RDB file (Redis 4 to 6).
 
 use super::error::{Damage, Problem};
-use super::input::{Input, Result, Source};
+use super::input::{ByteSource, RdbInput, Result};
 use super::reader::Reader;
 use super::text::TEXT_BYTES_MAX;
 use headcount_base::number::parse_u64;
@@ -24,14 +24,14 @@ pub enum DataFile<S> {
     Log(CommandReader<S>),
 }
 
-impl<S: Source> DataFile<S> {
+impl<S: ByteSource> DataFile<S> {
     /// Detects the format by the first bytes of the file. `is_named_log` means that the file's name
     /// is that of an append-only file, which may be empty.
     ///
     /// # Errors
     /// Returns the source's error, or fails if the file has neither format.
     pub fn open(source: S, is_named_log: bool) -> Result<DataFile<S>, S> {
-        let mut input = Input::new(source);
+        let mut input = RdbInput::new(source);
         let is_log = input.begins_with(b"*")?
             || input.begins_with(TIME)?
             || is_named_log && input.peek()?.is_none();
@@ -44,7 +44,7 @@ impl<S: Source> DataFile<S> {
 
 /// Reads the commands of an append-only file.
 pub struct CommandReader<S> {
-    input: Input<S>,
+    input: RdbInput<S>,
     /// The arguments of the last command, concatenated. `words` holds their ranges.
     bytes: Vec<u8>,
     words: Vec<Range<usize>>,
@@ -52,13 +52,13 @@ pub struct CommandReader<S> {
     begins_at: u64,
 }
 
-impl<S: Source> CommandReader<S> {
-    fn new(input: Input<S>) -> CommandReader<S> {
+impl<S: ByteSource> CommandReader<S> {
+    fn new(input: RdbInput<S>) -> CommandReader<S> {
         CommandReader { input, bytes: Vec::new(), words: Vec::new(), begins_at: 0 }
     }
 
     /// Reads the commands that follow an RDB file, which must have been read to its end.
-    pub fn behind(reader: Reader<S>) -> CommandReader<S> {
+    pub fn after(reader: Reader<S>) -> CommandReader<S> {
         CommandReader::new(reader.into_input())
     }
 

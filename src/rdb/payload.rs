@@ -1,7 +1,7 @@
 //! Payloads of DUMP and FUNCTION DUMP of Redis and Valkey: entries as in an RDB file, the RDB
 //! version, and a checksum.
 
-use super::input::{CRC, Input};
+use super::input::{CRC, RdbInput};
 use super::kind::Kind;
 use super::reader::{FIELD, Reader};
 use super::types::Dialect;
@@ -26,7 +26,7 @@ pub fn body(payload: &[u8]) -> Option<(Dialect, &[u8])> {
 /// the value. Returns `None` if the payload is not valid.
 pub fn read_payload(payload: &[u8]) -> Option<(Kind, Reader<&[u8]>)> {
     let (dialect, body) = body(payload)?;
-    let mut reader = Reader::new(dialect, Input::new(body));
+    let mut reader = Reader::new(dialect, RdbInput::new(body));
     let kind = reader.nameless_value().ok()?;
     Some((kind, reader))
 }

@@ -2,9 +2,9 @@
 
 use super::error::{Damage, Problem};
 use super::functions::FUNCTION2;
-use super::input::{Input, Result, Source};
+use super::input::{ByteSource, RdbInput, Result};
 use super::kind::{Kind, ModuleName};
-use super::skip::Skipped;
+use super::skip::SkippedValue;
 use super::types::{Dialect, Type, type_of};
 use super::value::{Element, Encoding, ValueReader};
 use headcount_base::number::{parse_i64, parse_u64};
@@ -44,7 +44,7 @@ pub struct Key {
 
 /// Sequential reader of an RDB file.
 pub struct Reader<S> {
-    input: Input<S>,
+    input: RdbInput<S>,
     dialect: Dialect,
     value: ValueReader,
     deadline_ms: Option<i64>,
@@ -58,17 +58,17 @@ pub struct Reader<S> {
     is_over: bool,
 }
 
-impl<S: Source> Reader<S> {
+impl<S: ByteSource> Reader<S> {
     /// Reads the header and the information fields of a file.
     ///
     /// # Errors
     /// Returns the source's error, or fails if the version is not supported.
     pub fn open(source: S) -> Result<Reader<S>, S> {
-        Reader::continue_from(Input::new(source))
+        Reader::continue_from(RdbInput::new(source))
     }
 
     /// Does the work of [`Reader::open`] on an input of which nothing has been consumed.
-    pub(super) fn continue_from(mut input: Input<S>) -> Result<Reader<S>, S> {
+    pub(super) fn continue_from(mut input: RdbInput<S>) -> Result<Reader<S>, S> {
         let dialect = dialect(&mut input)?;
         let mut reader = Reader::new(dialect, input);
         reader.fields()?;
@@ -76,7 +76,7 @@ impl<S: Source> Reader<S> {
     }
 
     /// Creates a reader of entries that have no header, as in a payload.
-    pub(super) fn new(dialect: Dialect, input: Input<S>) -> Reader<S> {
+    pub(super) fn new(dialect: Dialect, input: RdbInput<S>) -> Reader<S> {
         let (value, member) = (ValueReader::new(), Vec::new());
         let (begins_log, stream_db, is_over) = (false, None, false);
         Reader { input, dialect, value, deadline_ms: None, member, begins_log, stream_db, is_over }
@@ -126,7 +126,7 @@ impl<S: Source> Reader<S> {
     }
 
     /// Returns the input that follows the last entry.
-    pub(super) fn into_input(self) -> Input<S> {
+    pub(super) fn into_input(self) -> RdbInput<S> {
         self.input
     }
 
@@ -172,7 +172,7 @@ impl<S: Source> Reader<S> {
             Type::Value(kind, encoding) => (kind, encoding),
             Type::Module => {
                 let name = ModuleName::of(self.input.length()?);
-                (Kind::Module(name), Encoding::Skipped(Skipped::Module))
+                (Kind::Module(name), Encoding::Skipped(SkippedValue::Module))
             }
         };
         self.value.begin(encoding);
@@ -281,7 +281,7 @@ impl<S: Source> Reader<S> {
 }
 
 /// Reads the signature and the version of a file.
-fn dialect<S: Source>(input: &mut Input<S>) -> Result<Dialect, S> {
+fn dialect<S: ByteSource>(input: &mut RdbInput<S>) -> Result<Dialect, S> {
     let damage = |problem| Damage { offset: 0, problem };
     let magic: [u8; 9] = input.array()?;
     let number = |digits: &[u8]| {

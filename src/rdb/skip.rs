@@ -2,13 +2,13 @@
 //! imported.
 
 use super::error::{Damage, Problem};
-use super::input::{Input, Result, Source};
+use super::input::{ByteSource, RdbInput, Result};
 
 const TIME_BYTES: u64 = 8;
 
 /// Layout of a value that is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Skipped {
+pub enum SkippedValue {
     Module,
     /// A sparse array (Redis 8.8).
     Array,
@@ -20,23 +20,23 @@ pub enum Skipped {
     LengthAndText,
 }
 
-impl<S: Source> Input<S> {
-    pub fn skip_value(&mut self, skipped: Skipped) -> Result<(), S> {
+impl<S: ByteSource> RdbInput<S> {
+    pub fn skip_value(&mut self, skipped: SkippedValue) -> Result<(), S> {
         match skipped {
-            Skipped::Module => self.skip_module(),
-            Skipped::Array => self.skip_array(),
-            Skipped::PathHash => self.skip_each(|path| {
+            SkippedValue::Module => self.skip_module(),
+            SkippedValue::Array => self.skip_array(),
+            SkippedValue::PathHash => self.skip_each(|path| {
                 path.skip_text()?;
-                path.skip_each(Input::skip_two_texts)
+                path.skip_each(RdbInput::skip_two_texts)
             }),
-            Skipped::Cron => {
+            SkippedValue::Cron => {
                 self.skip_text()?;
                 self.skip(2 * TIME_BYTES)?;
-                self.skip_each(Input::skip_text)?;
-                self.skip_each(Input::skip_text)
+                self.skip_each(RdbInput::skip_text)?;
+                self.skip_each(RdbInput::skip_text)
             }
-            Skipped::Length => self.skip_lengths(1),
-            Skipped::LengthAndText => {
+            SkippedValue::Length => self.skip_lengths(1),
+            SkippedValue::LengthAndText => {
                 self.skip_lengths(1)?;
                 self.skip_text()
             }

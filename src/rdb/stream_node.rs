@@ -1,7 +1,7 @@
 //! Nodes of a stream: listpacks of entries whose ids and field names refer to those of the first.
 
 use super::error::Problem;
-use super::packed::{Format, ListpackWriter, Packed};
+use super::packed::{ListpackWriter, PackedFormat, PackedValue};
 use headcount_base::EntryId;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::number::parse_i64;
@@ -22,7 +22,7 @@ const WRONG: Problem = Problem::Packed("stream");
 
 /// A node that is being read.
 #[derive(Debug)]
-pub struct Node {
+pub struct StreamNode {
     first: EntryId,
     items: Items,
     /// The field names with which the node begins, encoded like the fields of an entry.
@@ -31,10 +31,11 @@ pub struct Node {
     repeatable: usize,
 }
 
-impl Node {
-    pub fn open(first: EntryId, bytes: Vec<u8>) -> Result<Node, Problem> {
+impl StreamNode {
+    pub fn open(first: EntryId, bytes: Vec<u8>) -> Result<StreamNode, Problem> {
         let repeatable = bytes.len().saturating_mul(REPETITIONS_MAX);
-        let mut items = Items { packed: Packed::open(Format::Listpack, bytes)?, item: Vec::new() };
+        let mut items =
+            Items { packed: PackedValue::open(PackedFormat::Listpack, bytes)?, item: Vec::new() };
         // The numbers of present and of deleted entries.
         items.number()?;
         items.number()?;
@@ -44,7 +45,7 @@ impl Node {
         }
         // A zero ends the names.
         items.number()?;
-        Ok(Node { first, items, names, repeatable })
+        Ok(StreamNode { first, items, names, repeatable })
     }
 
     /// Returns the buffer for reuse.
@@ -89,7 +90,7 @@ impl Node {
 /// The items of a listpack.
 #[derive(Debug)]
 struct Items {
-    packed: Packed,
+    packed: PackedValue,
     item: Vec<u8>,
 }
 
@@ -179,7 +180,7 @@ mod tests {
         for _ in 0..ENTRIES {
             [SAME_FIELDS, 0, 0, 1, 4].into_iter().for_each(|number| node.integer(number));
         }
-        let mut node = Node::open(EntryId::MIN, node.finish()).expect("a node");
+        let mut node = StreamNode::open(EntryId::MIN, node.finish()).expect("a node");
         let mut fields = Vec::new();
         let read = (0..ENTRIES).find_map(|_| node.next(&mut fields).err());
         assert_eq!(read, Some(WRONG));
@@ -205,7 +206,8 @@ mod tests {
             (0..300).map(|at| (id(at), &different[at * at % different.len()][..])).collect();
         let (mut left, mut read) = (&entries[..], Vec::new());
         while let Some((first, bytes)) = write_node(&mut left) {
-            let (mut node, mut fields) = (Node::open(first, bytes).expect("a node"), Vec::new());
+            let (mut node, mut fields) =
+                (StreamNode::open(first, bytes).expect("a node"), Vec::new());
             while let Some(id) = node.next(&mut fields).expect("an entry") {
                 read.push((id, fields.clone()));
             }

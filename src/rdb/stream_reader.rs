@@ -1,9 +1,9 @@
 //! Reads a stream element by element.
 
 use super::error::{Damage, Problem};
-use super::input::{Input, Result, Source};
+use super::input::{ByteSource, RdbInput, Result};
 use super::stream::{StreamElement, StreamForm};
-use super::stream_node::Node;
+use super::stream_node::StreamNode;
 use headcount_base::EntryId;
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ type Delivery = (u64, u64);
 pub struct StreamReader {
     form: StreamForm,
     nodes: u64,
-    node: Option<(Node, u64)>,
+    node: Option<(StreamNode, u64)>,
     /// The ids of the first entry and of the last one that there ever was, and the length.
     ends: (Option<EntryId>, EntryId),
     length: u64,
@@ -46,7 +46,7 @@ pub struct StreamReader {
 }
 
 /// An element whose texts are in the buffers.
-enum Step {
+enum BufferedElement {
     Entry,
     Totals { max_deleted: EntryId, added: u64 },
     Group { read: Option<u64> },
@@ -59,7 +59,10 @@ enum Step {
 
 impl StreamReader {
     /// Begins to read a stream at the input's position.
-    pub fn open<S: Source>(form: StreamForm, input: &mut Input<S>) -> Result<StreamReader, S> {
+    pub fn open<S: ByteSource>(
+        form: StreamForm,
+        input: &mut RdbInput<S>,
+    ) -> Result<StreamReader, S> {
         Ok(StreamReader {
             form,
             nodes: input.length()?,
@@ -86,44 +89,49 @@ impl StreamReader {
     }
 
     /// Reads the next element. Returns `None` after the last one.
-    pub fn next<S: Source>(
+    pub fn next<S: ByteSource>(
         &mut self,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Option<StreamElement<'_>>, S> {
         let Some(step) = self.step(input)? else { return Ok(None) };
         let (id, group, name) = (self.id, &self.group[..], &self.name[..]);
         Ok(Some(match step {
-            Step::Entry => StreamElement::Entry { id, fields: &self.fields },
-            Step::Totals { max_deleted, added } => {
+            BufferedElement::Entry => StreamElement::Entry { id, fields: &self.fields },
+            BufferedElement::Totals { max_deleted, added } => {
                 StreamElement::Totals { last: id, max_deleted, added }
             }
-            Step::Group { read } => StreamElement::Group { name: group, last: id, read },
-            Step::Consumer { seen_ms, active_ms } => {
+            BufferedElement::Group { read } => StreamElement::Group { name: group, last: id, read },
+            BufferedElement::Consumer { seen_ms, active_ms } => {
                 StreamElement::Consumer { group, name, seen_ms, active_ms }
             }
-            Step::Pending => {
+            BufferedElement::Pending => {
                 let (delivered_ms, count) = self.delivery;
                 StreamElement::Pending { group, consumer: name, id, delivered_ms, count }
             }
-            Step::TokenLimits { duration_s, max } => StreamElement::TokenLimits { duration_s, max },
-            Step::Token { ends_ms } => {
+            BufferedElement::TokenLimits { duration_s, max } => {
+                StreamElement::TokenLimits { duration_s, max }
+            }
+            BufferedElement::Token { ends_ms } => {
                 StreamElement::Token { producer: name, token: &self.token, id, ends_ms }
             }
-            Step::TokenSettings { duration_s, max, added, duplicates } => {
+            BufferedElement::TokenSettings { duration_s, max, added, duplicates } => {
                 StreamElement::TokenSettings { duration_s, max, added, duplicates }
             }
         }))
     }
 
-    fn step<S: Source>(&mut self, input: &mut Input<S>) -> Result<Option<Step>, S> {
+    fn step<S: ByteSource>(
+        &mut self,
+        input: &mut RdbInput<S>,
+    ) -> Result<Option<BufferedElement>, S> {
         if self.next_entry(input)? {
-            return Ok(Some(Step::Entry));
+            return Ok(Some(BufferedElement::Entry));
         }
         if !std::mem::replace(&mut self.has_totals, true) {
             return self.totals(input).map(Some);
         }
         if self.next_pending(input)? {
-            return Ok(Some(Step::Pending));
+            return Ok(Some(BufferedElement::Pending));
         }
         if take_one(&mut self.consumers) {
             return self.consumer(input).map(Some);
@@ -131,7 +139,7 @@ impl StreamReader {
         if let Some((id, delivery)) = self.pending.pop_first() {
             self.name.clear();
             (self.id, self.delivery) = (id, delivery);
-            return Ok(Some(Step::Pending));
+            return Ok(Some(BufferedElement::Pending));
         }
         if std::mem::take(&mut self.has_returned) {
             input.skip_each(|input| input.skip(EntryId::BYTES as u64))?;
@@ -146,18 +154,18 @@ impl StreamReader {
     }
 
     /// Reads what follows the groups since Redis 8.6.
-    fn token<S: Source>(&mut self, input: &mut Input<S>) -> Result<Step, S> {
+    fn token<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<BufferedElement, S> {
         let Some((duration_s, max)) = self.limits else {
             let (duration_s, max) = (input.length()?, input.length()?);
             self.producers = input.length()?;
             self.limits = Some((duration_s, max));
-            return Ok(Step::TokenLimits { duration_s, max });
+            return Ok(BufferedElement::TokenLimits { duration_s, max });
         };
         while !take_one(&mut self.tokens) {
             if !take_one(&mut self.producers) {
                 self.is_over = true;
                 let (added, duplicates) = (input.length()?, input.length()?);
-                return Ok(Step::TokenSettings { duration_s, max, added, duplicates });
+                return Ok(BufferedElement::TokenSettings { duration_s, max, added, duplicates });
             }
             input.text(&mut self.name)?;
             self.tokens = input.length()?;
@@ -165,10 +173,10 @@ impl StreamReader {
         input.text(&mut self.token)?;
         self.id = id(input)?;
         let ends_ms = self.id.ms.saturating_add(duration_s.saturating_mul(1_000));
-        Ok(Step::Token { ends_ms })
+        Ok(BufferedElement::Token { ends_ms })
     }
 
-    fn next_entry<S: Source>(&mut self, input: &mut Input<S>) -> Result<bool, S> {
+    fn next_entry<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<bool, S> {
         loop {
             if let Some((node, offset)) = &mut self.node {
                 let damage = |problem| Damage { offset: *offset, problem };
@@ -190,11 +198,11 @@ impl StreamReader {
             let offset = input.offset();
             let damage = |problem| Damage { offset, problem };
             input.text(&mut bytes)?;
-            self.node = Some((Node::open(first, bytes).map_err(damage)?, offset));
+            self.node = Some((StreamNode::open(first, bytes).map_err(damage)?, offset));
         }
     }
 
-    fn totals<S: Source>(&mut self, input: &mut Input<S>) -> Result<Step, S> {
+    fn totals<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<BufferedElement, S> {
         let length = input.length()?;
         self.id = id(input)?;
         (self.length, self.ends.1) = (length, self.id);
@@ -205,10 +213,10 @@ impl StreamReader {
             (max_deleted, added) = (id(input)?, input.length()?);
         }
         self.groups = input.length()?;
-        Ok(Step::Totals { max_deleted, added })
+        Ok(BufferedElement::Totals { max_deleted, added })
     }
 
-    fn group<S: Source>(&mut self, input: &mut Input<S>) -> Result<Step, S> {
+    fn group<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<BufferedElement, S> {
         input.text(&mut self.group)?;
         self.id = id(input)?;
         let read = match self.form >= StreamForm::V2 {
@@ -222,7 +230,7 @@ impl StreamReader {
         }
         self.consumers = input.length()?;
         self.has_returned = self.form >= StreamForm::V5;
-        Ok(Step::Group { read })
+        Ok(BufferedElement::Group { read })
     }
 
     /// Number of entries up to `id`, which the oldest layout does not have, as far as Redis derives
@@ -237,7 +245,7 @@ impl StreamReader {
         }
     }
 
-    fn consumer<S: Source>(&mut self, input: &mut Input<S>) -> Result<Step, S> {
+    fn consumer<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<BufferedElement, S> {
         input.text(&mut self.name)?;
         let seen_ms = u64::from_le_bytes(input.array()?);
         let active_ms = match self.form >= StreamForm::V3 {
@@ -247,10 +255,10 @@ impl StreamReader {
         self.owned = input.length()?;
         // A negative number means never.
         let active_ms = Some(active_ms).filter(|active_ms| active_ms.cast_signed() >= 0);
-        Ok(Step::Consumer { seen_ms, active_ms })
+        Ok(BufferedElement::Consumer { seen_ms, active_ms })
     }
 
-    fn next_pending<S: Source>(&mut self, input: &mut Input<S>) -> Result<bool, S> {
+    fn next_pending<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<bool, S> {
         if !take_one(&mut self.owned) {
             return Ok(false);
         }
@@ -269,6 +277,6 @@ fn take_one(left: &mut u64) -> bool {
     fewer.is_some()
 }
 
-fn id<S: Source>(input: &mut Input<S>) -> Result<EntryId, S> {
+fn id<S: ByteSource>(input: &mut RdbInput<S>) -> Result<EntryId, S> {
     Ok(EntryId { ms: input.length()?, seq: input.length()? })
 }

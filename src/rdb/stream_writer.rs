@@ -3,13 +3,13 @@
 use super::stream::StreamElement;
 use super::stream_node::write_node;
 use super::value::Element;
-use super::writer::{write_length, write_text};
+use super::writer::{write_length, write_string};
 use headcount_base::EntryId;
 use std::collections::BTreeMap;
 
 /// A group as it is written.
 #[derive(Default)]
-struct Group<'a> {
+struct ConsumerGroup<'a> {
     last: EntryId,
     read: Option<u64>,
     /// When each consumer was last heard of.
@@ -20,7 +20,7 @@ struct Group<'a> {
 
 /// Writes a stream in the layout of Redis 7.0, which has no tokens.
 pub fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut Vec<u8>) {
-    let (mut entries, mut groups) = (Vec::new(), BTreeMap::<&[u8], Group<'_>>::new());
+    let (mut entries, mut groups) = (Vec::new(), BTreeMap::<&[u8], ConsumerGroup<'_>>::new());
     let mut totals = (EntryId::MIN, EntryId::MIN, 0);
     for element in elements {
         let Element::Stream(element) = element else { continue };
@@ -51,8 +51,8 @@ pub fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut V
     nodes.extend(std::iter::from_fn(|| write_node(&mut left)));
     write_length(nodes.len() as u64, out);
     for (first, node) in nodes {
-        write_text(&first.to_bytes(), out);
-        write_text(&node, out);
+        write_string(&first.to_bytes(), out);
+        write_string(&node, out);
     }
     write_length(entries.len() as u64, out);
     let (last, max_deleted, added) = totals;
@@ -62,12 +62,12 @@ pub fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut V
     write_length(added, out);
     write_length(groups.len() as u64, out);
     for (name, group) in &groups {
-        write_text(name, out);
+        write_string(name, out);
         group.write(out);
     }
 }
 
-impl Group<'_> {
+impl ConsumerGroup<'_> {
     fn write(&self, out: &mut Vec<u8>) {
         write_id(self.last, out);
         write_length(self.read.unwrap_or(u64::MAX), out);
@@ -81,7 +81,7 @@ impl Group<'_> {
         }
         write_length(self.consumers.len() as u64, out);
         for (name, seen_ms) in &self.consumers {
-            write_text(name, out);
+            write_string(name, out);
             out.extend(seen_ms.to_le_bytes());
             let owned = owned.get(name).map(Vec::as_slice).unwrap_or_default();
             write_length(owned.len() as u64, out);

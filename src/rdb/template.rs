@@ -2,8 +2,8 @@
 //! template, and each hash stores only its values.
 
 use super::error::{Damage, Problem};
-use super::input::{Input, Result, Source};
-use super::packed::{Format, Packed};
+use super::input::{ByteSource, RdbInput, Result};
+use super::packed::{PackedFormat, PackedValue};
 use super::value::{TemplateForm, packed};
 use headcount_base::number::parse_u64;
 use std::collections::HashMap;
@@ -23,27 +23,27 @@ pub struct Templated {
     read: usize,
     /// The packed values and their position in the file, or `None` if the values are stored one by
     /// one.
-    packed: Option<(Packed, u64)>,
+    packed: Option<(PackedValue, u64)>,
 }
 
 impl Templates {
     /// Reads a template and stores it under its number.
-    pub fn add<S: Source>(&mut self, input: &mut Input<S>) -> Result<(), S> {
+    pub fn add<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<(), S> {
         let (number, names) = (input.length()?, names(input)?);
         self.0.insert(number, names);
         Ok(())
     }
 
     /// Begins to read a hash.
-    pub fn open<S: Source>(
+    pub fn open<S: ByteSource>(
         &self,
         form: TemplateForm,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Templated, S> {
         let inline = if form.is_inline { Some(inline_names(input)?) } else { None };
         let offset = input.offset();
         let (number, packed) = if form.is_packed {
-            let (mut items, _) = packed(&mut Vec::new(), Format::Listpack, input)?;
+            let (mut items, _) = packed(&mut Vec::new(), PackedFormat::Listpack, input)?;
             let mut digits = Vec::new();
             items.next(&mut digits).map_err(|problem| Damage { offset, problem })?;
             (parse_u64(&digits), Some((items, offset)))
@@ -61,10 +61,10 @@ impl Templates {
 impl Templated {
     /// Reads the next value into `value` and returns the name of its field. Returns `None` after
     /// the last value.
-    pub fn next<S: Source>(
+    pub fn next<S: ByteSource>(
         &mut self,
         value: &mut Vec<u8>,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Option<&[u8]>, S> {
         let name = self.names.get(self.read);
         self.read += 1;
@@ -84,13 +84,13 @@ impl Templated {
 }
 
 /// Reads field names that are stored with the hash itself, in one of two forms.
-fn inline_names<S: Source>(input: &mut Input<S>) -> Result<Names, S> {
+fn inline_names<S: ByteSource>(input: &mut RdbInput<S>) -> Result<Names, S> {
     const PACKED: u64 = 0;
     const LISTED: u64 = 1;
     let offset = input.offset();
     match input.length()? {
         PACKED => {
-            let (mut items, offset) = packed(&mut Vec::new(), Format::Listpack, input)?;
+            let (mut items, offset) = packed(&mut Vec::new(), PackedFormat::Listpack, input)?;
             let (mut names, mut name) = (Vec::new(), Vec::new());
             while items.next(&mut name).map_err(|problem| Damage { offset, problem })? {
                 names.push(name.clone());
@@ -102,7 +102,7 @@ fn inline_names<S: Source>(input: &mut Input<S>) -> Result<Names, S> {
     }
 }
 
-fn names<S: Source>(input: &mut Input<S>) -> Result<Names, S> {
+fn names<S: ByteSource>(input: &mut RdbInput<S>) -> Result<Names, S> {
     let mut names = Vec::new();
     for _ in 0..input.length()? {
         let mut name = Vec::new();

@@ -1,7 +1,7 @@
 //! Decodes the lengths and strings of RDB files.
 
 use super::error::{Damage, Problem};
-use super::input::{Input, Result, Source};
+use super::input::{ByteSource, RdbInput, Result};
 use super::lzf;
 
 /// Maximum length of a string in bytes, which is the default of `proto-max-bulk-len` in Redis and
@@ -9,24 +9,24 @@ use super::lzf;
 pub const TEXT_BYTES_MAX: u64 = 512 << 20;
 
 /// What precedes a string: its length, or the number of a special encoding.
-enum Prefix {
+enum LengthPrefix {
     Length(u64),
     Encoding(u8),
 }
 
 /// The form in which a string is stored, with its sizes.
-enum Head {
+enum StringHeader {
     Plain(u64),
     Integer(i64),
     Lzf { packed_bytes: u64, raw_bytes: u64 },
 }
 
-impl<S: Source> Input<S> {
+impl<S: ByteSource> RdbInput<S> {
     pub fn length(&mut self) -> Result<u64, S> {
         let offset = self.offset();
         match self.prefix()? {
-            Prefix::Length(length) => Ok(length),
-            Prefix::Encoding(_) => Err(Damage { offset, problem: Problem::Length }.into()),
+            LengthPrefix::Length(length) => Ok(length),
+            LengthPrefix::Encoding(_) => Err(Damage { offset, problem: Problem::Length }.into()),
         }
     }
 
@@ -36,11 +36,11 @@ impl<S: Source> Input<S> {
         let damage = |problem| Damage { offset, problem };
         into.clear();
         match self.head()? {
-            Head::Plain(len) if len <= TEXT_BYTES_MAX => self.append(len, into)?,
-            Head::Integer(value) => {
+            StringHeader::Plain(len) if len <= TEXT_BYTES_MAX => self.append(len, into)?,
+            StringHeader::Integer(value) => {
                 into.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
             }
-            Head::Lzf { packed_bytes, raw_bytes }
+            StringHeader::Lzf { packed_bytes, raw_bytes }
                 if packed_bytes.max(raw_bytes) <= TEXT_BYTES_MAX =>
             {
                 let mut packed = std::mem::take(&mut self.packed);
@@ -49,45 +49,55 @@ impl<S: Source> Input<S> {
                 lzf::decompress(&packed, raw_bytes as usize, into).ok_or(damage(Problem::Lzf))?;
                 self.packed = packed;
             }
-            Head::Plain(_) | Head::Lzf { .. } => return Err(damage(Problem::TooLong).into()),
+            StringHeader::Plain(_) | StringHeader::Lzf { .. } => {
+                return Err(damage(Problem::TooLong).into());
+            }
         }
         Ok(())
     }
 
     pub fn skip_text(&mut self) -> Result<(), S> {
         match self.head()? {
-            Head::Plain(len) => self.skip(len),
-            Head::Integer(_) => Ok(()),
-            Head::Lzf { packed_bytes, .. } => self.skip(packed_bytes),
+            StringHeader::Plain(len) => self.skip(len),
+            StringHeader::Integer(_) => Ok(()),
+            StringHeader::Lzf { packed_bytes, .. } => self.skip(packed_bytes),
         }
     }
 
-    fn head(&mut self) -> Result<Head, S> {
+    fn head(&mut self) -> Result<StringHeader, S> {
         let offset = self.offset();
         Ok(match self.prefix()? {
-            Prefix::Length(len) => Head::Plain(len),
-            Prefix::Encoding(0) => Head::Integer(i8::from_le_bytes(self.array()?).into()),
-            Prefix::Encoding(1) => Head::Integer(i16::from_le_bytes(self.array()?).into()),
-            Prefix::Encoding(2) => Head::Integer(i32::from_le_bytes(self.array()?).into()),
-            Prefix::Encoding(3) => {
-                Head::Lzf { packed_bytes: self.length()?, raw_bytes: self.length()? }
+            LengthPrefix::Length(len) => StringHeader::Plain(len),
+            LengthPrefix::Encoding(0) => {
+                StringHeader::Integer(i8::from_le_bytes(self.array()?).into())
             }
-            Prefix::Encoding(_) => return Err(Damage { offset, problem: Problem::Text }.into()),
+            LengthPrefix::Encoding(1) => {
+                StringHeader::Integer(i16::from_le_bytes(self.array()?).into())
+            }
+            LengthPrefix::Encoding(2) => {
+                StringHeader::Integer(i32::from_le_bytes(self.array()?).into())
+            }
+            LengthPrefix::Encoding(3) => {
+                StringHeader::Lzf { packed_bytes: self.length()?, raw_bytes: self.length()? }
+            }
+            LengthPrefix::Encoding(_) => {
+                return Err(Damage { offset, problem: Problem::Text }.into());
+            }
         })
     }
 
     /// Reads a length or string encoding. The upper two bits of the first byte decide what the
     /// other six mean.
-    fn prefix(&mut self) -> Result<Prefix, S> {
+    fn prefix(&mut self) -> Result<LengthPrefix, S> {
         let offset = self.offset();
         let first = self.byte()?;
         let low = first & 0x3f;
         Ok(match (first >> 6, first) {
-            (0, _) => Prefix::Length(low.into()),
-            (1, _) => Prefix::Length(u16::from_be_bytes([low, self.byte()?]).into()),
-            (_, 0x80) => Prefix::Length(u32::from_be_bytes(self.array()?).into()),
-            (_, 0x81) => Prefix::Length(u64::from_be_bytes(self.array()?)),
-            (3, _) => Prefix::Encoding(low),
+            (0, _) => LengthPrefix::Length(low.into()),
+            (1, _) => LengthPrefix::Length(u16::from_be_bytes([low, self.byte()?]).into()),
+            (_, 0x80) => LengthPrefix::Length(u32::from_be_bytes(self.array()?).into()),
+            (_, 0x81) => LengthPrefix::Length(u64::from_be_bytes(self.array()?)),
+            (3, _) => LengthPrefix::Encoding(low),
             _ => return Err(Damage { offset, problem: Problem::Length }.into()),
         })
     }

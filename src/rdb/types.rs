@@ -1,10 +1,12 @@
 //! Maps the type byte of a value to its type and encoding. See docs/design/rdb.md for the layouts.
 
 use super::kind::Kind;
-use super::packed::Format::{Intset, Listpack, Ziplist, Zipmap};
-use super::skip::Skipped;
+use super::packed::PackedFormat::{Intset, Listpack, Ziplist, Zipmap};
+use super::skip::SkippedValue;
 use super::stream::StreamForm;
-use super::value::{DeadlinePosition, Encoding, Item, ListNodes, ScoreForm, Shape, TemplateForm};
+use super::value::{
+    DeadlinePosition, Encoding, Item, ListNodes, PackedShape, ScoreForm, TemplateForm,
+};
 
 /// First version in which Redis uses types above 21. Other servers, such as Dragonfly, write an
 /// older version and give these types other meanings.
@@ -34,7 +36,7 @@ pub fn type_of(dialect: Dialect, code: u8) -> Option<Type> {
     let (kind, encoding) = match (code, dialect) {
         (7, _) => return Some(Type::Module),
         (0..=21, _) => common(code)?,
-        (64, Dialect::Redis(9)) => (Kind::Cron, Encoding::Skipped(Skipped::Cron)),
+        (64, Dialect::Redis(9)) => (Kind::Cron, Encoding::Skipped(SkippedValue::Cron)),
         (_, Dialect::Redis(REDIS_7_4..)) => redis(code, dialect)?,
         (_, Dialect::Valkey(_)) => valkey(code)?,
         _ => return None,
@@ -54,18 +56,18 @@ fn common(code: u8) -> Option<(Kind, Encoding)> {
         3 => (Kind::SortedSet, untimed(Item::Scored(ScoreForm::Decimal))),
         4 => (Kind::Hash, untimed(Item::Field(DeadlinePosition::Never))),
         5 => (Kind::SortedSet, untimed(Item::Scored(ScoreForm::Binary))),
-        9 => (Kind::Hash, packed(Zipmap, Shape::Field)),
-        10 => (Kind::List, packed(Ziplist, Shape::Member)),
-        11 => (Kind::Set, packed(Intset, Shape::Member)),
-        12 => (Kind::SortedSet, packed(Ziplist, Shape::Scored)),
-        13 => (Kind::Hash, packed(Ziplist, Shape::Field)),
+        9 => (Kind::Hash, packed(Zipmap, PackedShape::Field)),
+        10 => (Kind::List, packed(Ziplist, PackedShape::Member)),
+        11 => (Kind::Set, packed(Intset, PackedShape::Member)),
+        12 => (Kind::SortedSet, packed(Ziplist, PackedShape::Scored)),
+        13 => (Kind::Hash, packed(Ziplist, PackedShape::Field)),
         14 => (Kind::List, Encoding::Nodes(ListNodes::Ziplists)),
         15 => stream(StreamForm::V1),
-        16 => (Kind::Hash, packed(Listpack, Shape::Field)),
-        17 => (Kind::SortedSet, packed(Listpack, Shape::Scored)),
+        16 => (Kind::Hash, packed(Listpack, PackedShape::Field)),
+        17 => (Kind::SortedSet, packed(Listpack, PackedShape::Scored)),
         18 => (Kind::List, Encoding::Nodes(ListNodes::Marked)),
         19 => stream(StreamForm::V2),
-        20 => (Kind::Set, packed(Listpack, Shape::Member)),
+        20 => (Kind::Set, packed(Listpack, PackedShape::Member)),
         21 => stream(StreamForm::V3),
         _ => return None,
     })
@@ -80,23 +82,23 @@ fn redis(code: u8, dialect: Dialect) -> Option<(Kind, Encoding)> {
     let skipped = |kind, skipped| (kind, Encoding::Skipped(skipped));
     Some(match code {
         22 => (Kind::TimedHash, items(Item::Field(DeadlinePosition::Before), false)),
-        23 => (Kind::TimedHash, packed(Shape::TimedField, false)),
+        23 => (Kind::TimedHash, packed(PackedShape::TimedField, false)),
         24 => (Kind::TimedHash, items(Item::Field(DeadlinePosition::Before), true)),
-        25 => (Kind::TimedHash, packed(Shape::TimedField, true)),
+        25 => (Kind::TimedHash, packed(PackedShape::TimedField, true)),
         26 => (Kind::Stream, Encoding::Stream(StreamForm::V4)),
         27 => (Kind::Stream, Encoding::Stream(StreamForm::V5)),
-        28 => skipped(Kind::Array, Skipped::Array),
+        28 => skipped(Kind::Array, SkippedValue::Array),
         29 => template(TemplateForm { is_inline: true, is_packed: true }),
         30 => template(TemplateForm { is_inline: false, is_packed: true }),
         31 => template(TemplateForm { is_inline: true, is_packed: false }),
         32 => template(TemplateForm { is_inline: false, is_packed: false }),
         33 if matches!(dialect, Dialect::Redis(..REDIS_8_12)) => {
-            skipped(Kind::RateLimiter, Skipped::Length)
+            skipped(Kind::RateLimiter, SkippedValue::Length)
         }
-        33 => skipped(Kind::Bitmap, Skipped::LengthAndText),
-        34 => (Kind::TimedSet, packed(Shape::TimedMember, true)),
+        33 => skipped(Kind::Bitmap, SkippedValue::LengthAndText),
+        34 => (Kind::TimedSet, packed(PackedShape::TimedMember, true)),
         35 => (Kind::TimedSet, items(Item::Member(DeadlinePosition::Before), true)),
-        36 => skipped(Kind::RateLimiter, Skipped::Length),
+        36 => skipped(Kind::RateLimiter, SkippedValue::Length),
         _ => return None,
     })
 }
@@ -106,7 +108,7 @@ fn valkey(code: u8) -> Option<(Kind, Encoding)> {
     let items = |item| Encoding::Items { item, has_earliest: false };
     Some(match code {
         22 => (Kind::TimedHash, items(Item::Field(DeadlinePosition::After))),
-        23 => (Kind::PathHash, Encoding::Skipped(Skipped::PathHash)),
+        23 => (Kind::PathHash, Encoding::Skipped(SkippedValue::PathHash)),
         24 => (Kind::TimedSet, items(Item::Member(DeadlinePosition::After))),
         _ => return None,
     })

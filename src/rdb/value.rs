@@ -1,9 +1,9 @@
 //! Reads the value of a key one element at a time.
 
 use super::error::{Damage, Problem, ReadError};
-use super::input::{Input, Result, Source};
-use super::packed::{Format, Packed};
-use super::skip::Skipped;
+use super::input::{ByteSource, RdbInput, Result};
+use super::packed::{PackedFormat, PackedValue};
+use super::skip::SkippedValue;
 use super::stream::{StreamElement, StreamForm};
 use super::stream_reader::StreamReader;
 use super::template::{Templated, Templates};
@@ -60,7 +60,7 @@ impl<'a> Element<'a> {
 
 /// Which items of a packed value form one element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum PackedShape {
     Member,
     /// A member and its deadline, where 0 means none.
     TimedMember,
@@ -124,14 +124,14 @@ pub enum Encoding {
     },
     /// All elements in one string. With `has_earliest`, the earliest deadline precedes the string.
     Packed {
-        format: Format,
-        shape: Shape,
+        format: PackedFormat,
+        shape: PackedShape,
         has_earliest: bool,
     },
     Nodes(ListNodes),
     Template(TemplateForm),
     Stream(StreamForm),
-    Skipped(Skipped),
+    Skipped(SkippedValue),
 }
 
 /// The part of the current key's value that has not been read yet.
@@ -147,15 +147,15 @@ enum Unread {
         from: u64,
     },
     Packed {
-        items: Packed,
-        shape: Shape,
+        items: PackedValue,
+        shape: PackedShape,
         offset: u64,
     },
     Nodes {
         left: u64,
         form: ListNodes,
         /// The current node and its position in the file.
-        node: Option<(Packed, u64)>,
+        node: Option<(PackedValue, u64)>,
     },
     Templated(Templated),
     Stream(Box<StreamReader>),
@@ -193,7 +193,10 @@ impl ValueReader {
 
     /// Reads the next element. Returns `None` after the last one, and for values of unsupported
     /// types.
-    pub fn next<S: Source>(&mut self, input: &mut Input<S>) -> Result<Option<Element<'_>>, S> {
+    pub fn next<S: ByteSource>(
+        &mut self,
+        input: &mut RdbInput<S>,
+    ) -> Result<Option<Element<'_>>, S> {
         if let Unread::Whole(encoding) = self.unread {
             self.unread = Unread::Nothing;
             if encoding == Encoding::Text {
@@ -220,11 +223,11 @@ impl ValueReader {
         }
     }
 
-    fn item<S: Source>(
+    fn item<S: ByteSource>(
         &mut self,
         item: Item,
         from: u64,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Element<'_>, S> {
         let stored_before = match item {
             Item::Member(DeadlinePosition::Before) | Item::Field(DeadlinePosition::Before) => {
@@ -256,7 +259,11 @@ impl ValueReader {
     }
 
     /// Reads what precedes the elements, or skips the whole value if its type is not supported.
-    fn open<S: Source>(&mut self, encoding: Encoding, input: &mut Input<S>) -> Result<(), S> {
+    fn open<S: ByteSource>(
+        &mut self,
+        encoding: Encoding,
+        input: &mut RdbInput<S>,
+    ) -> Result<(), S> {
         self.unread = match encoding {
             Encoding::Items { item, has_earliest } => {
                 // Stored deadlines are one higher than their distance from the earliest, because 0
@@ -281,7 +288,10 @@ impl ValueReader {
     }
 
     /// Reads the next element of a list that is stored in nodes.
-    fn next_of_nodes<S: Source>(&mut self, input: &mut Input<S>) -> Result<Option<Element<'_>>, S> {
+    fn next_of_nodes<S: ByteSource>(
+        &mut self,
+        input: &mut RdbInput<S>,
+    ) -> Result<Option<Element<'_>>, S> {
         /// Type of a node that is a single large element.
         const PLAIN: u64 = 1;
         const PACKED: u64 = 2;
@@ -303,8 +313,8 @@ impl ValueReader {
             *left = fewer;
             let offset = input.offset();
             let (kind, format) = match form {
-                ListNodes::Ziplists => (PACKED, Format::Ziplist),
-                ListNodes::Marked => (input.length()?, Format::Listpack),
+                ListNodes::Ziplists => (PACKED, PackedFormat::Ziplist),
+                ListNodes::Marked => (input.length()?, PackedFormat::Listpack),
             };
             match kind {
                 PLAIN => {
@@ -317,17 +327,17 @@ impl ValueReader {
         }
     }
 
-    fn next_of_stream<S: Source>(
+    fn next_of_stream<S: ByteSource>(
         &mut self,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Option<Element<'_>>, S> {
         let Unread::Stream(stream) = &mut self.unread else { return Ok(None) };
         Ok(stream.next(input)?.map(Element::Stream))
     }
 
-    fn next_templated<S: Source>(
+    fn next_templated<S: ByteSource>(
         &mut self,
-        input: &mut Input<S>,
+        input: &mut RdbInput<S>,
     ) -> Result<Option<Element<'_>>, S> {
         let Unread::Templated(templated) = &mut self.unread else { return Ok(None) };
         let name = templated.next(&mut self.first, input)?;
@@ -336,7 +346,9 @@ impl ValueReader {
     }
 
     fn next_packed<E>(&mut self) -> std::result::Result<Option<Element<'_>>, ReadError<E>> {
-        let Unread::Packed { items, shape, offset } = &mut self.unread else { return Ok(None) };
+        let Unread::Packed { items, shape, offset } = &mut self.unread else {
+            return Ok(None);
+        };
         let damage = |problem| Damage { offset: *offset, problem };
         if !items.next(&mut self.first).map_err(damage)? {
             if let Unread::Packed { items, .. } =
@@ -352,10 +364,10 @@ impl ValueReader {
             Ok(false) => Err(damage(odd)),
             Err(problem) => Err(damage(problem)),
         };
-        if *shape != Shape::Member {
+        if *shape != PackedShape::Member {
             read_next(&mut self.second)?;
         }
-        if *shape == Shape::TimedField {
+        if *shape == PackedShape::TimedField {
             read_next(&mut self.third)?;
         }
         let deadline = |text: &[u8]| {
@@ -365,14 +377,16 @@ impl ValueReader {
         };
         let (first, second) = (self.first.as_slice(), self.second.as_slice());
         Ok(Some(match shape {
-            Shape::Member => Element::Member { member: first, deadline_ms: None },
-            Shape::TimedMember => Element::Member { member: first, deadline_ms: deadline(second)? },
-            Shape::Field => Element::Field { name: first, value: second, deadline_ms: None },
-            Shape::TimedField => {
+            PackedShape::Member => Element::Member { member: first, deadline_ms: None },
+            PackedShape::TimedMember => {
+                Element::Member { member: first, deadline_ms: deadline(second)? }
+            }
+            PackedShape::Field => Element::Field { name: first, value: second, deadline_ms: None },
+            PackedShape::TimedField => {
                 let deadline_ms = deadline(&self.third)?;
                 Element::Field { name: first, value: second, deadline_ms }
             }
-            Shape::Scored => {
+            PackedShape::Scored => {
                 let score = parse_score(second).ok_or(damage(Problem::Score))?;
                 Element::Scored { member: first, score, deadline_ms: None }
             }
@@ -382,20 +396,20 @@ impl ValueReader {
 
 /// Reads a packed value and returns it with its position in the file. `blob` is a buffer that is
 /// reused.
-pub fn packed<S: Source>(
+pub fn packed<S: ByteSource>(
     blob: &mut Vec<u8>,
-    format: Format,
-    input: &mut Input<S>,
-) -> Result<(Packed, u64), S> {
+    format: PackedFormat,
+    input: &mut RdbInput<S>,
+) -> Result<(PackedValue, u64), S> {
     let offset = input.offset();
     let mut bytes = std::mem::take(blob);
     input.text(&mut bytes)?;
-    let items = Packed::open(format, bytes).map_err(|problem| Damage { offset, problem })?;
+    let items = PackedValue::open(format, bytes).map_err(|problem| Damage { offset, problem })?;
     Ok((items, offset))
 }
 
 /// Reads a deadline that is stored before its element.
-fn deadline_before<S: Source>(from: u64, input: &mut Input<S>) -> Result<Option<i64>, S> {
+fn deadline_before<S: ByteSource>(from: u64, input: &mut RdbInput<S>) -> Result<Option<i64>, S> {
     let offset = input.offset();
     let added = input.length()?;
     if added == 0 {
@@ -406,7 +420,7 @@ fn deadline_before<S: Source>(from: u64, input: &mut Input<S>) -> Result<Option<
 }
 
 /// Reads a deadline that is stored after its element.
-fn deadline_after<S: Source>(input: &mut Input<S>) -> Result<Option<i64>, S> {
+fn deadline_after<S: ByteSource>(input: &mut RdbInput<S>) -> Result<Option<i64>, S> {
     let offset = input.offset();
     match i64::from_le_bytes(input.array()?) {
         -1 => Ok(None),
@@ -415,7 +429,7 @@ fn deadline_after<S: Source>(input: &mut Input<S>) -> Result<Option<i64>, S> {
     }
 }
 
-fn score<S: Source>(form: ScoreForm, input: &mut Input<S>) -> Result<f64, S> {
+fn score<S: ByteSource>(form: ScoreForm, input: &mut RdbInput<S>) -> Result<f64, S> {
     // In place of the length of the digits, these values stand for scores that have none.
     const NEGATIVE_INFINITY: u8 = 255;
     const INFINITY: u8 = 254;

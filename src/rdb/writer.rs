@@ -46,13 +46,13 @@ pub fn write_value<'v>(
 
 fn write_element(element: Element<'_>, out: &mut Vec<u8>) {
     match element {
-        Element::Text(string) | Element::Member { member: string, .. } => write_text(string, out),
+        Element::Text(string) | Element::Member { member: string, .. } => write_string(string, out),
         Element::Field { name, value, .. } => {
-            write_text(name, out);
-            write_text(value, out);
+            write_string(name, out);
+            write_string(value, out);
         }
         Element::Scored { member, score, .. } => {
-            write_text(member, out);
+            write_string(member, out);
             out.extend_from_slice(&score.to_le_bytes());
         }
         Element::Stream(_) => {}
@@ -80,8 +80,8 @@ pub fn write_payload<'v>(
     let version = write_value(kind, elements, &mut payload);
     if let Some(state) = state {
         payload.push(FIELD);
-        write_text(STATE_FIELD, &mut payload);
-        write_text(state, &mut payload);
+        write_string(STATE_FIELD, &mut payload);
+        write_string(state, &mut payload);
     }
     sign(payload, version)
 }
@@ -94,7 +94,7 @@ pub(super) fn sign(mut payload: Vec<u8>, version: u16) -> Vec<u8> {
     payload
 }
 
-pub(super) fn write_text(text: &[u8], out: &mut Vec<u8>) {
+pub(super) fn write_string(text: &[u8], out: &mut Vec<u8>) {
     write_length(text.len() as u64, out);
     out.extend_from_slice(text);
 }

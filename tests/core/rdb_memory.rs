@@ -5,7 +5,7 @@
 #[path = "../properties/rdb_file.rs"]
 mod properties;
 
-use headcount_rdb::{Reader, Source};
+use headcount_rdb::{ByteSource, Reader};
 use headcount_store::allocator::{Counting, peak_bytes, used_bytes};
 use properties::{forged, length, text};
 use std::alloc::System;
@@ -66,7 +66,7 @@ struct Parts<'a> {
     done: usize,
 }
 
-impl Source for Parts<'_> {
+impl ByteSource for Parts<'_> {
     type Error = Infallible;
 
     fn read(&mut self, buffer: &mut [u8]) -> Result<usize, Infallible> {

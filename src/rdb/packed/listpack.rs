@@ -57,7 +57,7 @@ fn take_length(blob: &mut Blob, entry_bytes: usize) -> Option<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Format, Packed};
+    use super::super::{PackedFormat, PackedValue};
 
     #[test]
     fn the_length_that_ends_an_entry_may_begin_with_a_zero() {
@@ -73,7 +73,7 @@ mod tests {
             let mut bytes = (entries.len() as u32 + 6).to_le_bytes().to_vec();
             bytes.extend(2_u16.to_le_bytes());
             bytes.extend(entries);
-            let mut packed = Packed::open(Format::Listpack, bytes).expect("a listpack");
+            let mut packed = PackedValue::open(PackedFormat::Listpack, bytes).expect("a listpack");
             let mut item = Vec::new();
             assert_eq!((packed.next(&mut item), &item), (Ok(true), &text));
             assert_eq!((packed.next(&mut item), &item[..]), (Ok(true), &b"5"[..]));

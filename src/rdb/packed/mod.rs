@@ -12,52 +12,52 @@ pub use listpack_writer::ListpackWriter;
 use super::error::Problem;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum PackedFormat {
     Listpack,
     Ziplist,
     Intset,
     Zipmap,
 }
 
-impl Format {
+impl PackedFormat {
     pub fn name(self) -> &'static str {
         match self {
-            Format::Listpack => "listpack",
-            Format::Ziplist => "ziplist",
-            Format::Intset => "intset",
-            Format::Zipmap => "zipmap",
+            PackedFormat::Listpack => "listpack",
+            PackedFormat::Ziplist => "ziplist",
+            PackedFormat::Intset => "intset",
+            PackedFormat::Zipmap => "zipmap",
         }
     }
 }
 
 /// Sequential reader of a packed value.
 #[derive(Debug)]
-pub struct Packed {
+pub struct PackedValue {
     blob: Blob,
-    format: Format,
+    format: PackedFormat,
     /// Number of items according to the header, or `None` if the header does not state it.
     count: Option<u64>,
-    /// Number of calls of [`Packed::next`], the last of which finds the end instead of an item.
+    /// Number of calls of [`PackedValue::next`], the last of which finds the end instead of an item.
     read: u64,
     /// Size of each integer of an intset.
     int_bytes: usize,
 }
 
-impl Packed {
-    pub fn open(format: Format, bytes: Vec<u8>) -> Result<Packed, Problem> {
+impl PackedValue {
+    pub fn open(format: PackedFormat, bytes: Vec<u8>) -> Result<PackedValue, Problem> {
         let mut blob = Blob { bytes, at: 0 };
         let mut int_bytes = 0;
         let count = match format {
-            Format::Listpack => listpack::open(&mut blob),
-            Format::Ziplist => ziplist::open(&mut blob),
-            Format::Zipmap => zipmap::open(&mut blob),
-            Format::Intset => intset::open(&mut blob).map(|(bytes, count)| {
+            PackedFormat::Listpack => listpack::open(&mut blob),
+            PackedFormat::Ziplist => ziplist::open(&mut blob),
+            PackedFormat::Zipmap => zipmap::open(&mut blob),
+            PackedFormat::Intset => intset::open(&mut blob).map(|(bytes, count)| {
                 int_bytes = bytes;
                 Some(count)
             }),
         };
         let count = count.ok_or(Problem::Packed(format.name()))?;
-        Ok(Packed { blob, format, count, read: 0, int_bytes })
+        Ok(PackedValue { blob, format, count, read: 0, int_bytes })
     }
 
     /// Returns the buffer for reuse.
@@ -65,7 +65,7 @@ impl Packed {
         self.blob.bytes
     }
 
-    pub fn format(&self) -> Format {
+    pub fn format(&self) -> PackedFormat {
         self.format
     }
 
@@ -73,10 +73,10 @@ impl Packed {
     pub fn next(&mut self, into: &mut Vec<u8>) -> Result<bool, Problem> {
         into.clear();
         let is_more = match self.format {
-            Format::Listpack => listpack::next(&mut self.blob, into),
-            Format::Ziplist => ziplist::next(&mut self.blob, into),
-            Format::Zipmap => zipmap::next(&mut self.blob, self.read % 2 == 1, into),
-            Format::Intset => intset::next(&mut self.blob, self.int_bytes, into),
+            PackedFormat::Listpack => listpack::next(&mut self.blob, into),
+            PackedFormat::Ziplist => ziplist::next(&mut self.blob, into),
+            PackedFormat::Zipmap => zipmap::next(&mut self.blob, self.read % 2 == 1, into),
+            PackedFormat::Intset => intset::next(&mut self.blob, self.int_bytes, into),
         };
         self.read += 1;
         match is_more {

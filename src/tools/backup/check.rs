@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::error::BackupError;
-use super::file::{BackupReader, Input};
+use super::file::{BackupInput, BackupReader};
 use crate::remote::{grouped, shown};
 use headcount_replication::Payload;
 
@@ -13,7 +13,7 @@ use headcount_replication::Payload;
 /// # Errors
 /// Fails if the backup is damaged or cannot be read.
 pub fn check(path: &Path) -> Result<String, BackupError> {
-    let input = Input::open(Some(path))?;
+    let input = BackupInput::open(Some(path))?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let mut unreadable = String::new();
     let totals = reader.each(|key, _| {

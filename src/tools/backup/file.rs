@@ -19,7 +19,7 @@ const BLOCK_BYTES: usize = 256 << 10;
 
 /// A key in a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Saved<'a> {
+pub struct BackupKey<'a> {
     pub db: u64,
     pub name: &'a [u8],
     /// The key's value as returned by DUMP.
@@ -39,7 +39,7 @@ impl<W: Write> BackupWriter<W> {
         Ok(BackupWriter { archive, block: Vec::new(), entries: 0 })
     }
 
-    pub fn add(&mut self, key: Saved<'_>) -> Result<(), BackupError> {
+    pub fn add(&mut self, key: BackupKey<'_>) -> Result<(), BackupError> {
         put_varint(&mut self.block, key.db);
         put_bytes(&mut self.block, key.name);
         put_bytes(&mut self.block, key.payload);
@@ -101,7 +101,7 @@ impl<R: Read> BackupReader<R> {
     /// Calls `take` for each remaining key, with the position in the file after the key's block.
     pub fn each<E: From<BackupError>>(
         &mut self,
-        mut take: impl FnMut(Saved<'_>, u64) -> Result<(), E>,
+        mut take: impl FnMut(BackupKey<'_>, u64) -> Result<(), E>,
     ) -> Result<SnapshotTotals, E> {
         loop {
             let block = self.archive.next_block();
@@ -122,21 +122,21 @@ impl<R: Read> BackupReader<R> {
     }
 }
 
-fn read_key<'a>(reader: &mut Reader<'a>) -> Result<Saved<'a>, Malformed> {
+fn read_key<'a>(reader: &mut Reader<'a>) -> Result<BackupKey<'a>, Malformed> {
     let (db, name) = (reader.varint()?, reader.bytes()?);
-    Ok(Saved { db, name, payload: reader.bytes()? })
+    Ok(BackupKey { db, name, payload: reader.bytes()? })
 }
 
 /// A backup that is to be read, from a file or from standard input.
-pub struct Input {
+pub struct BackupInput {
     pub name: String,
     pub file: File,
     /// Length of the file, or 0 if it is unknown, as for a pipe.
     pub bytes: u64,
 }
 
-impl Input {
-    pub fn open(path: Option<&Path>) -> Result<Input, BackupError> {
+impl BackupInput {
+    pub fn open(path: Option<&Path>) -> Result<BackupInput, BackupError> {
         let (name, opened) = match path {
             Some(path) => (path.display().to_string(), File::open(path)),
             None => ("Standard input".to_owned(), standard_input()),
@@ -145,7 +145,7 @@ impl Input {
         match sized {
             Ok((metadata, file)) => {
                 let bytes = if metadata.is_file() { metadata.len() } else { 0 };
-                Ok(Input { name, file, bytes })
+                Ok(BackupInput { name, file, bytes })
             }
             Err(error) => Err(BackupError::Open { name, error }),
         }

@@ -7,4 +7,4 @@ mod file;
 
 pub use check::check;
 pub use error::BackupError;
-pub use file::{BackupReader, BackupWriter, Input, Saved};
+pub use file::{BackupInput, BackupKey, BackupReader, BackupWriter};

@@ -35,7 +35,7 @@ pub fn differing<'n>(
         let names: Vec<_> = hashes.iter().map(|hash| hash.in_target).collect();
         let mut questions = Vec::new();
         for (hash, fields) in hashes.iter().zip(ask_each(target, b"HKEYS", &names)?) {
-            for fields in remote::texts(items(fields)?).chunks(MEMBERS_MAX) {
+            for fields in remote::bulk_strings(items(fields)?).chunks(MEMBERS_MAX) {
                 let get = ExpiryCommands::HASH.get(fields.iter().cloned());
                 questions.push((hash, KeyCommand { name: "HPTTL", ..get }));
             }

@@ -47,7 +47,7 @@ enum Difference {
 /// # Errors
 /// Fails if keys differ, or if a server cannot be asked.
 pub fn compare(options: &MigrateOptions) -> Result<(), CompareError> {
-    let mut comparison = Comparison {
+    let mut comparison = ServerComparison {
         source: remote::connect_redis(&options.source)?,
         target: remote::connect(&options.target)?,
         map: &options.map,
@@ -99,7 +99,7 @@ pub fn compare(options: &MigrateOptions) -> Result<(), CompareError> {
 /// Keys that differ, with the type of each.
 type Suspects = BTreeMap<(u64, Vec<u8>), (Difference, String)>;
 
-struct Comparison<'o> {
+struct ServerComparison<'o> {
     source: Client,
     target: Client,
     map: &'o KeyMap,
@@ -110,7 +110,7 @@ struct Comparison<'o> {
     is_first_look: bool,
 }
 
-impl Comparison<'_> {
+impl ServerComparison<'_> {
     /// Selects a database of the source and the one that belongs to it. Returns whether the source
     /// and the target have them.
     fn select(&mut self, db: u64) -> Result<(bool, bool), CompareError> {
@@ -211,14 +211,14 @@ fn sample(source: &mut Client, count: u64) -> Result<Vec<KeyPage>, CompareError>
             let page = left.min(DRAWN_AT_ONCE);
             left -= page;
             let ask = CommandBatch::from_iter((0..page).map(|_| [&b"RANDOMKEY"[..]]));
-            names.extend(remote::texts(ask.run(source)?));
+            names.extend(remote::bulk_strings(ask.run(source)?));
         }
         drawn.push(KeyPage { db, names: names.into_iter().collect() });
     }
     Ok(drawn)
 }
 
-fn report(comparison: &Comparison<'_>, suspects: &Suspects) {
+fn report(comparison: &ServerComparison<'_>, suspects: &Suspects) {
     // Errors of writing are ignored, because the exit code has the result, too.
     let mut out = io::stdout().lock();
     for (kind, count) in &comparison.compared {

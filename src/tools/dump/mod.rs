@@ -8,9 +8,9 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
 
 use crate::backup::BackupError;
-use crate::backup::{BackupWriter, Saved};
+use crate::backup::{BackupKey, BackupWriter};
 use crate::cli::Login;
-use crate::remote::{self, AllKeys, CommandBatch, KeyPage, Link, Progress, grouped, receive};
+use crate::remote::{self, AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, grouped, receive};
 use headcount_client::Reply;
 use headcount_log::{FileHeader, LogIdentity, SnapshotTotals};
 use headcount_node::clock::unix_ms;
@@ -30,7 +30,7 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
     }
     let mut all = AllKeys::connect(login)?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
-    let (begun, mut progress) = (Instant::now(), Progress::begin(0));
+    let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
     let result = write_backup(&mut all, out, |bytes, keys| progress.show(bytes, keys));
     progress.end();
     let (totals, bytes) = result?;
@@ -64,7 +64,7 @@ pub fn write_backup<W: Write>(
                     Reply::Bulk(payload) => {
                         // Earlier releases return only the state.
                         let payload = state_in(&payload).unwrap_or(payload);
-                        writer.add(Saved { db, name, payload: &payload })?;
+                        writer.add(BackupKey { db, name, payload: &payload })?;
                         keys += 1;
                     }
                     // The key was deleted or expired since SCAN returned it.

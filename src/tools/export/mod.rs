@@ -4,8 +4,8 @@ mod rdb_writer;
 
 use crate::cli::ExportOptions;
 use crate::remote::{
-    AllKeys, CommandBatch, KeyPage, Link, Local, Progress, RemoteError, grouped, keys, libraries,
-    receive, unexpected,
+    AllKeys, CommandBatch, KeyPage, Link, Local, ProgressMeter, RemoteError, grouped, keys,
+    libraries, receive, unexpected,
 };
 use crate::transfer::{is_checkpoint, write_atomically};
 use headcount_client::Reply;
@@ -13,7 +13,7 @@ use headcount_node::Node;
 use headcount_rdb::{value_and_state, write_value};
 use headcount_replication::Payload;
 use headcount_store::{Kind, Value};
-use rdb_writer::{RdbWriter, Version};
+use rdb_writer::{RdbVersion, RdbWriter};
 use std::fmt::Write as _;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -52,7 +52,7 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     }
     let mut all = AllKeys::connect(&options.login)?;
     let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
-    let mut progress = Progress::begin(0);
+    let mut progress = ProgressMeter::begin(0);
     let show = |bytes, keys| progress.show(bytes, keys);
     let written = write_rdb(&mut all, out, options.field_deadlines, show);
     progress.end();
@@ -84,9 +84,9 @@ fn write_rdb<W: Write>(
 ) -> Result<String, ExportError> {
     let libraries = libraries(all.link())?;
     let version = match (field_deadlines, libraries.is_empty()) {
-        (true, _) => Version::WithFieldDeadlines,
-        (false, false) => Version::WithFunctionsOrStreams,
-        (false, true) => Version::Plain,
+        (true, _) => RdbVersion::WithFieldDeadlines,
+        (false, false) => RdbVersion::WithFunctionsOrStreams,
+        (false, true) => RdbVersion::Plain,
     };
     let writer = RdbWriter::begin(out, version)?;
     let mut export = Export { writer, version, keys: 0, kept_for_ever: 0, limits: 0 };
@@ -105,11 +105,11 @@ fn summary<W>(export: &Export<W>, libraries: u64) -> String {
         count => write!(text, " and {} function libraries", grouped(count)),
     };
     let _ = match export.version {
-        Version::Plain => writeln!(text, ", for Redis 5 and later and for Valkey"),
-        Version::WithFunctionsOrStreams => {
+        RdbVersion::Plain => writeln!(text, ", for Redis 5 and later and for Valkey"),
+        RdbVersion::WithFunctionsOrStreams => {
             writeln!(text, ", for Redis 7.0 and later and for Valkey")
         }
-        Version::WithFieldDeadlines => writeln!(text, ", for Redis 7.4 and later"),
+        RdbVersion::WithFieldDeadlines => writeln!(text, ", for Redis 7.4 and later"),
     };
     if export.kept_for_ever > 0 {
         let count = grouped(export.kept_for_ever);
@@ -127,7 +127,7 @@ fn summary<W>(export: &Export<W>, libraries: u64) -> String {
 struct Export<W> {
     writer: RdbWriter<W>,
     /// What is needed to read the file. The header may have a lower one, as streams come late.
-    version: Version,
+    version: RdbVersion,
     keys: u64,
     /// Members and fields with deadlines that the file does not have.
     kept_for_ever: u64,
@@ -193,8 +193,8 @@ impl<W: Write> Export<W> {
                 Some(_) => Err(ExportError::OldServer),
             };
         };
-        if encoded.first() == Some(&STREAM) && self.version == Version::Plain {
-            self.version = Version::WithFunctionsOrStreams;
+        if encoded.first() == Some(&STREAM) && self.version == RdbVersion::Plain {
+            self.version = RdbVersion::WithFunctionsOrStreams;
         }
         let timed = self.fields_with_deadlines(name, encoded, &state);
         let encoded = timed.as_deref().unwrap_or(encoded);
@@ -220,7 +220,7 @@ impl<W: Write> Export<W> {
         let value = Value::of_state(name, state, read_ms)?;
         let expiring = value.rdb_elements().filter(|it| it.deadline_ms().is_some()).count() as u64;
         let is_kept =
-            matches!(value, Value::Hash(_)) && self.version == Version::WithFieldDeadlines;
+            matches!(value, Value::Hash(_)) && self.version == RdbVersion::WithFieldDeadlines;
         if expiring > 0 && is_kept {
             let mut timed = Vec::new();
             write_value(headcount_rdb::Kind::TimedHash, value.rdb_elements(), &mut timed);

@@ -14,7 +14,7 @@ const END: u8 = 0xFF;
 /// The version of a file. Redis refuses files that are newer than itself, so a file has the oldest
 /// one that suffices for its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Version {
+pub enum RdbVersion {
     /// Redis 5 and all later ones read it, and Valkey.
     Plain = 9,
     /// Since Redis 7.0.
@@ -30,7 +30,7 @@ pub struct RdbWriter<W> {
 }
 
 impl<W: Write> RdbWriter<W> {
-    pub fn begin(out: W, version: Version) -> io::Result<RdbWriter<W>> {
+    pub fn begin(out: W, version: RdbVersion) -> io::Result<RdbWriter<W>> {
         let mut writer = RdbWriter { out, digest: CHECKSUM.digest(), bytes: 0 };
         writer.write(format!("REDIS{:04}", version as u8).as_bytes())?;
         Ok(writer)

@@ -3,7 +3,7 @@
 //! It is written in the same transaction as the changes, so that each change is applied once even
 //! if `headcount follow` or the server is killed and started again.
 
-use super::spool::Place;
+use super::spool::SpoolOffset;
 use crate::cli::{KeyMap, Target};
 use crate::remote::{Link, RemoteError, call};
 use crate::transfer::CHECKPOINT_PREFIX;
@@ -11,7 +11,7 @@ use headcount_client::Reply;
 
 /// A position in a source's stream of changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Position {
+pub struct ReplicationOffset {
     /// Redis's replication id, which names a history of the data.
     pub id: String,
     /// Number of bytes of the stream before the position.
@@ -22,15 +22,15 @@ pub struct Position {
 
 /// What Headcount has of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct Checkpoint {
     /// The position in the source's stream.
-    pub source: Position,
+    pub source: ReplicationOffset,
     /// The node id under which Headcount merges what the source writes.
-    pub guest: u32,
+    pub external_id: u32,
     /// The folder with the copy of the source's data, by its id.
     pub copy: u64,
     /// The position in the segments of that folder.
-    pub place: Place,
+    pub spool_offset: SpoolOffset,
     /// A time (Unix ms) before which the source has not made the changes that follow; 0 if none is
     /// known.
     pub made_after_ms: u64,
@@ -38,18 +38,20 @@ pub struct Progress {
 
 /// What the position's key contains.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Stored {
+pub enum StoredCheckpoint {
     Nothing,
     /// The position of a release that had no copy of the source's data.
-    Earlier,
-    Progress(Progress),
+    EarlierRelease,
+    Current(Checkpoint),
 }
 
-impl Stored {
+impl StoredCheckpoint {
     /// The copy to which the position belongs, by the id of its folder.
     pub fn copy(&self) -> Option<u64> {
         match self {
-            Stored::Progress(progress) if progress.place.segment > 0 => Some(progress.copy),
+            StoredCheckpoint::Current(checkpoint) if checkpoint.spool_offset.segment > 0 => {
+                Some(checkpoint.copy)
+            }
             _ => None,
         }
     }
@@ -61,40 +63,50 @@ pub fn key_of(source: &Target, map: &KeyMap) -> Vec<u8> {
 }
 
 /// Reads what an earlier run, or an earlier connection, has stored.
-pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<Stored, RemoteError> {
+pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     Ok(match call(link, &[b"GET", key])? {
-        Reply::Bulk(text) => Progress::decode(&String::from_utf8_lossy(&text))
-            .map_or(Stored::Earlier, Stored::Progress),
-        _ => Stored::Nothing,
+        Reply::Bulk(text) => Checkpoint::decode(&String::from_utf8_lossy(&text))
+            .map_or(StoredCheckpoint::EarlierRelease, StoredCheckpoint::Current),
+        _ => StoredCheckpoint::Nothing,
     })
 }
 
 /// Reads the position, and watches it until the next transaction.
-pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<Stored, RemoteError> {
+pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     call(link, &[b"WATCH", key])?;
     read(link, key)
 }
 
-impl Progress {
+impl Checkpoint {
     /// The value of the key. It begins with the position in the source's stream, which is all that
     /// earlier releases read.
     pub fn encode(&self) -> Vec<u8> {
-        let Progress { source: Position { id, offset: at, db }, guest, copy, .. } = self;
-        let (Place { segment, offset }, made_after_ms) = (self.place, self.made_after_ms);
-        format!("{id} {at} {db} {guest} {copy} {segment} {offset} {made_after_ms}").into_bytes()
+        let Checkpoint {
+            source: ReplicationOffset { id, offset: at, db }, external_id, copy, ..
+        } = self;
+        let (SpoolOffset { segment, offset }, made_after_ms) =
+            (self.spool_offset, self.made_after_ms);
+        format!("{id} {at} {db} {external_id} {copy} {segment} {offset} {made_after_ms}")
+            .into_bytes()
     }
 
-    fn decode(text: &str) -> Option<Progress> {
+    fn decode(text: &str) -> Option<Checkpoint> {
         let mut words = text.split(' ');
         let id = words.next()?.to_owned();
         let mut number = || words.next()?.parse::<u64>().ok();
-        let source = Position { id, offset: number()?, db: number()? };
-        let guest = u32::try_from(number()?).ok()?;
+        let source = ReplicationOffset { id, offset: number()?, db: number()? };
+        let external_id = u32::try_from(number()?).ok()?;
         let copy = number()?;
-        let place = Place { segment: number()?, offset: number()? };
-        Some(Progress { source, guest, copy, place, made_after_ms: number().unwrap_or(0) })
+        let spool_offset = SpoolOffset { segment: number()?, offset: number()? };
+        Some(Checkpoint {
+            source,
+            external_id,
+            copy,
+            spool_offset,
+            made_after_ms: number().unwrap_or(0),
+        })
     }
 }
 
@@ -103,15 +115,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_read_as_it_was_written() {
-        let source = Position { id: "abc".to_owned(), offset: 7, db: 3 };
-        let place = Place { segment: 2, offset: 99 };
-        let progress = Progress { source, guest: 5, copy: 6, place, made_after_ms: 1_000 };
-        let text = String::from_utf8(progress.encode()).expect("a text");
+    fn a_checkpoint_is_read_as_it_was_written() {
+        let source = ReplicationOffset { id: "abc".to_owned(), offset: 7, db: 3 };
+        let spool_offset = SpoolOffset { segment: 2, offset: 99 };
+        let checkpoint =
+            Checkpoint { source, external_id: 5, copy: 6, spool_offset, made_after_ms: 1_000 };
+        let text = String::from_utf8(checkpoint.encode()).expect("a text");
         assert_eq!(text, "abc 7 3 5 6 2 99 1000");
-        assert_eq!(Progress::decode(&text), Some(progress.clone()));
-        let without_time = Progress { made_after_ms: 0, ..progress };
-        assert_eq!(Progress::decode("abc 7 3 5 6 2 99"), Some(without_time));
-        assert_eq!(Progress::decode("abc 7 3"), None, "of an earlier release");
+        assert_eq!(Checkpoint::decode(&text), Some(checkpoint.clone()));
+        let without_time = Checkpoint { made_after_ms: 0, ..checkpoint };
+        assert_eq!(Checkpoint::decode("abc 7 3 5 6 2 99"), Some(without_time));
+        assert_eq!(Checkpoint::decode("abc 7 3"), None, "of an earlier release");
     }
 }

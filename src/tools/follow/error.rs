@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 /// Why a server cannot be followed, compared or exported. The text is shown to the user.
 #[derive(Debug, thiserror::Error)]
-pub enum MigrateError {
+pub enum FollowError {
     #[error(transparent)]
     Remote(#[from] RemoteError),
     #[error(
@@ -21,7 +21,7 @@ pub enum MigrateError {
          them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
     )]
     Divided(Target),
-    /// Unlike [`MigrateError::Remote`], this ends `follow`, whose copy is ahead of Headcount.
+    /// Unlike [`FollowError::Remote`], this ends `follow`, whose copy is ahead of Headcount.
     #[error(
         "Headcount does not take the next changes. {0}\nNone of them is lost: remove the cause, and start `headcount \
          follow` again"
@@ -43,20 +43,20 @@ pub enum MigrateError {
         "Cannot keep a copy of the other server's data in {}: {error}. --dir names another directory",
         path.display()
     )]
-    Folder { path: PathBuf, error: io::Error },
+    Spool { path: PathBuf, error: io::Error },
     #[error("Another `headcount follow` uses {}", .0.display())]
     InUse(PathBuf),
     #[error(
         "HOME is not set, so --dir has to name a directory for a copy of the other server's data"
     )]
-    NoFolder,
+    NoSpool,
     #[error(
         "Headcount has data of this server, but the copy that an earlier `headcount follow` has kept is not in {}. It is \
          needed to find out what has changed since. If it is in another directory, name that by --dir. Otherwise copy \
          everything anew with --again: this replaces keys, including what clients of Headcount have counted in them",
         .0.display()
     )]
-    Gone(PathBuf),
+    SpoolMissing(PathBuf),
     #[error(
         "The copy of the other server's data takes more than the {} bytes of memory that --memory allows",
         grouped(*.0)

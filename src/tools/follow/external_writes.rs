@@ -23,11 +23,11 @@ const NO_DEADLINE: &[u8] = b"-1";
 const NEARLY_MS: u64 = 2_000;
 
 /// Commands for Headcount.
-pub type Batch = CommandBatch<Edit>;
+pub type WriteBatch = CommandBatch<WriteTag>;
 
 /// What is known of a command besides its words.
 #[derive(Clone, Copy)]
-pub struct Edit {
+pub struct WriteTag {
     /// The database of Headcount.
     pub db: u64,
     /// Name of the command in messages to the user.
@@ -56,17 +56,17 @@ impl MemberChanges {
 pub struct SourceKey<'k> {
     pub db: u64,
     pub name: &'k [u8],
-    pub ends_ms: Option<u64>,
+    pub expires_at_ms: Option<u64>,
 }
 
-pub struct Edits<'m> {
+pub struct ExternalWrites<'m> {
     pub map: &'m KeyMap,
     /// The node id under which Headcount merges what the source writes, as a word.
-    guest: String,
+    external_id: String,
     /// How long ago the changes may have been made, as a word.
     age_ms: String,
     now_ms: u64,
-    batch: Batch,
+    batch: WriteBatch,
 }
 
 pub fn has_nearly_expired(at_ms: u64, now_ms: u64) -> bool {
@@ -83,10 +83,10 @@ pub fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
     at_ms.map_or_else(|| NO_DEADLINE.to_vec(), |at_ms| at_ms.to_string().into_bytes())
 }
 
-impl<'m> Edits<'m> {
-    pub fn new(map: &'m KeyMap, guest: u32, age_ms: u64) -> Edits<'m> {
-        let (guest, age_ms) = (guest.to_string(), age_ms.to_string());
-        Edits { map, guest, age_ms, now_ms: unix_ms(), batch: Batch::default() }
+impl<'m> ExternalWrites<'m> {
+    pub fn new(map: &'m KeyMap, external_id: u32, age_ms: u64) -> ExternalWrites<'m> {
+        let (external_id, age_ms) = (external_id.to_string(), age_ms.to_string());
+        ExternalWrites { map, external_id, age_ms, now_ms: unix_ms(), batch: WriteBatch::default() }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -98,7 +98,7 @@ impl<'m> Edits<'m> {
         self.batch.bytes().len()
     }
 
-    pub fn take(&mut self) -> Batch {
+    pub fn take(&mut self) -> WriteBatch {
         std::mem::take(&mut self.batch)
     }
 
@@ -108,17 +108,17 @@ impl<'m> Edits<'m> {
             return;
         }
         let name = self.map.name(key.name);
-        let (guest, age_ms) = (self.guest.as_bytes(), self.age_ms.as_bytes());
-        let ends = deadline_word(key.ends_ms);
+        let (external_id, age_ms) = (self.external_id.as_bytes(), self.age_ms.as_bytes());
+        let deadline = deadline_word(key.expires_at_ms);
         let mut all = SmallVec::<[&[u8]; 16]>::new();
-        all.extend([b"GUEST", &*name, guest, age_ms, &ends, change.as_bytes()]);
+        all.extend([b"GUEST", &*name, external_id, age_ms, &deadline, change.as_bytes()]);
         all.extend_from_slice(words);
-        self.batch.push(Edit { db: self.map.database(key.db), label: change }, &all);
+        self.batch.push(WriteTag { db: self.map.database(key.db), label: change }, &all);
     }
 
     /// Adds a command unchanged.
     pub fn plain(&mut self, db: u64, label: &'static str, words: &[&[u8]]) {
-        self.batch.push(Edit { db, label }, words);
+        self.batch.push(WriteTag { db, label }, words);
     }
 
     /// Deletes a key of Headcount, no matter who has written it.
@@ -136,10 +136,12 @@ impl<'m> Edits<'m> {
             return self.difference(key, None, after);
         }
         match (before, after) {
-            (Some(Value::Text(before)), Value::Text(text)) => self.text(key, Some(before), text),
-            (_, Value::Text(text)) => self.text(key, None, text),
-            (Some(Value::List(before)), Value::List(texts)) => self.list(key, before, texts),
-            (_, Value::List(texts)) => self.list(key, &[], texts),
+            (Some(Value::Text(before)), Value::Text(string)) => {
+                self.string(key, Some(before), string)
+            }
+            (_, Value::Text(string)) => self.string(key, None, string),
+            (Some(Value::List(before)), Value::List(elements)) => self.list(key, before, elements),
+            (_, Value::List(elements)) => self.list(key, &[], elements),
             (Some(Value::Stream(before)), Value::Stream(parts)) => self.stream(key, before, parts),
             (_, Value::Stream(parts)) => self.stream(key, &[], parts),
             (_, Value::Set(_)) => self.members(key, MemberChanges::SET, before, after),
@@ -150,7 +152,7 @@ impl<'m> Edits<'m> {
         }
     }
 
-    fn text(&mut self, key: SourceKey<'_>, before: Option<&[u8]>, after: &[u8]) {
+    fn string(&mut self, key: SourceKey<'_>, before: Option<&[u8]>, after: &[u8]) {
         if before == Some(after) {
             return;
         }

@@ -5,20 +5,20 @@
 //! copy and the stream since then are also on disk (`folder`), so that a restart goes on where the
 //! last run has ended. Headcount stores that position together with the changes (`position`).
 
-use super::checkpoint::{Position, Progress, Stored};
-use super::error::MigrateError;
-use super::external_writes::{Batch, Edits};
-use super::full_sync::{Changed, Existing, hand_over, load, write_difference};
+use super::checkpoint::{Checkpoint, ReplicationOffset, StoredCheckpoint};
+use super::error::FollowError;
+use super::external_writes::{ExternalWrites, WriteBatch};
+use super::full_sync::{ExistingKeys, SyncDifference, load, write_all_data, write_difference};
 use super::left_out::LeftOut;
-use super::source::identity::{Identity, recognise};
-use super::source::monitor::Observer;
-use super::source::replica_link::{Beginning, Source};
-use super::spool::rebuild::{rebuild, renew};
-use super::spool::segment::Segment;
-use super::spool::{Folder, RDB, STREAM};
-use super::stream_applier::{Applier, EffectSink, Step};
-use super::stream_receiver::{Shared, receive};
-use super::transaction_writer::{Handover, Written};
+use super::source::identity::{SourceIdentity, recognise};
+use super::source::monitor::SourceMonitor;
+use super::source::replica_link::{ReplicaLink, SyncMode};
+use super::spool::rebuild::{compact, rebuild};
+use super::spool::segment::SpoolSegment;
+use super::spool::{RDB, STREAM, Spool};
+use super::stream_applier::{ApplyOutcome, CaptureSink, StreamApplier};
+use super::stream_receiver::{ReceiverState, receive};
+use super::transaction_writer::{CommitOutcome, TransactionWriter};
 use super::until_signal::until_stopped;
 use crate::cli::MigrateOptions;
 use crate::import::{Loaded, stream_db};
@@ -38,80 +38,80 @@ use std::time::{Duration, Instant};
 /// Time between two attempts to reach the source.
 const RETRY: Duration = Duration::from_secs(1);
 /// Interval at which `follow` checks whether Headcount has all changes.
-const LOOK: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval at which the state is shown.
 const REPORT: Duration = Duration::from_secs(10);
 /// Fewer missing keys are never taken for a loss of the source's data.
 const LOST_MIN: u64 = 10;
 /// Interval at which Headcount gets the position if nothing has changed for it. Changes before that
 /// are read again after a restart, and old ones are removed at some point.
-const NOTE: Duration = Duration::from_secs(1);
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a step waits for changes.
 const WAIT: Duration = Duration::from_millis(50);
 
 /// Why a replica in a Redis Cluster is not copied. Its keys would count twice.
-const OF_ANOTHER: &str = "it is a replica in its cluster now. Its keys belong to a master: run a `headcount follow` for that one";
+const CLUSTER_REPLICA: &str = "it is a replica in its cluster now. Its keys belong to a master: run a `headcount follow` for that one";
 
 /// Runs `headcount follow` until it is interrupted.
 ///
 /// # Errors
 /// Fails if one of the servers refuses what is needed, if the changes since an earlier run are no
 /// longer known, or if anything was left out.
-pub fn follow(options: &MigrateOptions) -> Result<(), MigrateError> {
+pub fn follow(options: &MigrateOptions) -> Result<(), FollowError> {
     until_stopped(options, run)
 }
 
-fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, MigrateError> {
-    let mut handover = Handover::connect(options, left_out.clone())?;
-    let mut guest = None;
-    if handover.stored == Stored::Nothing && !options.again {
-        guest = recognise(&Identity::of(&options.source), &mut handover, options)?;
+fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, FollowError> {
+    let mut writer = TransactionWriter::connect(options, left_out.clone())?;
+    let mut external_id = None;
+    if writer.stored == StoredCheckpoint::Nothing && !options.again {
+        external_id = recognise(&SourceIdentity::of(&options.source), &mut writer, options)?;
     }
-    let folder = Folder::open(options, handover.stored.copy())?;
-    left_out.keep_in(folder.left_out_file());
+    let spool = Spool::open(options, writer.stored.copy())?;
+    left_out.keep_in(spool.left_out_file());
     let mut follower = Follower {
         options,
-        handover,
-        folder,
-        observer: Observer::start(&options.source),
+        writer,
+        spool,
+        monitor: SourceMonitor::start(&options.source),
         applier: None,
-        guest: guest.unwrap_or_default(),
-        renewal: None,
+        external_id: external_id.unwrap_or_default(),
+        compaction: None,
         keeps_all: false,
         complete_until_ms: 0,
         made_after_ms: 0,
-        noted: Instant::now(),
+        checkpointed: Instant::now(),
     };
     if !options.again {
         follower.resume()?;
     }
-    let (mut was_reached, mut said) = (false, String::new());
+    let (mut was_reached, mut reported) = (false, String::new());
     loop {
-        let position = follower.applier.as_ref().and(follower.folder.end());
-        let connected = Source::connect(&options.source, position.as_ref());
+        let position = follower.applier.as_ref().and(follower.spool.end());
+        let connected = ReplicaLink::connect(&options.source, position.as_ref());
         was_reached |= connected.is_ok();
-        let followed = connected.and_then(|(source, beginning)| match beginning {
-            Beginning::Changes(position) => follower.continue_stream(source, position),
-            Beginning::Everything(_) if Identity::of(&options.source).is_cluster_replica => {
-                Err(MigrateError::NotReady(OF_ANOTHER.to_owned()))
+        let followed = connected.and_then(|(source, mode)| match mode {
+            SyncMode::Partial(position) => follower.continue_stream(source, position),
+            SyncMode::Full(_) if SourceIdentity::of(&options.source).is_cluster_replica => {
+                Err(FollowError::NotReady(CLUSTER_REPLICA.to_owned()))
             }
-            Beginning::Everything(position) => follower.copy(source, position),
+            SyncMode::Full(position) => follower.copy(source, position),
         });
         let reason = match followed {
             Ok(None) => continue,
             Ok(Some(error)) => error.to_string(),
-            Err(MigrateError::Remote(error @ RemoteError::Loading(_))) => error.to_string(),
-            Err(MigrateError::Remote(error)) if was_reached => error.to_string(),
-            Err(MigrateError::NotReady(reason)) => reason,
+            Err(FollowError::Remote(error @ RemoteError::Loading(_))) => error.to_string(),
+            Err(FollowError::Remote(error)) if was_reached => error.to_string(),
+            Err(FollowError::NotReady(reason)) => reason,
             // The disk may have room again later.
-            Err(error @ MigrateError::Folder { .. }) if follower.applier.is_some() => {
+            Err(error @ FollowError::Spool { .. }) if follower.applier.is_some() => {
                 error.to_string()
             }
             Err(error) => return Err(error),
         };
-        if reason != said {
+        if reason != reported {
             eprintln!("Not connected to {}: {reason}", options.source.target);
-            said = reason;
+            reported = reason;
         }
         thread::sleep(RETRY);
     }
@@ -119,15 +119,15 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
 
 struct Follower<'o> {
     options: &'o MigrateOptions,
-    handover: Handover<'o>,
-    folder: Folder,
-    observer: Observer,
+    writer: TransactionWriter<'o>,
+    spool: Spool,
+    monitor: SourceMonitor,
     /// The copy of the source's data; `None` until Headcount has all data for the first time.
-    applier: Option<Applier>,
+    applier: Option<StreamApplier>,
     /// The node id under which Headcount merges what the source writes.
-    guest: u32,
+    external_id: u32,
     /// Stores the data as of now when its changes take too much room.
-    renewal: Option<JoinHandle<Result<(), MigrateError>>>,
+    compaction: Option<JoinHandle<Result<(), FollowError>>>,
     /// Whether old changes stay in the folder, because removing them has failed.
     keeps_all: bool,
     /// The time (Unix ms) up to which the folder had all changes of the source when the last
@@ -136,22 +136,25 @@ struct Follower<'o> {
     /// A time (Unix ms) before which the source has not made the changes that are not applied yet.
     made_after_ms: u64,
     /// When Headcount last got a position.
-    noted: Instant,
+    checkpointed: Instant,
 }
 
 impl Follower<'_> {
     /// Rebuilds the copy as of the position that Headcount has stored. Without one, everything is
     /// copied.
-    fn resume(&mut self) -> Result<(), MigrateError> {
-        self.applier = match &self.handover.stored {
-            Stored::Nothing => None,
-            Stored::Earlier => return Err(MigrateError::Gone(self.folder.path().to_owned())),
+    fn resume(&mut self) -> Result<(), FollowError> {
+        self.applier = match &self.writer.stored {
+            StoredCheckpoint::Nothing => None,
+            StoredCheckpoint::EarlierRelease => {
+                return Err(FollowError::SpoolMissing(self.spool.path().to_owned()));
+            }
             // The first copy was not completed.
-            Stored::Progress(progress) if progress.place.segment == 0 => None,
-            Stored::Progress(progress) => {
-                (self.guest, self.made_after_ms) = (progress.guest, progress.made_after_ms);
+            StoredCheckpoint::Current(checkpoint) if checkpoint.spool_offset.segment == 0 => None,
+            StoredCheckpoint::Current(checkpoint) => {
+                (self.external_id, self.made_after_ms) =
+                    (checkpoint.external_id, checkpoint.made_after_ms);
                 let memory_max_bytes = self.options.memory_max_bytes;
-                Some(rebuild(&self.folder, progress, memory_max_bytes)?)
+                Some(rebuild(&self.spool, checkpoint, memory_max_bytes)?)
             }
         };
         Ok(())
@@ -160,81 +163,81 @@ impl Follower<'_> {
     /// Continues after changes that are in the folder already.
     fn continue_stream(
         &mut self,
-        source: Source,
-        position: Position,
-    ) -> Result<Option<RemoteError>, MigrateError> {
+        source: ReplicaLink,
+        position: ReplicationOffset,
+    ) -> Result<Option<RemoteError>, FollowError> {
         eprintln!("Continuing at byte {} of the changes", grouped(position.offset));
-        if self.observer.produced_after(position.offset).is_none() {
+        if self.monitor.produced_after(position.offset).is_none() {
             // This run has not asked the source yet.
-            let written_ms = self.folder.last().and_then(|last| last.written_ms());
-            self.observer.begin(written_ms.unwrap_or_default(), &position);
+            let written_ms = self.spool.last().and_then(|last| last.written_ms());
+            self.monitor.begin(written_ms.unwrap_or_default(), &position);
         }
-        self.observer.rename(&position.id);
-        self.folder.rename_source(&position.id).map_err(|error| self.folder.io_error(error))?;
-        let Some(segment) = self.folder.last().cloned() else { return Ok(None) };
+        self.monitor.rename(&position.id);
+        self.spool.rename_source(&position.id).map_err(|error| self.spool.io_error(error))?;
+        let Some(segment) = self.spool.last().cloned() else { return Ok(None) };
         self.follow_stream(source, &segment, |_| Ok(()))
     }
 
     fn segment(
         &self,
         number: u64,
-        source: Option<Position>,
+        source: Option<ReplicationOffset>,
         db: Option<u64>,
-    ) -> Result<Arc<Segment>, MigrateError> {
-        let path = self.folder.file(number, STREAM);
-        let segment = Segment::create(path, number, source, db);
-        segment.map(Arc::new).map_err(|error| self.folder.io_error(error))
+    ) -> Result<Arc<SpoolSegment>, FollowError> {
+        let path = self.spool.file(number, STREAM);
+        let segment = SpoolSegment::create(path, number, source, db);
+        segment.map(Arc::new).map_err(|error| self.spool.io_error(error))
     }
 
     /// Receives all data, and brings Headcount to its state. What has changed meanwhile follows.
     fn copy(
         &mut self,
-        mut source: Source,
-        position: Position,
-    ) -> Result<Option<RemoteError>, MigrateError> {
+        mut source: ReplicaLink,
+        position: ReplicationOffset,
+    ) -> Result<Option<RemoteError>, FollowError> {
         let begun_ms = unix_ms();
-        let before = self.folder.end().and_then(|end| self.observer.produced_after(end.offset));
-        let written_ms = self.folder.last().and_then(|last| last.written_ms());
+        let before = self.spool.end().and_then(|end| self.monitor.produced_after(end.offset));
+        let written_ms = self.spool.last().and_then(|last| last.written_ms());
         self.complete_until_ms = before.or(written_ms).unwrap_or_default();
-        self.observer.begin(begun_ms, &position);
+        self.monitor.begin(begun_ms, &position);
         eprintln!("Receiving all data of {}", self.options.source.target);
-        let arrived = self.folder.path().join("arriving");
+        let arrived = self.spool.path().join("arriving");
         self.receive_data(&mut source, &arrived)?;
         let db = stream_db(&arrived)?;
         if self.applier.is_none() {
-            self.folder.start_anew(&position.id).map_err(|error| self.folder.io_error(error))?;
-            let data = self.folder.file(1, RDB);
-            fs::rename(&arrived, &data).map_err(|error| self.folder.io_error(error))?;
+            self.spool.reset(&position.id).map_err(|error| self.spool.io_error(error))?;
+            let data = self.spool.file(1, RDB);
+            fs::rename(&arrived, &data).map_err(|error| self.spool.io_error(error))?;
             let segment = self.segment(1, Some(position), Some(db))?;
-            self.folder.add(segment.clone());
+            self.spool.add(segment.clone());
             return self.follow_stream(source, &segment, |this| this.begin(&data));
         }
         // The difference between the earlier data and the new is a segment of its own.
-        let number = self.folder.next_number();
+        let number = self.spool.next_number();
         let segment = self.segment(number + 1, Some(position), Some(db))?;
-        let behind = segment.clone();
-        self.follow_stream(source, &segment, |this| this.note_difference(&arrived, number, behind))
+        let next = segment.clone();
+        self.follow_stream(source, &segment, |this| this.spool_difference(&arrived, number, next))
     }
 
-    fn receive_data(&mut self, source: &mut Source, into: &Path) -> Result<(), MigrateError> {
-        let file = File::create(into).map_err(|error| self.folder.io_error(error))?;
+    fn receive_data(&mut self, source: &mut ReplicaLink, into: &Path) -> Result<(), FollowError> {
+        let file = File::create(into).map_err(|error| self.spool.io_error(error))?;
         let mut out = BufWriter::with_capacity(1 << 20, file);
         let received = source.receive_data(&mut out);
-        let received = received.and_then(|()| out.flush().map_err(MigrateError::Write));
+        let received = received.and_then(|()| out.flush().map_err(FollowError::Write));
         received.map_err(|error| match error {
-            MigrateError::Write(error) => self.folder.io_error(error),
+            FollowError::Write(error) => self.spool.io_error(error),
             error => error,
         })
     }
 
     /// Hands all data over for the first time.
-    fn begin(&mut self, data: &Path) -> Result<(), MigrateError> {
+    fn begin(&mut self, data: &Path) -> Result<(), FollowError> {
         let (copy, loaded) = load(data, &self.options.map, self.options.memory_max_bytes)?;
         eprint!("{}", loaded.report);
-        self.handover.left_out.clear();
+        self.writer.left_out.clear();
         self.count_missing(&loaded);
-        let mut applier = Applier::new(copy);
-        while self.hand_over(&mut applier)? != Written::Done {}
+        let mut applier = StreamApplier::new(copy);
+        while self.write_all_data(&mut applier)? != CommitOutcome::Done {}
         self.applier = Some(applier);
         purge();
         Ok(())
@@ -242,72 +245,80 @@ impl Follower<'_> {
 
     fn count_missing(&self, loaded: &Loaded) {
         for (reason, keys) in &loaded.missing {
-            self.handover.left_out.at_least(reason, *keys);
+            self.writer.left_out.at_least(reason, *keys);
         }
     }
 
     /// Hands all data over. This has to be repeated if Headcount has lost a part meanwhile, or has
     /// executed the last transaction of a `headcount follow` that was killed.
-    fn hand_over(&mut self, applier: &mut Applier) -> Result<Written, MigrateError> {
-        let stored = self.handover.stored.clone();
+    fn write_all_data(
+        &mut self,
+        applier: &mut StreamApplier,
+    ) -> Result<CommitOutcome, FollowError> {
+        let stored = self.writer.stored.clone();
         let existing = match &stored {
-            Stored::Nothing if self.guest > 0 => Existing::OfGuest,
-            Stored::Progress(earlier) => {
+            StoredCheckpoint::Nothing if self.external_id > 0 => ExistingKeys::OfSource,
+            StoredCheckpoint::Current(earlier) => {
                 // The guest stays the same. If this copy is interrupted, too, the next one can
                 // still delete what the earlier one has written.
-                self.guest = earlier.guest;
-                match !self.options.again && self.handover.has_other_copy(self.guest)? {
-                    true => Existing::OfGuest,
-                    false => Existing::Replaced,
+                self.external_id = earlier.external_id;
+                match !self.options.again && self.writer.has_other_copy(self.external_id)? {
+                    true => ExistingKeys::OfSource,
+                    false => ExistingKeys::Replaced,
                 }
             }
             _ => {
-                self.guest = rand::random::<u32>().max(1);
-                Existing::Replaced
+                self.external_id = rand::random::<u32>().max(1);
+                ExistingKeys::Replaced
             }
         };
-        let written =
-            hand_over(&mut self.handover, &mut applier.copy, self.options, self.guest, existing)?;
-        if written != Written::Done {
+        let written = write_all_data(
+            &mut self.writer,
+            &mut applier.copy,
+            self.options,
+            self.external_id,
+            existing,
+        )?;
+        if written != CommitOutcome::Done {
             return Ok(written);
         }
-        if let Some(segment) = self.folder.segment(1) {
+        if let Some(segment) = self.spool.segment(1) {
             applier.begin(segment);
         }
-        let progress = self.progress(applier);
-        self.handover.write(&Batch::default(), Some(&progress))
+        let checkpoint = self.checkpoint(applier);
+        self.writer.write(&WriteBatch::default(), Some(&checkpoint))
     }
 
     /// Compares the new data with the copy, which has to have everything that had arrived before.
-    fn note_difference(
+    fn spool_difference(
         &mut self,
         data: &Path,
         number: u64,
-        behind: Arc<Segment>,
-    ) -> Result<(), MigrateError> {
-        while self.step(Duration::ZERO)? == Step::Applied {}
+        next: Arc<SpoolSegment>,
+    ) -> Result<(), FollowError> {
+        while self.step(Duration::ZERO)? == ApplyOutcome::Applied {}
         let (mut after, loaded) = load(data, &self.options.map, self.options.memory_max_bytes)?;
         self.count_missing(&loaded);
         let Some(applier) = &mut self.applier else { return Ok(()) };
-        let part = self.folder.path().join("difference");
-        let segment = Segment::create(part.clone(), number, None, None);
-        let segment = segment.map_err(|error| self.folder.io_error(error))?;
+        let part = self.spool.path().join("difference");
+        let segment = SpoolSegment::create(part.clone(), number, None, None);
+        let segment = segment.map_err(|error| self.spool.io_error(error))?;
         let changed = write_difference(&mut applier.copy, &mut after, &segment)?;
         if changed.missing > changed.looked / 2 && changed.missing >= LOST_MIN {
             let server = self.options.source.target.clone();
-            let Changed { missing, looked, .. } = changed;
-            let position = self.handover.key();
-            return Err(MigrateError::SourceLostData { server, missing, looked, position });
+            let SyncDifference { missing, looked, .. } = changed;
+            let position = self.writer.key();
+            return Err(FollowError::SourceLostData { server, missing, looked, position });
         }
         segment.set_open(false);
         // Under its own name the segment is complete. Only then does the new stream count, whose
         // segment follows it.
-        let renamed = fs::rename(part, self.folder.file(number, STREAM));
-        renamed.map_err(|error| self.folder.io_error(error))?;
-        let id = behind.source.as_ref().map(|source| source.id.clone()).unwrap_or_default();
-        self.folder.rename_source(&id).map_err(|error| self.folder.io_error(error))?;
-        self.folder.add(Arc::new(segment));
-        self.folder.add(behind);
+        let renamed = fs::rename(part, self.spool.file(number, STREAM));
+        renamed.map_err(|error| self.spool.io_error(error))?;
+        let id = next.source.as_ref().map(|source| source.id.clone()).unwrap_or_default();
+        self.spool.rename_source(&id).map_err(|error| self.spool.io_error(error))?;
+        self.spool.add(Arc::new(segment));
+        self.spool.add(next);
         eprintln!(
             "The other server has sent all its data again. Keys that have changed since: {}",
             grouped(changed.keys)
@@ -324,11 +335,11 @@ impl Follower<'_> {
     /// again.
     fn follow_stream(
         &mut self,
-        source: Source,
-        segment: &Segment,
-        prepare: impl FnOnce(&mut Self) -> Result<(), MigrateError>,
-    ) -> Result<Option<RemoteError>, MigrateError> {
-        let shared = Shared::default();
+        source: ReplicaLink,
+        segment: &SpoolSegment,
+        prepare: impl FnOnce(&mut Self) -> Result<(), FollowError>,
+    ) -> Result<Option<RemoteError>, FollowError> {
+        let shared = ReceiverState::default();
         let begins_at = segment.source.as_ref().map_or(0, |source| source.offset);
         shared.applied.store(begins_at, Relaxed);
         segment.set_open(true);
@@ -342,23 +353,27 @@ impl Follower<'_> {
     }
 
     /// Applies the stream until its segment ends, or until Headcount has lost the data.
-    fn apply_stream(&mut self, segment: &Segment, shared: &Shared) -> Result<(), MigrateError> {
+    fn apply_stream(
+        &mut self,
+        segment: &SpoolSegment,
+        shared: &ReceiverState,
+    ) -> Result<(), FollowError> {
         let (mut looked, mut reported, mut is_in_step) = (Instant::now(), Instant::now(), false);
         let mut produced = None;
         loop {
             let step = self.step(WAIT)?;
             let Some(applier) = &mut self.applier else { return Ok(()) };
-            let is_here = applier.place.segment == segment.number;
-            if step == Step::End && is_here {
+            let is_here = applier.spool_offset.segment == segment.number;
+            if step == ApplyOutcome::End && is_here {
                 return Ok(());
             }
             let begins_at = segment.source.as_ref().map_or(0, |source| source.offset);
-            let applied = begins_at + if is_here { applier.place.offset } else { 0 };
+            let applied = begins_at + if is_here { applier.spool_offset.offset } else { 0 };
             shared.applied.store(applied, Relaxed);
             if std::mem::take(&mut applier.is_asked) {
                 shared.is_asked.store(true, Relaxed);
             }
-            if looked.elapsed() < LOOK {
+            if looked.elapsed() < CHECK_INTERVAL {
                 continue;
             }
             // Under load something is always in flight. So Headcount counts as up to date if it has
@@ -366,115 +381,116 @@ impl Follower<'_> {
             let has_all = match produced {
                 Some(produced) => applied >= produced,
                 None => {
-                    let is_silent = self.observer.is_silent();
-                    is_silent && step == Step::Idle && shared.is_drained.load(Relaxed)
+                    let is_silent = self.monitor.is_silent();
+                    is_silent && step == ApplyOutcome::Idle && shared.is_drained.load(Relaxed)
                 }
             };
             if !is_in_step && is_here && has_all {
                 is_in_step = true;
-                let (source, suffix) =
-                    (&self.options.source.target, self.handover.left_out.suffix());
+                let (source, suffix) = (&self.options.source.target, self.writer.left_out.suffix());
                 eprintln!("In step with {source}{suffix}: clients can change over");
             }
-            (looked, produced) = (Instant::now(), self.observer.produced());
+            (looked, produced) = (Instant::now(), self.monitor.produced());
             if reported.elapsed() >= REPORT {
                 reported = Instant::now();
                 let behind = produced.map(|produced| produced.saturating_sub(applied));
                 let behind =
                     behind.unwrap_or_else(|| segment.len() - applied.saturating_sub(begins_at));
                 let (applied, suffix) =
-                    (grouped(self.handover.applied), self.handover.left_out.suffix());
+                    (grouped(self.writer.applied), self.writer.left_out.suffix());
                 eprintln!("{applied} changes applied, {} bytes behind{suffix}", grouped(behind));
-                self.renew_if_overgrown();
+                self.compact_if_overgrown();
             }
         }
     }
 
     /// Stores the data as of now if its changes take too much room, and removes old ones when it is
     /// done.
-    fn renew_if_overgrown(&mut self) {
-        if let Some(renewal) = self.renewal.take_if(|renewal| renewal.is_finished()) {
-            let renewed = renewal.join().unwrap_or_else(|panic| resume_unwind(panic));
-            let removed = renewed.and_then(|()| {
-                self.folder.remove_old().map_err(|error| self.folder.io_error(error))
-            });
+    fn compact_if_overgrown(&mut self) {
+        if let Some(compaction) = self.compaction.take_if(|compaction| compaction.is_finished()) {
+            let compacted = compaction.join().unwrap_or_else(|panic| resume_unwind(panic));
+            let removed = compacted
+                .and_then(|()| self.spool.remove_old().map_err(|error| self.spool.io_error(error)));
             if let Err(error) = removed {
                 eprintln!("Cannot remove old changes, so they take more and more room: {error}");
                 self.keeps_all = true;
             }
         }
-        if self.renewal.is_none()
+        if self.compaction.is_none()
             && !self.keeps_all
-            && self.folder.is_overgrown()
-            && let Some(place) = self.applier.as_ref().map(|applier| applier.place)
+            && self.spool.is_overgrown()
+            && let Some(spool_offset) = self.applier.as_ref().map(|applier| applier.spool_offset)
         {
-            let folder = self.folder.clone();
-            self.renewal = Some(thread::spawn(move || renew(&folder, place)));
+            let spool = self.spool.clone();
+            self.compaction = Some(thread::spawn(move || compact(&spool, spool_offset)));
         }
     }
 
     /// Applies the next changes, and continues with the next segment at the end of one.
-    fn step(&mut self, wait: Duration) -> Result<Step, MigrateError> {
-        let Some(applier) = &mut self.applier else { return Ok(Step::End) };
-        let Some(segment) = self.folder.segment(applier.place.segment).cloned() else {
-            return Ok(Step::End);
+    fn step(&mut self, wait: Duration) -> Result<ApplyOutcome, FollowError> {
+        let Some(applier) = &mut self.applier else { return Ok(ApplyOutcome::End) };
+        let Some(segment) = self.spool.segment(applier.spool_offset.segment).cloned() else {
+            return Ok(ApplyOutcome::End);
         };
         let made_after_ms = match &segment.source {
-            Some(source) => self.observer.produced_after(source.offset + applier.place.offset),
+            Some(source) => {
+                self.monitor.produced_after(source.offset + applier.spool_offset.offset)
+            }
             None => Some(self.complete_until_ms),
         };
         // The observer knows nothing of what an earlier run or connection has left in the folder.
         let made_after_ms = made_after_ms.unwrap_or(self.made_after_ms);
         let age_ms = unix_ms().saturating_sub(made_after_ms);
-        let mut edits = Edits::new(&self.options.map, self.guest, age_ms);
-        let evicts = self.observer.evicts();
-        let effects = EffectSink { edits: &mut edits, evicts, left_out: &self.handover.left_out };
+        let mut writes = ExternalWrites::new(&self.options.map, self.external_id, age_ms);
+        let evicts = self.monitor.evicts();
+        let effects = CaptureSink { writes: &mut writes, evicts, left_out: &self.writer.left_out };
         let step = applier.step(&segment, u64::MAX, wait, Some(effects))?;
-        if step == Step::Applied {
+        if step == ApplyOutcome::Applied {
             self.made_after_ms = made_after_ms;
         }
-        if step == Step::End
-            && let Some(next) = self.folder.segment(segment.number + 1)
+        if step == ApplyOutcome::End
+            && let Some(next) = self.spool.segment(segment.number + 1)
         {
             applier.begin(next);
-            return Ok(Step::Applied);
+            return Ok(ApplyOutcome::Applied);
         }
-        let edits = edits.take();
-        if !edits.is_empty() || self.noted.elapsed() >= NOTE {
-            let progress = self.applier.as_ref().map(|applier| self.progress(applier));
-            self.noted = Instant::now();
-            if edits.is_empty()
-                && progress.clone().map(Stored::Progress).as_ref() == Some(&self.handover.stored)
+        let writes = writes.take();
+        if !writes.is_empty() || self.checkpointed.elapsed() >= CHECKPOINT_INTERVAL {
+            let checkpoint = self.applier.as_ref().map(|applier| self.checkpoint(applier));
+            self.checkpointed = Instant::now();
+            if writes.is_empty()
+                && checkpoint.clone().map(StoredCheckpoint::Current).as_ref()
+                    == Some(&self.writer.stored)
             {
                 return Ok(step);
             }
-            if self.handover.write(&edits, progress.as_ref())? == Written::FellBack {
-                self.fall_back()?;
+            if self.writer.write(&writes, checkpoint.as_ref())? == CommitOutcome::RolledBack {
+                self.roll_back()?;
             }
         }
         Ok(step)
     }
 
     /// Continues from the state with which Headcount was restarted.
-    fn fall_back(&mut self) -> Result<(), MigrateError> {
+    fn roll_back(&mut self) -> Result<(), FollowError> {
         eprintln!("Headcount has lost its latest writes: applying the changes since then again");
         // The copy is ahead of Headcount, so it must not be used if rebuilding it fails.
         self.applier = None;
         self.resume()
     }
 
-    fn progress(&self, applier: &Applier) -> Progress {
-        let segment = self.folder.segment(applier.place.segment);
+    fn checkpoint(&self, applier: &StreamApplier) -> Checkpoint {
+        let segment = self.spool.segment(applier.spool_offset.segment);
         let source = segment.and_then(|segment| segment.source.clone()).unwrap_or_default();
-        Progress {
-            source: Position {
-                offset: source.offset + applier.place.offset,
+        Checkpoint {
+            source: ReplicationOffset {
+                offset: source.offset + applier.spool_offset.offset,
                 db: applier.copy.db().into(),
                 ..source
             },
-            guest: self.guest,
-            copy: self.folder.id,
-            place: applier.place,
+            external_id: self.external_id,
+            copy: self.spool.id,
+            spool_offset: applier.spool_offset,
             made_after_ms: self.made_after_ms,
         }
     }

@@ -1,11 +1,11 @@
 //! All data of the source: loading it, writing it to Headcount, and comparing it with earlier data.
 
-use super::checkpoint::{Position, Progress, Stored};
-use super::error::MigrateError;
-use super::external_writes::{Batch, Edits, SourceKey};
-use super::spool::Place;
-use super::spool::segment::Segment;
-use super::transaction_writer::{Handover, Written};
+use super::checkpoint::{Checkpoint, ReplicationOffset, StoredCheckpoint};
+use super::error::FollowError;
+use super::external_writes::{ExternalWrites, SourceKey, WriteBatch};
+use super::spool::SpoolOffset;
+use super::spool::segment::SpoolSegment;
+use super::transaction_writer::{CommitOutcome, TransactionWriter};
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::import::{Loaded, load_file};
 use crate::remote::{self, CommandBatch, KeyPage, Local, Pages, call, grouped, libraries};
@@ -36,11 +36,11 @@ pub fn load(
     file: &Path,
     selection: &KeyMap,
     memory_max_bytes: Option<u64>,
-) -> Result<(Local, Loaded), MigrateError> {
+) -> Result<(Local, Loaded), FollowError> {
     let max = memory_max_bytes.unwrap_or(u64::MAX);
     let mut copy = Local::scratch().with_memory_max(max);
     match load_file(file, &mut copy, selection) {
-        _ if used_bytes() > max => Err(MigrateError::Memory(max)),
+        _ if used_bytes() > max => Err(FollowError::Memory(max)),
         Ok(loaded) => Ok((copy.with_memory_max(u64::MAX), loaded)),
         Err(error) => Err(error.into()),
     }
@@ -48,70 +48,70 @@ pub fn load(
 
 /// What happens to keys that Headcount has already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Existing {
+pub enum ExistingKeys {
     /// There are none.
     None,
     Replaced,
     /// Only what the source had written in them is replaced.
-    OfGuest,
+    OfSource,
 }
 
 /// Writes all data to Headcount, and deletes what an earlier copy has written in other keys.
 ///
 /// # Errors
 /// Headcount cannot take the data.
-pub fn hand_over(
-    handover: &mut Handover<'_>,
+pub fn write_all_data(
+    writer: &mut TransactionWriter<'_>,
     copy: &mut Local,
     options: &MigrateOptions,
-    guest: u32,
-    existing: Existing,
-) -> Result<Written, MigrateError> {
-    let existing = if handover.is_empty()? { Existing::None } else { existing };
-    let earlier = match &handover.stored {
-        Stored::Progress(earlier) => Some(earlier.place.offset),
+    external_id: u32,
+    existing: ExistingKeys,
+) -> Result<CommitOutcome, FollowError> {
+    let existing = if writer.is_empty()? { ExistingKeys::None } else { existing };
+    let earlier = match &writer.stored {
+        StoredCheckpoint::Current(earlier) => Some(earlier.spool_offset.offset),
         _ => None,
     };
     // Without a segment, the next start knows that the copy was not completed.
-    let mut progress = Progress {
-        source: Position { id: "?".to_owned(), ..Position::default() },
-        guest,
-        place: Place { segment: 0, offset: earlier.unwrap_or_default() },
-        ..Progress::default()
+    let mut checkpoint = Checkpoint {
+        source: ReplicationOffset { id: "?".to_owned(), ..ReplicationOffset::default() },
+        external_id,
+        spool_offset: SpoolOffset { segment: 0, offset: earlier.unwrap_or_default() },
+        ..Checkpoint::default()
     };
     // Headcount executes nothing any more that a killed `headcount follow` has sent, because that
     // was watching the position.
-    let mut written = write(handover, &Batch::default(), &mut progress)?;
-    if written == Written::Done && earlier.is_some() {
-        written = delete_earlier_copy(handover, options, copy, &mut progress)?;
+    let mut written = write(writer, &WriteBatch::default(), &mut checkpoint)?;
+    if written == CommitOutcome::Done && earlier.is_some() {
+        written = delete_earlier_copy(writer, options, copy, &mut checkpoint)?;
     }
     match written {
-        Written::Done => write_keys(handover, copy, &options.map, &mut progress, existing),
-        Written::FellBack => Ok(written),
+        CommitOutcome::Done => write_keys(writer, copy, &options.map, &mut checkpoint, existing),
+        CommitOutcome::RolledBack => Ok(written),
     }
 }
 
 /// Writes a part of the copy. Each gets a position of its own, by which a lost part is noticed.
 fn write(
-    handover: &mut Handover<'_>,
-    batch: &Batch,
-    progress: &mut Progress,
-) -> Result<Written, MigrateError> {
-    progress.place.offset += 1;
-    handover.write(batch, Some(progress))
+    writer: &mut TransactionWriter<'_>,
+    batch: &WriteBatch,
+    checkpoint: &mut Checkpoint,
+) -> Result<CommitOutcome, FollowError> {
+    checkpoint.spool_offset.offset += 1;
+    writer.write(batch, Some(checkpoint))
 }
 
 /// Deletes what an earlier copy has written in keys that the source no longer has. `copy` is its
 /// present data.
 fn delete_earlier_copy(
-    handover: &mut Handover<'_>,
+    writer: &mut TransactionWriter<'_>,
     options: &MigrateOptions,
     copy: &Local,
-    progress: &mut Progress,
-) -> Result<Written, MigrateError> {
+    checkpoint: &mut Checkpoint,
+) -> Result<CommitOutcome, FollowError> {
     let map = &options.map;
     let mut target = remote::connect(&options.target)?;
-    let mut edits = Edits::new(map, progress.guest, 0);
+    let mut writes = ExternalWrites::new(map, checkpoint.external_id, 0);
     let mut pages = Pages::of(&mut target)?;
     while let Some(KeyPage { db, names }) = pages.next(&mut target)? {
         let Some(db) = map.source_database(db) else { continue };
@@ -122,32 +122,33 @@ fn delete_earlier_copy(
         let names = names.iter().filter(|name| !is_checkpoint(name));
         let names = names.filter_map(|name| map.source_name(name));
         for name in names.filter(is_gone) {
-            edits.change(SourceKey { db, name, ends_ms: None }, "del", &[]);
+            writes.change(SourceKey { db, name, expires_at_ms: None }, "del", &[]);
         }
-        if !edits.is_empty() && write(handover, &edits.take(), progress)? != Written::Done {
-            return Ok(Written::FellBack);
+        if !writes.is_empty() && write(writer, &writes.take(), checkpoint)? != CommitOutcome::Done {
+            return Ok(CommitOutcome::RolledBack);
         }
     }
-    Ok(Written::Done)
+    Ok(CommitOutcome::Done)
 }
 
 fn write_keys(
-    handover: &mut Handover<'_>,
+    writer: &mut TransactionWriter<'_>,
     copy: &mut Local,
     map: &KeyMap,
-    progress: &mut Progress,
-    existing: Existing,
-) -> Result<Written, MigrateError> {
-    let guest = progress.guest;
+    checkpoint: &mut Checkpoint,
+    existing: ExistingKeys,
+) -> Result<CommitOutcome, FollowError> {
+    let external_id = checkpoint.external_id;
     thread::scope(|scope| {
         let (batches, waiting) = sync_channel(BATCHES);
         // One thread reads the copy while Headcount takes what it has read before.
-        let reader =
-            scope.spawn(move || read_all(copy, Edits::new(map, guest, 0), existing, &batches));
+        let reader = scope.spawn(move || {
+            read_all(copy, ExternalWrites::new(map, external_id, 0), existing, &batches)
+        });
         let (mut keys_written, mut reported) = (0, Instant::now());
         for (keys, batch) in waiting {
-            if write(handover, &batch, progress)? != Written::Done {
-                return Ok(Written::FellBack);
+            if write(writer, &batch, checkpoint)? != CommitOutcome::Done {
+                return Ok(CommitOutcome::RolledBack);
             }
             keys_written += keys;
             if reported.elapsed() >= REPORT {
@@ -155,7 +156,7 @@ fn write_keys(
                 eprintln!("{} keys written to Headcount", grouped(keys_written));
             }
         }
-        reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(|()| Written::Done)
+        reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(|()| CommitOutcome::Done)
     })
 }
 
@@ -163,37 +164,37 @@ fn write_keys(
 /// nobody receives them any more.
 fn read_all(
     copy: &mut Local,
-    mut edits: Edits<'_>,
-    existing: Existing,
-    batches: &SyncSender<(u64, Batch)>,
-) -> Result<(), MigrateError> {
+    mut writes: ExternalWrites<'_>,
+    existing: ExistingKeys,
+    batches: &SyncSender<(u64, WriteBatch)>,
+) -> Result<(), FollowError> {
     for code in libraries(copy)? {
-        edits.plain(0, "function load", &[b"FUNCTION", b"LOAD", b"REPLACE", &code]);
+        writes.plain(0, "function load", &[b"FUNCTION", b"LOAD", b"REPLACE", &code]);
     }
     let (mut pages, mut keys) = (Pages::of(copy)?, 0);
     while let Some(KeyPage { db, names }) = pages.next(copy)? {
         for name in &names {
-            let Some((value, ends_ms)) = value(copy, db, name) else { continue };
-            let key = SourceKey { db, name, ends_ms };
+            let Some((value, expires_at_ms)) = value(copy, db, name) else { continue };
+            let key = SourceKey { db, name, expires_at_ms };
             match existing {
-                Existing::None => {}
-                Existing::Replaced => edits.delete(key),
-                Existing::OfGuest => edits.change(key, "del", &[]),
+                ExistingKeys::None => {}
+                ExistingKeys::Replaced => writes.delete(key),
+                ExistingKeys::OfSource => writes.change(key, "del", &[]),
             }
             // A key that has expired since the copy was made leaves nothing, either.
-            if ends_ms.is_none_or(|at_ms| at_ms > unix_ms()) {
-                edits.difference(key, None, &value);
+            if expires_at_ms.is_none_or(|at_ms| at_ms > unix_ms()) {
+                writes.difference(key, None, &value);
             }
             keys += 1;
-            if edits.bytes() >= TRANSACTION_BYTES
-                && batches.send((std::mem::take(&mut keys), edits.take())).is_err()
+            if writes.bytes() >= TRANSACTION_BYTES
+                && batches.send((std::mem::take(&mut keys), writes.take())).is_err()
             {
                 return Ok(());
             }
         }
     }
     // If nobody receives the last batch, the caller knows why.
-    let _ = batches.send((keys, edits.take()));
+    let _ = batches.send((keys, writes.take()));
     Ok(())
 }
 
@@ -210,7 +211,7 @@ fn deadline(copy: &Local, db: u64, name: &[u8]) -> Option<Option<u64>> {
 
 /// How the new data of a source differs from the earlier.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Changed {
+pub struct SyncDifference {
     /// Number of keys that differ.
     pub keys: u64,
     /// Number of keys that are missing now although they had not expired, out of `looked`.
@@ -225,31 +226,31 @@ pub struct Changed {
 pub fn write_difference(
     before: &mut Local,
     after: &mut Local,
-    segment: &Segment,
-) -> Result<Changed, MigrateError> {
+    segment: &SpoolSegment,
+) -> Result<SyncDifference, FollowError> {
     let mut out = SegmentWriter { segment, commands: CommandBatch::default(), selected: None };
     for code in libraries(after)? {
         out.add(0, &[b"FUNCTION", b"LOAD", b"REPLACE", &code])?;
     }
-    let (map, mut changed) = (KeyMap::default(), Changed::default());
+    let (map, mut changed) = (KeyMap::default(), SyncDifference::default());
     let mut pages = Pages::of(after)?;
     while let Some(KeyPage { db, names }) = pages.next(after)? {
         for name in &names {
-            let Some((new, ends_ms)) = value(after, db, name) else { continue };
-            let key = SourceKey { db, name, ends_ms };
-            let mut edits = Edits::new(&map, 1, 0);
-            let is_same = value(before, db, name).is_some_and(|(old, old_ends_ms)| {
-                edits.difference(key, Some(&old), &new);
-                edits.is_empty() && old_ends_ms == ends_ms
+            let Some((new, expires_at_ms)) = value(after, db, name) else { continue };
+            let key = SourceKey { db, name, expires_at_ms };
+            let mut writes = ExternalWrites::new(&map, 1, 0);
+            let is_same = value(before, db, name).is_some_and(|(old, old_expires_at_ms)| {
+                writes.difference(key, Some(&old), &new);
+                writes.is_empty() && old_expires_at_ms == expires_at_ms
             });
             if is_same {
                 continue;
             }
             call(after, &[b"SELECT", db.to_string().as_bytes()])?;
             if let Reply::Bulk(payload) = call(after, &[b"DUMP", name])? {
-                let ends = ends_ms.unwrap_or_default().to_string();
+                let deadline = expires_at_ms.unwrap_or_default().to_string();
                 let words =
-                    [b"RESTORE", &name[..], ends.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
+                    [b"RESTORE", &name[..], deadline.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
                 changed.keys += 1;
                 out.add(db, &words)?;
             }
@@ -258,8 +259,8 @@ pub fn write_difference(
     let mut pages = Pages::of(before)?;
     while let Some(KeyPage { db, names }) = pages.next(before)? {
         for name in &names {
-            let Some(ends_ms) = deadline(before, db, name) else { continue };
-            let is_expected = ends_ms.is_none_or(|at_ms| at_ms > unix_ms());
+            let Some(expires_at_ms) = deadline(before, db, name) else { continue };
+            let is_expected = expires_at_ms.is_none_or(|at_ms| at_ms > unix_ms());
             changed.looked += u64::from(is_expected);
             if deadline(after, db, name).is_none() {
                 changed.missing += u64::from(is_expected);
@@ -276,7 +277,7 @@ pub fn write_difference(
 ///
 /// # Errors
 /// The segment cannot be written.
-pub fn write_all(copy: &mut Local, segment: &Segment) -> Result<(), MigrateError> {
+pub fn write_all(copy: &mut Local, segment: &SpoolSegment) -> Result<(), FollowError> {
     let selected = copy.db();
     write_difference(&mut Local::scratch(), copy, segment)?;
     let select = CommandBatch::from_iter([[b"SELECT", selected.to_string().as_bytes()]]);
@@ -285,13 +286,13 @@ pub fn write_all(copy: &mut Local, segment: &Segment) -> Result<(), MigrateError
 
 /// Appends commands to a segment, each after the SELECT that it needs.
 struct SegmentWriter<'s> {
-    segment: &'s Segment,
+    segment: &'s SpoolSegment,
     commands: CommandBatch<()>,
     selected: Option<u64>,
 }
 
 impl SegmentWriter<'_> {
-    fn add(&mut self, db: u64, words: &[&[u8]]) -> Result<(), MigrateError> {
+    fn add(&mut self, db: u64, words: &[&[u8]]) -> Result<(), FollowError> {
         if self.selected.replace(db) != Some(db) {
             self.commands.push((), &[b"SELECT", db.to_string().as_bytes()]);
         }
@@ -303,7 +304,7 @@ impl SegmentWriter<'_> {
     }
 }
 
-fn append(segment: &Segment, commands: &CommandBatch<()>) -> Result<(), MigrateError> {
+fn append(segment: &SpoolSegment, commands: &CommandBatch<()>) -> Result<(), FollowError> {
     let written = segment.append(commands.bytes());
-    written.map_err(|error| MigrateError::Folder { path: segment.path().to_owned(), error })
+    written.map_err(|error| FollowError::Spool { path: segment.path().to_owned(), error })
 }

@@ -1,6 +1,6 @@
 //! The writes that a move could not apply, counted by reason. They decide its exit code.
 
-use super::error::MigrateError;
+use super::error::FollowError;
 use crate::remote::grouped;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -16,10 +16,10 @@ const OTHERS: &str = "further reasons";
 
 /// A handle to the counts, which its clones share.
 #[derive(Clone, Default)]
-pub struct LeftOut(Arc<Mutex<Counts>>);
+pub struct LeftOut(Arc<Mutex<LeftOutCounts>>);
 
 #[derive(Default)]
-struct Counts {
+struct LeftOutCounts {
     by_reason: BTreeMap<String, u64>,
     /// The file in which the counts outlast a restart.
     file: Option<PathBuf>,
@@ -89,18 +89,18 @@ impl LeftOut {
     }
 
     /// Fails with the list of all reasons if anything was left out.
-    pub fn verdict(&self) -> Result<(), MigrateError> {
+    pub fn result(&self) -> Result<(), FollowError> {
         let counts = self.0.lock();
         let line =
             |(reason, count): (&String, &u64)| format!("\n{:>12}  {reason}", grouped(*count));
         match counts.total() {
             0 => Ok(()),
-            _ => Err(MigrateError::LeftOut(counts.by_reason.iter().map(line).collect())),
+            _ => Err(FollowError::LeftOut(counts.by_reason.iter().map(line).collect())),
         }
     }
 }
 
-impl Counts {
+impl LeftOutCounts {
     /// Changes the count of a reason, and returns whether the reason is new.
     fn update(&mut self, reason: &str, change: impl FnOnce(u64) -> u64) -> bool {
         let mut reason = one_line(reason);
@@ -131,16 +131,16 @@ mod tests {
 
     #[test]
     fn every_write_is_counted_although_the_reasons_are_limited() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let spool = tempfile::tempdir().expect("a folder");
         let (earlier, later) = (LeftOut::default(), LeftOut::default());
-        earlier.keep_in(folder.path().join("left-out"));
-        assert!(earlier.verdict().is_ok());
+        earlier.keep_in(spool.path().join("left-out"));
+        assert!(earlier.result().is_ok());
         let named = (0..1_000).filter(|n| earlier.count(&format!("key\n{}", n / 2))).count();
         assert_eq!(named, REASONS_MAX);
         earlier.save();
-        later.keep_in(folder.path().join("left-out"));
+        later.keep_in(spool.path().join("left-out"));
         assert_eq!(later.suffix(), ", 1,000 left out");
-        let listed = later.verdict().expect_err("something is missing").to_string();
+        let listed = later.result().expect_err("something is missing").to_string();
         assert!(listed.contains("  2  key 7\n") && listed.contains("800  further"), "{listed}");
     }
 }

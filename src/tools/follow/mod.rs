@@ -20,5 +20,5 @@ mod transaction_writer;
 mod until_signal;
 
 pub use back::back;
-pub use error::MigrateError;
+pub use error::FollowError;
 pub use follower::follow;

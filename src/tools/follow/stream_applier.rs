@@ -1,12 +1,12 @@
 //! Applies the source's replication stream to a copy of its data, and collects what that changes
 //! for Headcount.
 
-use super::capture::Effects;
-use super::error::MigrateError;
-use super::external_writes::Edits;
+use super::capture::ChangeCapture;
+use super::error::FollowError;
+use super::external_writes::ExternalWrites;
 use super::left_out::LeftOut;
-use super::spool::Place;
-use super::spool::segment::Segment;
+use super::spool::SpoolOffset;
+use super::spool::segment::SpoolSegment;
 use crate::remote::{self, Local};
 use crate::transfer::{concerns, run_on, run_replicated, with_absolute_deadline};
 use headcount_command::Args;
@@ -21,10 +21,10 @@ const COMMANDS: usize = 500;
 const READ_BYTES: usize = 1 << 20;
 
 /// A copy of the source's data, to which the stream is applied.
-pub struct Applier {
+pub struct StreamApplier {
     pub copy: Local,
     /// The position up to which the stream is applied.
-    pub place: Place,
+    pub spool_offset: SpoolOffset,
     /// Bytes of the stream that were read and not applied yet.
     input: Vec<u8>,
     /// Whether the source has asked for the position.
@@ -34,17 +34,17 @@ pub struct Applier {
 }
 
 /// Collects what the commands of the stream have changed.
-pub struct EffectSink<'e, 'm> {
-    pub edits: &'e mut Edits<'m>,
+pub struct CaptureSink<'e, 'm> {
+    pub writes: &'e mut ExternalWrites<'m>,
     /// Whether the source may delete a key to free memory.
     pub evicts: bool,
     /// Counts the commands that Headcount cannot run.
     pub left_out: &'e LeftOut,
 }
 
-/// The result of [`Applier::step`].
+/// The result of [`StreamApplier::step`].
 #[derive(Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ApplyOutcome {
     Applied,
     /// Nothing has arrived.
     Idle,
@@ -52,15 +52,15 @@ pub enum Step {
     End,
 }
 
-impl Applier {
-    pub fn new(copy: Local) -> Applier {
-        let (place, input) = (Place::default(), Vec::new());
-        Applier { copy, place, input, is_asked: false, has_relative_deadlines: false }
+impl StreamApplier {
+    pub fn new(copy: Local) -> StreamApplier {
+        let (spool_offset, input) = (SpoolOffset::default(), Vec::new());
+        StreamApplier { copy, spool_offset, input, is_asked: false, has_relative_deadlines: false }
     }
 
     /// Begins with the next segment.
-    pub fn begin(&mut self, segment: &Segment) {
-        self.place = Place { segment: segment.number, offset: 0 };
+    pub fn begin(&mut self, segment: &SpoolSegment) {
+        self.spool_offset = SpoolOffset { segment: segment.number, offset: 0 };
         self.input.clear();
         if let Some(db) = segment.db {
             remote::select(&mut self.copy, db).ok();
@@ -71,27 +71,27 @@ impl Applier {
     /// Without `effects` only the copy changes, because Headcount has them already.
     pub fn step(
         &mut self,
-        segment: &Segment,
+        segment: &SpoolSegment,
         limit: u64,
         wait: Duration,
-        mut effects: Option<EffectSink<'_, '_>>,
-    ) -> Result<Step, MigrateError> {
+        mut effects: Option<CaptureSink<'_, '_>>,
+    ) -> Result<ApplyOutcome, FollowError> {
         let mut is_open = true;
         let mut commands = self.commands()?;
         if commands.is_empty() {
-            let read = self.place.offset + self.input.len() as u64;
+            let read = self.spool_offset.offset + self.input.len() as u64;
             let max = usize::try_from(limit.saturating_sub(read)).unwrap_or(READ_BYTES);
             let before = self.input.len();
             is_open = segment
                 .read(read, max.min(READ_BYTES), wait, &mut self.input)
-                .map_err(|error| MigrateError::Folder { path: segment.path().to_owned(), error })?;
+                .map_err(|error| FollowError::Spool { path: segment.path().to_owned(), error })?;
             if self.input.len() == before {
-                return Ok(if is_open && max > 0 { Step::Idle } else { Step::End });
+                return Ok(if is_open && max > 0 { ApplyOutcome::Idle } else { ApplyOutcome::End });
             }
             commands = self.commands()?;
         }
         let Some((_, end)) = commands.last() else {
-            return Ok(if is_open { Step::Applied } else { Step::End });
+            return Ok(if is_open { ApplyOutcome::Applied } else { ApplyOutcome::End });
         };
         let end = *end;
         let input = std::mem::take(&mut self.input);
@@ -100,20 +100,20 @@ impl Applier {
         }
         self.input = input;
         self.input.drain(..end);
-        self.place.offset += end as u64;
-        Ok(Step::Applied)
+        self.spool_offset.offset += end as u64;
+        Ok(ApplyOutcome::Applied)
     }
 
     /// Parses the complete commands of the input, up to the limit, and returns the arguments and
     /// the end of each. A transaction counts as complete with its EXEC.
-    fn commands(&mut self) -> Result<Vec<(Vec<Span>, usize)>, MigrateError> {
+    fn commands(&mut self) -> Result<Vec<(Vec<Span>, usize)>, FollowError> {
         let (mut parser, mut taken) = (RequestParser::default(), 0);
         let limits = Limits { authenticated: true, ..Limits::default() };
         let (mut requests, mut complete, mut is_in_transaction) = (Vec::new(), 0, false);
         while complete < COMMANDS {
             let mut spans = Vec::new();
             let parsed = parser.next(&mut self.input, &mut taken, &limits, &mut spans);
-            let parsed = parsed.map_err(|error| MigrateError::Protocol(format!("{error:?}")))?;
+            let parsed = parsed.map_err(|error| FollowError::Protocol(format!("{error:?}")))?;
             if parsed.is_none() {
                 break;
             }
@@ -132,7 +132,7 @@ impl Applier {
         Ok(requests)
     }
 
-    fn run(&mut self, args: Args<'_>, sink: Option<&mut EffectSink<'_, '_>>) {
+    fn run(&mut self, args: Args<'_>, sink: Option<&mut CaptureSink<'_, '_>>) {
         let Some(first) = args.get(0) else { return };
         let name = String::from_utf8_lossy(first).to_ascii_lowercase();
         match name.as_str() {
@@ -146,7 +146,7 @@ impl Applier {
         let now_ms = unix_ms();
         self.has_relative_deadlines |= with_absolute_deadline(&name, args, now_ms).is_some();
 
-        let Some(EffectSink { edits, evicts, left_out }) = sink else {
+        let Some(CaptureSink { writes, evicts, left_out }) = sink else {
             // What fails here was counted when it was handed over.
             run_replicated(&mut self.copy, args, now_ms, run_on).ok();
             return;
@@ -154,16 +154,16 @@ impl Applier {
         if let Some(label) = ["publish", "spublish", "function"].into_iter().find(|it| *it == name)
         {
             // If it fails, Headcount says so.
-            edits.plain(0, label, &args.iter().collect::<Vec<_>>());
+            writes.plain(0, label, &args.iter().collect::<Vec<_>>());
             run_on(&mut self.copy, args).ok();
             return;
         }
         let (evicts, has_relative_deadlines) = (*evicts, self.has_relative_deadlines);
         let result = run_replicated(&mut self.copy, args, now_ms, |copy, args| {
-            Effects { copy, edits, now_ms, evicts, has_relative_deadlines }.run(args)
+            ChangeCapture { copy, writes, now_ms, evicts, has_relative_deadlines }.run(args)
         });
         if let Err(reason) = result
-            && concerns(edits.map, args)
+            && concerns(writes.map, args)
         {
             left_out.report(&format!("{}: {reason}", name.to_uppercase()));
         }

@@ -1,7 +1,7 @@
 //! Receives the source's stream into a segment, and acknowledges what Headcount has of it.
 
-use super::source::replica_link::Source;
-use super::spool::segment::Segment;
+use super::source::replica_link::ReplicaLink;
+use super::spool::segment::SpoolSegment;
 use crate::remote::RemoteError;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::AtomicU64;
@@ -14,7 +14,7 @@ const FULL_DISK: Duration = Duration::from_secs(1);
 
 /// State that the thread which receives the stream shares with the one which applies it.
 #[derive(Default)]
-pub struct Shared {
+pub struct ReceiverState {
     /// The position in the source's stream up to which Headcount has all changes.
     pub applied: AtomicU64,
     /// Whether the source has asked for that position.
@@ -26,8 +26,12 @@ pub struct Shared {
 }
 
 /// Receives the stream until the connection breaks, and returns the error. Returns `None` if
-/// [`Shared::must_end`] ended it.
-pub fn receive(mut source: Source, segment: &Segment, shared: &Shared) -> Option<RemoteError> {
+/// [`ReceiverState::must_end`] ended it.
+pub fn receive(
+    mut source: ReplicaLink,
+    segment: &SpoolSegment,
+    shared: &ReceiverState,
+) -> Option<RemoteError> {
     let mut arrived = Vec::new();
     let error = loop {
         if shared.must_end.load(Relaxed) {
@@ -51,7 +55,7 @@ pub fn receive(mut source: Source, segment: &Segment, shared: &Shared) -> Option
 
 /// Appends what has arrived to the segment, and waits while the disk is full. The source closes the
 /// connection if that takes too long, and sends the rest later. Returns false if it was given up.
-fn store(arrived: &mut Vec<u8>, segment: &Segment, shared: &Shared) -> bool {
+fn store(arrived: &mut Vec<u8>, segment: &SpoolSegment, shared: &ReceiverState) -> bool {
     let mut is_reported = false;
     while let Err(error) = segment.append(arrived) {
         if !is_reported {

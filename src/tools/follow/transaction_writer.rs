@@ -4,9 +4,9 @@
 //! that its cluster had forgotten, and then the next transaction is not executed. The position is
 //! written as the guest, too, so that a node loses it exactly with the guest's changes.
 
-use super::checkpoint::{self, Progress, Stored};
-use super::error::MigrateError;
-use super::external_writes::Batch;
+use super::checkpoint::{self, Checkpoint, StoredCheckpoint};
+use super::error::FollowError;
+use super::external_writes::WriteBatch;
 use super::left_out::LeftOut;
 use crate::cli::{Login, MigrateOptions};
 use crate::remote::{
@@ -22,13 +22,13 @@ use std::time::Duration;
 /// Time between two attempts to reach the server, or to write while it refuses that.
 const RETRY: Duration = Duration::from_millis(500);
 
-pub struct Handover<'o> {
+pub struct TransactionWriter<'o> {
     login: &'o Login,
     client: Client,
     /// The key that contains the position.
     key: Vec<u8>,
     /// What the server has stored, as far as is known.
-    pub stored: Stored,
+    pub stored: StoredCheckpoint,
     /// Whether the server has a database of this number.
     databases: BTreeMap<u64, bool>,
     /// Counts the edits that the server does not take.
@@ -37,7 +37,7 @@ pub struct Handover<'o> {
 }
 
 /// Why a transaction was not executed.
-enum Failure {
+enum TransactionFailure {
     /// The connection broke or the reply is UNKNOWN, so it may have been executed.
     Broken(RemoteError),
     /// The server refuses writes at present, for instance because its memory is full.
@@ -45,12 +45,12 @@ enum Failure {
     /// Somebody else has changed the position.
     Moved,
     /// These edits concern keys that cannot be in a transaction.
-    Unfit(Vec<usize>),
-    Fatal(MigrateError),
+    Linearizable(Vec<usize>),
+    Fatal(FollowError),
 }
 
 /// A command in a transaction.
-struct Sent {
+struct QueuedCommand {
     label: &'static str,
     /// The index of the edit, if it is one.
     edit: Option<usize>,
@@ -58,30 +58,30 @@ struct Sent {
 
 /// The result of writing a transaction.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum CommitOutcome {
     Done,
     /// The server was restarted with an older state, and lacks the changes since then.
-    FellBack,
+    RolledBack,
 }
 
-impl<'o> Handover<'o> {
+impl<'o> TransactionWriter<'o> {
     /// Connects to the server and reads the position that it has stored.
     pub fn connect(
         options: &'o MigrateOptions,
         left_out: LeftOut,
-    ) -> Result<Handover<'o>, MigrateError> {
+    ) -> Result<TransactionWriter<'o>, FollowError> {
         let mut client = connect_loaded(&options.target)?;
         if remote::info(&mut client, "server")?.is_some_and(|it| !it.contains("headcount_version"))
         {
-            return Err(MigrateError::NotHeadcount(options.target.target.clone()));
+            return Err(FollowError::NotHeadcount(options.target.target.clone()));
         }
         if !remote::has_all_keys(&mut client)? {
-            return Err(MigrateError::Divided(options.target.target.clone()));
+            return Err(FollowError::Divided(options.target.target.clone()));
         }
         let key = checkpoint::key_of(&options.source.target, &options.map);
         let stored = checkpoint::watch(&mut client, &key)?;
         let (login, databases) = (&options.target, BTreeMap::new());
-        Ok(Handover { login, client, key, stored, databases, left_out, applied: 0 })
+        Ok(TransactionWriter { login, client, key, stored, databases, left_out, applied: 0 })
     }
 
     /// Writes edits in one transaction, which also stores `progress` if there is any. Waits while
@@ -89,46 +89,46 @@ impl<'o> Handover<'o> {
     /// because the server lacks these edits.
     pub fn write(
         &mut self,
-        edits: &Batch,
-        progress: Option<&Progress>,
-    ) -> Result<Written, MigrateError> {
-        let (mut said, mut unfit) = (None, BTreeSet::new());
+        writes: &WriteBatch,
+        checkpoint: Option<&Checkpoint>,
+    ) -> Result<CommitOutcome, FollowError> {
+        let (mut reported, mut skipped) = (None, BTreeSet::new());
         loop {
-            match self.try_to_write(edits, &mut unfit, progress) {
+            match self.try_to_write(writes, &mut skipped, checkpoint) {
                 Ok(()) => {
                     self.left_out.save();
-                    if let Some(progress) = progress {
-                        self.stored = Stored::Progress(progress.clone());
+                    if let Some(checkpoint) = checkpoint {
+                        self.stored = StoredCheckpoint::Current(checkpoint.clone());
                     }
-                    return Ok(Written::Done);
+                    return Ok(CommitOutcome::Done);
                 }
-                Err(Failure::Fatal(error)) => return Err(error),
-                Err(Failure::Unfit(places)) => {
-                    for _ in &places {
+                Err(TransactionFailure::Fatal(error)) => return Err(error),
+                Err(TransactionFailure::Linearizable(indexes)) => {
+                    for _ in &indexes {
                         self.left_out.report("keys that are linearizable in Headcount");
                     }
-                    unfit.extend(places);
+                    skipped.extend(indexes);
                 }
-                Err(Failure::Refused(text)) => {
-                    if said.as_ref() != Some(&text) {
+                Err(TransactionFailure::Refused(text)) => {
+                    if reported.as_ref() != Some(&text) {
                         eprintln!(
                             "Headcount refuses writes: {text}. The changes wait until it accepts them"
                         );
-                        said = Some(text);
+                        reported = Some(text);
                     }
                     thread::sleep(RETRY);
                 }
                 Err(failure) => {
                     let before = match failure {
-                        Failure::Broken(error) => {
+                        TransactionFailure::Broken(error) => {
                             eprintln!("Not connected to Headcount: {error}");
                             self.reconnect()?
                         }
                         _ => self.read_again().or_else(|_| self.reconnect())?,
                     };
-                    match progress.cloned().map(Stored::Progress) {
-                        Some(written) if self.stored == written => return Ok(Written::Done),
-                        Some(_) if self.stored != before => return Ok(Written::FellBack),
+                    match checkpoint.cloned().map(StoredCheckpoint::Current) {
+                        Some(written) if self.stored == written => return Ok(CommitOutcome::Done),
+                        Some(_) if self.stored != before => return Ok(CommitOutcome::RolledBack),
                         _ => {}
                     }
                 }
@@ -137,13 +137,13 @@ impl<'o> Handover<'o> {
     }
 
     /// Reads what is stored. Returns what was stored before.
-    fn read_again(&mut self) -> Result<Stored, MigrateError> {
+    fn read_again(&mut self) -> Result<StoredCheckpoint, FollowError> {
         let stored = checkpoint::watch(&mut self.client, &self.key)?;
         Ok(std::mem::replace(&mut self.stored, stored))
     }
 
     /// Connects again, and reads what is stored. Returns what was stored before.
-    fn reconnect(&mut self) -> Result<Stored, MigrateError> {
+    fn reconnect(&mut self) -> Result<StoredCheckpoint, FollowError> {
         loop {
             thread::sleep(RETRY);
             let connected = remote::connect(self.login).and_then(|mut client| {
@@ -158,7 +158,7 @@ impl<'o> Handover<'o> {
                     return Ok(std::mem::replace(&mut self.stored, stored));
                 }
                 Err(error @ (RemoteError::Login { .. } | RemoteError::NoPassword(_))) => {
-                    return Err(MigrateError::Rejected(error));
+                    return Err(FollowError::Rejected(error));
                 }
                 Err(_) => {}
             }
@@ -169,19 +169,19 @@ impl<'o> Handover<'o> {
     /// there, so that another attempt does not count them again.
     fn try_to_write(
         &mut self,
-        edits: &Batch,
-        unfit: &mut BTreeSet<usize>,
-        progress: Option<&Progress>,
-    ) -> Result<(), Failure> {
+        writes: &WriteBatch,
+        skipped: &mut BTreeSet<usize>,
+        checkpoint: Option<&Checkpoint>,
+    ) -> Result<(), TransactionFailure> {
         let (mut batch, mut selected) = (CommandBatch::default(), None);
-        let own = |label| Sent { label, edit: None };
+        let own = |label| QueuedCommand { label, edit: None };
         batch.push(own("MULTI"), &[b"MULTI"]);
-        for (at, (edit, words)) in edits.iter().enumerate() {
-            if unfit.contains(&at) {
+        for (at, (edit, words)) in writes.iter().enumerate() {
+            if skipped.contains(&at) {
                 continue;
             }
             if !self.has_database(edit.db)? {
-                unfit.insert(at);
+                skipped.insert(at);
                 self.left_out.report(&format!(
                     "database {}, which Headcount does not have: raise `databases` there, or map it by --db-map",
                     edit.db
@@ -191,12 +191,13 @@ impl<'o> Handover<'o> {
             if selected.replace(edit.db) != Some(edit.db) {
                 batch.push(own("SELECT"), &[b"SELECT", edit.db.to_string().as_bytes()]);
             }
-            batch.push(Sent { label: edit.label, edit: Some(at) }, &words);
+            batch.push(QueuedCommand { label: edit.label, edit: Some(at) }, &words);
         }
         batch.push(own("SELECT"), &[b"SELECT", b"0"]);
-        if let Some(progress) = progress {
-            let (guest, text) = (progress.guest.to_string(), progress.encode());
-            let words = [b"GUEST", &self.key[..], guest.as_bytes(), b"0", b"-1", b"set", &text];
+        if let Some(checkpoint) = checkpoint {
+            let (external_id, text) = (checkpoint.external_id.to_string(), checkpoint.encode());
+            let words =
+                [b"GUEST", &self.key[..], external_id.as_bytes(), b"0", b"-1", b"set", &text];
             batch.push(own("GUEST"), &words);
         }
         batch.push(own("EXEC"), &[b"EXEC"]);
@@ -207,23 +208,23 @@ impl<'o> Handover<'o> {
     }
 
     /// Sends MULTI, the commands, EXEC and WATCH, and evaluates their replies.
-    fn execute(&mut self, batch: &CommandBatch<Sent>) -> Result<(), Failure> {
-        let mut replies = batch.run(&mut self.client).map_err(Failure::Broken)?;
+    fn execute(&mut self, batch: &CommandBatch<QueuedCommand>) -> Result<(), TransactionFailure> {
+        let mut replies = batch.run(&mut self.client).map_err(TransactionFailure::Broken)?;
         // The server refuses WATCH only if it refuses the transaction, too.
         replies.pop();
         let result = replies.pop().unwrap_or(Reply::Null);
-        let (mut refusal, mut unfit) = (None, Vec::new());
+        let (mut refusal, mut skipped) = (None, Vec::new());
         for (sent, reply) in batch.tags().zip(replies) {
             let Reply::Error(text) = reply else { continue };
             match sent.edit.filter(|_| KnownError::LinearizableKey.matches(&text)) {
-                Some(at) => unfit.push(at),
+                Some(at) => skipped.push(at),
                 None => refusal = refusal.or(Some(text)),
             }
         }
         match (refusal, result) {
-            (None, _) if !unfit.is_empty() => Err(Failure::Unfit(unfit)),
+            (None, _) if !skipped.is_empty() => Err(TransactionFailure::Linearizable(skipped)),
             (None, Reply::Array(results)) => {
-                for (Sent { label, edit }, result) in batch.tags().skip(1).zip(results) {
+                for (QueuedCommand { label, edit }, result) in batch.tags().skip(1).zip(results) {
                     let Reply::Error(text) = result else {
                         self.applied += u64::from(edit.is_some());
                         continue;
@@ -234,17 +235,19 @@ impl<'o> Handover<'o> {
                 Ok(())
             }
             (Some(text), _) | (None, Reply::Error(text)) => Err(failure(&text, self.login)),
-            (None, Reply::Null | Reply::NullArray) => Err(Failure::Moved),
-            (None, other) => Err(Failure::Fatal(MigrateError::Rejected(unexpected(&other)))),
+            (None, Reply::Null | Reply::NullArray) => Err(TransactionFailure::Moved),
+            (None, other) => {
+                Err(TransactionFailure::Fatal(FollowError::Rejected(unexpected(&other))))
+            }
         }
     }
 
-    fn has_database(&mut self, db: u64) -> Result<bool, Failure> {
+    fn has_database(&mut self, db: u64) -> Result<bool, TransactionFailure> {
         if let Some(known) = self.databases.get(&db) {
             return Ok(*known);
         }
         let reply = ask(&mut self.client, &[b"SELECT", db.to_string().as_bytes()]);
-        let is_there = !matches!(reply.map_err(Failure::Broken)?, Reply::Error(_));
+        let is_there = !matches!(reply.map_err(TransactionFailure::Broken)?, Reply::Error(_));
         self.databases.insert(db, is_there);
         Ok(is_there)
     }
@@ -255,43 +258,46 @@ impl<'o> Handover<'o> {
     }
 
     /// The positions of all moves, with their keys.
-    pub fn positions(&mut self) -> Result<Vec<(Vec<u8>, Progress)>, MigrateError> {
+    pub fn checkpoints(&mut self) -> Result<Vec<(Vec<u8>, Checkpoint)>, FollowError> {
         call(&mut self.client, &[b"SELECT", b"0"])?;
         let mut found = Vec::new();
         for key in scan_all(&mut self.client, format!("{CHECKPOINT_PREFIX}*").as_bytes())? {
-            if let Stored::Progress(progress) = checkpoint::read(&mut self.client, &key)? {
-                found.push((key, progress));
+            if let StoredCheckpoint::Current(checkpoint) = checkpoint::read(&mut self.client, &key)?
+            {
+                found.push((key, checkpoint));
             }
         }
         Ok(found)
     }
 
     /// Whether the same guest has also copied another selection of keys.
-    pub fn has_other_copy(&mut self, guest: u32) -> Result<bool, MigrateError> {
-        let positions = self.positions()?;
-        Ok(positions.iter().any(|(key, progress)| *key != self.key && progress.guest == guest))
+    pub fn has_other_copy(&mut self, external_id: u32) -> Result<bool, FollowError> {
+        let checkpoints = self.checkpoints()?;
+        Ok(checkpoints
+            .iter()
+            .any(|(key, checkpoint)| *key != self.key && checkpoint.external_id == external_id))
     }
 
     /// Continues from the position of another key, which is renamed.
-    pub fn take_over(&mut self, key: &[u8], progress: Progress) -> Result<(), MigrateError> {
+    pub fn take_over(&mut self, key: &[u8], checkpoint: Checkpoint) -> Result<(), FollowError> {
         call(&mut self.client, &[b"RENAME", key, &self.key])?;
-        self.stored = Stored::Progress(progress);
+        self.stored = StoredCheckpoint::Current(checkpoint);
         Ok(())
     }
 
     /// Whether the server has no keys at all.
-    pub fn is_empty(&mut self) -> Result<bool, MigrateError> {
+    pub fn is_empty(&mut self) -> Result<bool, FollowError> {
         Ok(databases(&mut self.client)?.is_empty())
     }
 }
 
 /// Connects, after a server that has just started has loaded its data.
 fn connect_loaded(login: &Login) -> Result<Client, RemoteError> {
-    let mut has_said = false;
+    let mut has_reported = false;
     loop {
         match remote::connect(login) {
             Err(error @ RemoteError::Loading(_)) => {
-                if !std::mem::replace(&mut has_said, true) {
+                if !std::mem::replace(&mut has_reported, true) {
                     eprintln!("{error}");
                 }
                 thread::sleep(RETRY);
@@ -301,20 +307,22 @@ fn connect_loaded(login: &Login) -> Result<Client, RemoteError> {
     }
 }
 
-fn failure(text: &[u8], login: &Login) -> Failure {
+fn failure(text: &[u8], login: &Login) -> TransactionFailure {
     let shown = String::from_utf8_lossy(text).into_owned();
     match (ErrorCode::of(text), KnownError::of(text)) {
-        (Some(ErrorCode::OutcomeUnknown), _) => Failure::Broken(RemoteError::Refused(shown)),
-        (Some(ErrorCode::TryAgain | ErrorCode::Busy), _) => Failure::Refused(shown),
-        _ if is_lasting(text) => Failure::Refused(shown),
+        (Some(ErrorCode::OutcomeUnknown), _) => {
+            TransactionFailure::Broken(RemoteError::Refused(shown))
+        }
+        (Some(ErrorCode::TryAgain | ErrorCode::Busy), _) => TransactionFailure::Refused(shown),
+        _ if is_lasting(text) => TransactionFailure::Refused(shown),
         (_, Some(KnownError::CrossSlot)) => {
-            Failure::Fatal(MigrateError::Divided(login.target.clone()))
+            TransactionFailure::Fatal(FollowError::Divided(login.target.clone()))
         }
         (_, Some(KnownError::UnknownCommand))
             if shown.to_lowercase().contains("command 'guest'") =>
         {
-            Failure::Fatal(MigrateError::OldTarget)
+            TransactionFailure::Fatal(FollowError::OldTarget)
         }
-        _ => Failure::Fatal(MigrateError::Rejected(RemoteError::Refused(shown))),
+        _ => TransactionFailure::Fatal(FollowError::Rejected(RemoteError::Refused(shown))),
     }
 }

@@ -1,6 +1,6 @@
 //! Runs a move until the user stops it.
 
-use super::error::MigrateError;
+use super::error::FollowError;
 use super::left_out::LeftOut;
 use crate::cli::MigrateOptions;
 use std::convert::Infallible;
@@ -10,18 +10,18 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
 /// A move, which ends by itself only if it fails.
-type Work = fn(&MigrateOptions, &LeftOut) -> Result<Infallible, MigrateError>;
+type Work = fn(&MigrateOptions, &LeftOut) -> Result<Infallible, FollowError>;
 
 /// Runs `work` until SIGINT or SIGTERM. The caller then has to end the process, and with it the
 /// thread of `work`: a move may be killed at any moment.
 ///
 /// # Errors
 /// `work` has failed, or has left something out.
-pub fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), MigrateError> {
+pub fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), FollowError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
-    runtime.map_err(MigrateError::Start)?.block_on(async {
-        let mut interrupt = signal(SignalKind::interrupt()).map_err(MigrateError::Start)?;
-        let mut terminate = signal(SignalKind::terminate()).map_err(MigrateError::Start)?;
+    runtime.map_err(FollowError::Start)?.block_on(async {
+        let mut interrupt = signal(SignalKind::interrupt()).map_err(FollowError::Start)?;
+        let mut terminate = signal(SignalKind::terminate()).map_err(FollowError::Start)?;
         let left_out = LeftOut::default();
         let (options, counted) = (options.clone(), left_out.clone());
         let (running, ended) = oneshot::channel::<()>();
@@ -30,10 +30,10 @@ pub fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), Migrate
             let _running = running;
             work(&options, &counted)
         });
-        let thread = thread.map_err(MigrateError::Start)?;
+        let thread = thread.map_err(FollowError::Start)?;
         tokio::select! {
-            _ = interrupt.recv() => left_out.verdict(),
-            _ = terminate.recv() => left_out.verdict(),
+            _ = interrupt.recv() => left_out.result(),
+            _ = terminate.recv() => left_out.result(),
             _ = ended => thread.join().unwrap_or_else(|panic| resume_unwind(panic)).map(drop),
         }
     })

@@ -1,14 +1,14 @@
 //! Imports append-only files by replaying them in a scratch server and then copying its keys to the
 //! target server.
 
-use super::Settings;
+use super::ImportSettings;
 use super::error::ImportError;
 use super::files::{FileSource, open};
 use super::key_writer::KeyWriter;
-use super::rdb_import::{Destination, import_rdb};
+use super::rdb_import::{RdbDestination, import_rdb};
 use super::scratch_copy::copy_all;
-use super::summary::Summary;
-use crate::remote::{Link, Local, Progress, shown};
+use super::summary::ImportSummary;
+use crate::remote::{Link, Local, ProgressMeter, shown};
 use crate::transfer::{concerns, run_on, run_replicated};
 use headcount_command::table::Flags;
 use headcount_command::{Args, registry};
@@ -21,20 +21,20 @@ use std::path::{Path, PathBuf};
 const SELECT: &[u8] = b"select";
 
 /// A replay of append-only files.
-pub struct Replay<'a> {
-    settings: &'a Settings,
+pub struct AofReplay<'a> {
+    settings: &'a ImportSettings,
     scratch: Local,
-    summary: Summary,
-    progress: &'a mut Progress,
+    summary: ImportSummary,
+    progress: &'a mut ProgressMeter,
     /// Commands since MULTI. They run at EXEC, because the last transaction of a file may be
     /// incomplete.
     transaction: Option<Vec<Words>>,
 }
 
-impl<'a> Replay<'a> {
-    pub fn new(settings: &'a Settings, progress: &'a mut Progress) -> Replay<'a> {
-        let (scratch, summary) = (Local::scratch(), Summary::default());
-        Replay { settings, scratch, summary, progress, transaction: None }
+impl<'a> AofReplay<'a> {
+    pub fn new(settings: &'a ImportSettings, progress: &'a mut ProgressMeter) -> AofReplay<'a> {
+        let (scratch, summary) = (Local::scratch(), ImportSummary::default());
+        AofReplay { settings, scratch, summary, progress, transaction: None }
     }
 
     /// Replays all files and writes the resulting keys to `link`. `first` is the first file,
@@ -44,7 +44,7 @@ impl<'a> Replay<'a> {
         paths: &[PathBuf],
         first: DataFile<FileSource>,
         link: &mut dyn Link,
-    ) -> (Summary, Result<(), ImportError>) {
+    ) -> (ImportSummary, Result<(), ImportError>) {
         let read = self.read(paths, first);
         if read.as_ref().is_err_and(|error| !error.is_of_file()) {
             return (self.summary, read);
@@ -62,11 +62,12 @@ impl<'a> Replay<'a> {
             let mut log = match file {
                 DataFile::Log(log) => log,
                 DataFile::Rdb(mut reader) => {
-                    let (link, to) = (&mut self.scratch, Destination::Scratch(&self.settings.map));
+                    let (link, to) =
+                        (&mut self.scratch, RdbDestination::Scratch(&self.settings.map));
                     let (summary, result) = import_rdb(path, &mut reader, link, to, self.progress);
                     self.summary.add_problems(summary);
                     result?;
-                    CommandReader::behind(*reader)
+                    CommandReader::after(*reader)
                 }
             };
             self.commands(path, &mut log, at + 1 == paths.len())?;

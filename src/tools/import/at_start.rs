@@ -6,9 +6,9 @@
 //! finds the marker, all existing data comes from the interrupted import, so the start can
 //! delete it and repeat the import.
 
-use super::{ImportError, RedisData, Settings};
+use super::{ImportError, ImportSettings, RedisData};
 use crate::remote::Local;
-use crate::remote::Progress;
+use crate::remote::ProgressMeter;
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{Disk, Node, ShutdownRequest};
@@ -23,13 +23,13 @@ use std::time::{Duration, Instant};
 use thiserror::Error;
 
 /// Name of the marker file of an unfinished import.
-const MARK: &str = "import-unfinished";
+const MARKER: &str = "import-unfinished";
 /// Poll interval while waiting for the disk thread.
 const POLL: Duration = Duration::from_millis(5);
 
 /// Reason why a server does not start with the data that it found.
 #[derive(Debug, Error)]
-pub enum StartError {
+pub enum StartImportError {
     #[error(
         "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`. `headcount import` \
          then imports as much as it can",
@@ -37,13 +37,13 @@ pub enum StartError {
     )]
     Import { file: PathBuf, error: ImportError },
     #[error("Cannot write {}: {error}", file.display())]
-    Mark { file: PathBuf, error: io::Error },
+    Marker { file: PathBuf, error: io::Error },
     #[error(
         "An import into this directory was interrupted. To repeat it, start the server without cluster-port and with the \
          files of Redis in `dir`. To continue with the part that was imported, remove {}",
-        mark.display()
+        marker.display()
     )]
-    Interrupted { mark: PathBuf },
+    Interrupted { marker: PathBuf },
     #[error("The imported data could not be saved; see the server's log")]
     NotSaved,
     #[error("Cannot start the import: {0}")]
@@ -55,7 +55,7 @@ pub struct StartImport {
     /// File to import, or `None` if only the remains of an interrupted import have to be removed.
     source: Option<PathBuf>,
     /// Path of the marker file, or `None` if the server does not persist its data.
-    mark: Option<PathBuf>,
+    marker: Option<PathBuf>,
     was_interrupted: bool,
 }
 
@@ -69,9 +69,9 @@ impl StartImport {
         config: &Config,
         has_data: bool,
         started_in: &Path,
-    ) -> Result<Option<StartImport>, StartError> {
-        let mark = config.dir.join(MARK);
-        let was_interrupted = mark.exists();
+    ) -> Result<Option<StartImport>, StartImportError> {
+        let marker = config.dir.join(MARKER);
+        let was_interrupted = marker.exists();
         if has_data && !was_interrupted {
             return Ok(None);
         }
@@ -79,7 +79,7 @@ impl StartImport {
         // Repeating the import would delete the imported part first, and in a cluster that would
         // delete the keys of peers.
         if was_interrupted && (source.is_none() || config.cluster_port != 0) {
-            return Err(StartError::Interrupted { mark });
+            return Err(StartImportError::Interrupted { marker });
         }
         if let (Some(file), Some(why)) = (&source, reason_against(config)) {
             report_ignored(file, why);
@@ -92,11 +92,12 @@ impl StartImport {
         if source.is_none() && !was_interrupted {
             return Ok(None);
         }
-        let mark = config.keeps_data().then_some(mark);
-        if let Some(file) = &mark {
-            write_mark(file).map_err(|error| StartError::Mark { file: file.clone(), error })?;
+        let marker = config.keeps_data().then_some(marker);
+        if let Some(file) = &marker {
+            write_marker(file)
+                .map_err(|error| StartImportError::Marker { file: file.clone(), error })?;
         }
-        Ok(Some(StartImport { source, mark, was_interrupted }))
+        Ok(Some(StartImport { source, marker, was_interrupted }))
     }
 
     /// Starts to import into a node, which refuses clients until the import has succeeded. The node
@@ -104,7 +105,7 @@ impl StartImport {
     ///
     /// # Errors
     /// Fails if no thread can be created.
-    pub fn begin(self, node: &Arc<Node>) -> Result<Importing, StartError> {
+    pub fn begin(self, node: &Arc<Node>) -> Result<Importing, StartImportError> {
         node.is_importing.store(true, Relaxed);
         let importing = node.clone();
         let work = move || {
@@ -125,11 +126,11 @@ impl StartImport {
             result
         };
         let thread = std::thread::Builder::new().name("import".to_owned());
-        let thread = thread.spawn(work).map_err(StartError::Thread)?;
+        let thread = thread.spawn(work).map_err(StartImportError::Thread)?;
         Ok(Importing { thread, node: node.clone() })
     }
 
-    fn run(self, node: &Arc<Node>) -> Result<(), StartError> {
+    fn run(self, node: &Arc<Node>) -> Result<(), StartImportError> {
         if !has_loaded(node) {
             // The disk thread has logged the reason, or the server is shutting down.
             return Ok(());
@@ -140,14 +141,14 @@ impl StartImport {
         }
         if let Some(source) = &self.source {
             import(source, node)
-                .map_err(|error| StartError::Import { file: source.clone(), error })?;
+                .map_err(|error| StartImportError::Import { file: source.clone(), error })?;
         }
-        if let (Some(mark), Some(disk)) = (&self.mark, node.disk()) {
+        if let (Some(marker), Some(disk)) = (&self.marker, node.disk()) {
             if !save(node, disk) {
-                return Err(StartError::NotSaved);
+                return Err(StartImportError::NotSaved);
             }
-            let removed = fs::remove_file(mark).and_then(|()| sync_folder(mark));
-            removed.map_err(|error| StartError::Mark { file: mark.clone(), error })?;
+            let removed = fs::remove_file(marker).and_then(|()| sync_folder(marker));
+            removed.map_err(|error| StartImportError::Marker { file: marker.clone(), error })?;
         }
         if self.source.is_some() {
             tracing::info!("The import is complete: accepting clients");
@@ -159,9 +160,9 @@ impl StartImport {
 fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     tracing::info!("Importing {}: this server has no data of its own yet", source.display());
     let data = RedisData::open(source)?;
-    let (begun, mut progress) = (Instant::now(), Progress::in_log(data.files.bytes()));
+    let (begun, mut progress) = (Instant::now(), ProgressMeter::in_log(data.files.bytes()));
     let mut link = Local::running(node.clone());
-    let (summary, result) = data.import(&Settings::default(), &mut link, &mut progress);
+    let (summary, result) = data.import(&ImportSettings::default(), &mut link, &mut progress);
     result?;
     let has_problems = summary.problems().is_some() || !summary.missing().is_empty();
     for line in summary.report(progress.total(0), begun.elapsed()).lines() {
@@ -176,7 +177,7 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
 
 /// An import that is running.
 pub struct Importing {
-    thread: JoinHandle<Result<(), StartError>>,
+    thread: JoinHandle<Result<(), StartImportError>>,
     node: Arc<Node>,
 }
 
@@ -185,9 +186,9 @@ impl Importing {
     ///
     /// # Errors
     /// Returns the reason why the import failed.
-    pub fn stop(self) -> Result<(), StartError> {
+    pub fn stop(self) -> Result<(), StartImportError> {
         stop(&self.node);
-        self.thread.join().unwrap_or(Err(StartError::NotSaved))
+        self.thread.join().unwrap_or(Err(StartImportError::NotSaved))
     }
 }
 
@@ -235,7 +236,7 @@ fn report_ignored(source: &Path, why: &str) {
     );
 }
 
-fn write_mark(file: &Path) -> io::Result<()> {
+fn write_marker(file: &Path) -> io::Result<()> {
     File::create(file)?.sync_all()?;
     sync_folder(file)
 }

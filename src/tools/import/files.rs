@@ -3,7 +3,7 @@
 
 use super::error::ImportError;
 use headcount_config::split_words;
-use headcount_rdb::{DataFile, Source};
+use headcount_rdb::{ByteSource, DataFile};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -12,25 +12,25 @@ const MANIFEST: &str = "manifest";
 
 /// The files of an import, in the order in which they have to be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Files {
+pub struct ImportFiles {
     pub paths: Vec<PathBuf>,
     /// Whether the files are the parts of an append-only file.
     pub is_log: bool,
 }
 
-impl Files {
+impl ImportFiles {
     /// Determines the files to read from `path`, which may be a data file, a manifest, or a
     /// directory that contains a manifest.
     ///
     /// # Errors
     /// Fails if the path cannot be read, if a directory has no manifest, or if the manifest is
     /// malformed.
-    pub fn find(path: &Path) -> Result<Files, ImportError> {
-        let trouble = |error| ImportError::Open { file: path.to_owned(), error };
-        if fs::metadata(path).map_err(trouble)?.is_dir() {
-            let entries = fs::read_dir(path).map_err(trouble)?;
+    pub fn find(path: &Path) -> Result<ImportFiles, ImportError> {
+        let open_error = |error| ImportError::Open { file: path.to_owned(), error };
+        if fs::metadata(path).map_err(open_error)?.is_dir() {
+            let entries = fs::read_dir(path).map_err(open_error)?;
             let paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>();
-            let mut manifests = paths.map_err(trouble)?;
+            let mut manifests = paths.map_err(open_error)?;
             manifests.retain(|path| is_manifest(path));
             return match manifests.as_slice() {
                 [manifest] => read_manifest(manifest),
@@ -39,7 +39,7 @@ impl Files {
         }
         match is_manifest(path) {
             true => read_manifest(path),
-            false => Ok(Files { paths: vec![path.to_owned()], is_log: false }),
+            false => Ok(ImportFiles { paths: vec![path.to_owned()], is_log: false }),
         }
     }
 
@@ -61,10 +61,10 @@ pub fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
     DataFile::open(FileSource(file), is_named_log).map_err(|error| ImportError::file(path, error))
 }
 
-/// A file as a [`Source`].
+/// A file as a [`ByteSource`].
 pub struct FileSource(File);
 
-impl Source for FileSource {
+impl ByteSource for FileSource {
     type Error = io::Error;
 
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
@@ -81,14 +81,14 @@ fn is_manifest(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == MANIFEST)
 }
 
-fn read_manifest(path: &Path) -> Result<Files, ImportError> {
-    let trouble = |error| ImportError::Open { file: path.to_owned(), error };
-    let text = fs::read(path).map_err(trouble)?;
+fn read_manifest(path: &Path) -> Result<ImportFiles, ImportError> {
+    let open_error = |error| ImportError::Open { file: path.to_owned(), error };
+    let text = fs::read(path).map_err(open_error)?;
     let folder = path.parent().unwrap_or(Path::new(""));
     let names = parse_manifest(&text);
     let names = names.map_err(|line| ImportError::Manifest { file: path.to_owned(), line })?;
     let paths = names.into_iter().map(|name| folder.join(name)).collect();
-    Ok(Files { paths, is_log: true })
+    Ok(ImportFiles { paths, is_log: true })
 }
 
 /// Returns the names of the base file and of the incremental files after it. History files are left

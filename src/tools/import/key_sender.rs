@@ -1,7 +1,7 @@
 //! Sends the commands of an import, and counts what their replies mean for each key.
 
 use super::error::ImportError;
-use super::summary::Summary;
+use super::summary::ImportSummary;
 use crate::remote::{CommandBatch, Link, Pipeline, ask, ask_each, is_lasting, receive, unexpected};
 use crate::transfer::KeyCommand;
 use headcount_client::Reply;
@@ -56,7 +56,7 @@ struct KeyOutcome {
 
 pub struct KeySender<'l> {
     pub link: &'l mut dyn Link,
-    pub summary: Summary,
+    pub summary: ImportSummary,
     keep_existing: bool,
     pipeline: Pipeline<CommandRole>,
     /// The arguments of the next MSET.
@@ -71,7 +71,7 @@ impl KeySender<'_> {
     pub fn new(link: &mut dyn Link, keep_existing: bool) -> KeySender<'_> {
         KeySender {
             link,
-            summary: Summary::default(),
+            summary: ImportSummary::default(),
             keep_existing,
             pipeline: Pipeline::default(),
             strings: Vec::new(),

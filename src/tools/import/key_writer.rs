@@ -1,13 +1,13 @@
 //! Writes keys to a server, one element at a time.
 
-use super::Settings;
+use super::ImportSettings;
 use super::error::ImportError;
 use super::key_sender::KeySender;
-use super::summary::Summary;
+use super::summary::ImportSummary;
 use crate::cli::KeyMap;
 use crate::remote::Link;
 use crate::transfer::{
-    Chunk, ExpiryCommands, KeyCommand, ValueEncoder, reference_command, return_command,
+    ExpiryCommands, KeyCommand, ValueChunk, ValueEncoder, reference_command, return_command,
 };
 use headcount_client::Reply;
 use headcount_rdb::{Element, Key, Kind};
@@ -29,7 +29,7 @@ pub struct KeyWriter<'l> {
 }
 
 impl KeyWriter<'_> {
-    pub fn new<'l>(link: &'l mut dyn Link, settings: &Settings) -> KeyWriter<'l> {
+    pub fn new<'l>(link: &'l mut dyn Link, settings: &ImportSettings) -> KeyWriter<'l> {
         KeyWriter {
             sender: KeySender::new(link, settings.keep_existing),
             map: settings.map.clone(),
@@ -39,7 +39,7 @@ impl KeyWriter<'_> {
         }
     }
 
-    pub fn summary(&mut self) -> &mut Summary {
+    pub fn summary(&mut self) -> &mut ImportSummary {
         &mut self.sender.summary
     }
 
@@ -90,7 +90,7 @@ impl KeyWriter<'_> {
         at_ms: i64,
     ) -> Result<(), ImportError> {
         let commands = expiry_commands(key.kind, at_ms, vec![member]);
-        self.write(key, Chunk { commands, ..Chunk::default() })
+        self.write(key, ValueChunk { commands, ..ValueChunk::default() })
     }
 
     /// Loads a function library.
@@ -113,8 +113,8 @@ impl KeyWriter<'_> {
         Ok(())
     }
 
-    fn write(&mut self, key: &Key, chunk: Chunk) -> Result<(), ImportError> {
-        let Chunk { mut commands, expiring } = chunk;
+    fn write(&mut self, key: &Key, chunk: ValueChunk) -> Result<(), ImportError> {
+        let ValueChunk { mut commands, expiring } = chunk;
         if commands.is_empty() {
             return Ok(());
         }

@@ -19,20 +19,20 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Instant;
 
-pub use at_start::{Importing, StartError, StartImport};
+pub use at_start::{Importing, StartImport, StartImportError};
 pub use error::ImportError;
 
 use crate::cli::{ImportOptions, KeyMap};
-use crate::remote::{self, Link, Local, Progress};
-use aof_replay::Replay;
-use files::{FileSource, Files, open};
+use crate::remote::{self, Link, Local, ProgressMeter};
+use aof_replay::AofReplay;
+use files::{FileSource, ImportFiles, open};
 use headcount_rdb::{DataFile, Reader};
-use rdb_import::{Destination, import_rdb};
-use summary::Summary;
+use rdb_import::{RdbDestination, import_rdb};
+use summary::ImportSummary;
 
 /// Options of an import.
 #[derive(Clone, Debug, Default)]
-pub struct Settings {
+pub struct ImportSettings {
     pub map: KeyMap,
     /// Whether keys that already exist on the server are left unchanged.
     pub keep_existing: bool,
@@ -46,8 +46,9 @@ pub struct Settings {
 pub fn run(options: &ImportOptions) -> Result<(), ImportError> {
     let source = RedisData::open(&options.file)?;
     let mut client = remote::connect(&options.login)?;
-    let settings = Settings { map: options.map.clone(), keep_existing: options.keep_existing };
-    let (begun, mut progress) = (Instant::now(), Progress::begin(source.files.bytes()));
+    let settings =
+        ImportSettings { map: options.map.clone(), keep_existing: options.keep_existing };
+    let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(source.files.bytes()));
     let (summary, result) = source.import(&settings, &mut client, &mut progress);
     progress.end();
     let read_bytes = progress.total(0);
@@ -72,7 +73,7 @@ pub fn stream_db(file: &Path) -> Result<u64, ImportError> {
 }
 
 /// What [`load_file`] has found.
-pub struct Loaded {
+pub struct LoadReport {
     /// The summary for the user.
     pub report: String,
     /// The number of keys that were not loaded, for each reason.
@@ -88,17 +89,17 @@ pub fn load_file(
     file: &Path,
     scratch: &mut Local,
     selection: &KeyMap,
-) -> Result<Loaded, ImportError> {
+) -> Result<LoadReport, ImportError> {
     let DataFile::Rdb(mut reader) = open(file)? else {
         return Err(ImportError::NotRdb { file: file.to_owned() });
     };
     let file_bytes = file.metadata().map_or(0, |metadata| metadata.len());
-    let (begun, mut progress) = (Instant::now(), Progress::begin(file_bytes));
-    let destination = Destination::Scratch(selection);
+    let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(file_bytes));
+    let destination = RdbDestination::Scratch(selection);
     let (summary, loaded) = import_rdb(file, &mut reader, scratch, destination, &mut progress);
     progress.end();
     loaded.and_then(|()| check_end(file, &mut reader))?;
-    Ok(Loaded {
+    Ok(LoadReport {
         report: summary.report(reader.offset(), begun.elapsed()),
         missing: summary.missing(),
     })
@@ -106,13 +107,13 @@ pub fn load_file(
 
 /// Data files of Redis or Valkey, of which the first has been opened.
 struct RedisData {
-    files: Files,
+    files: ImportFiles,
     first: DataFile<FileSource>,
 }
 
 impl RedisData {
     fn open(path: &Path) -> Result<RedisData, ImportError> {
-        let files = Files::find(path)?;
+        let files = ImportFiles::find(path)?;
         let first = open(files.paths.first().map_or(path, |path| path.as_path()))?;
         Ok(RedisData { files, first })
     }
@@ -120,20 +121,20 @@ impl RedisData {
     /// Writes all data to the server behind `link`.
     fn import(
         self,
-        settings: &Settings,
+        settings: &ImportSettings,
         link: &mut dyn Link,
-        progress: &mut Progress,
-    ) -> (Summary, Result<(), ImportError>) {
-        let Files { paths, is_log } = self.files;
+        progress: &mut ProgressMeter,
+    ) -> (ImportSummary, Result<(), ImportError>) {
+        let ImportFiles { paths, is_log } = self.files;
         match (self.first, paths.as_slice()) {
             (DataFile::Rdb(mut reader), [file]) if !is_log && !reader.begins_log() => {
-                let destination = Destination::Server(settings);
+                let destination = RdbDestination::Server(settings);
                 let (summary, result) = import_rdb(file, &mut reader, link, destination, progress);
                 let result = result.and_then(|()| check_end(file, &mut reader));
                 progress.next_file(reader.offset());
                 (summary, result)
             }
-            (first, paths) => Replay::new(settings, progress).run(paths, first, link),
+            (first, paths) => AofReplay::new(settings, progress).run(paths, first, link),
         }
     }
 }

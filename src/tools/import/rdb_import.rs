@@ -1,13 +1,13 @@
 //! Writes the keys of an RDB file to a server.
 
-use super::Settings;
+use super::ImportSettings;
 use super::capabilities::supported_kinds;
 use super::error::ImportError;
 use super::files::FileSource;
 use super::key_writer::KeyWriter;
-use super::summary::Summary;
+use super::summary::ImportSummary;
 use crate::cli::KeyMap;
-use crate::remote::{Link, Progress, longest_argument};
+use crate::remote::{Link, ProgressMeter, longest_argument};
 use crate::transfer::stream_commands;
 use headcount_node::clock::unix_ms;
 use headcount_rdb::{Element, Entry, Key, Kind, Reader};
@@ -16,9 +16,9 @@ use std::path::Path;
 const TOO_LONG: &str = "a part of it is longer than the server's proto-max-bulk-len";
 
 /// Where the keys of an RDB file go.
-pub enum Destination<'a> {
+pub enum RdbDestination<'a> {
     /// The keys go to the user's server.
-    Server(&'a Settings),
+    Server(&'a ImportSettings),
     /// All keys go to a scratch server, even expired ones, because later commands may renew them.
     /// Only the keys that the map selects are reported if Headcount lacks their type.
     Scratch(&'a KeyMap),
@@ -30,17 +30,19 @@ pub fn import_rdb(
     file: &Path,
     reader: &mut Reader<FileSource>,
     link: &mut dyn Link,
-    destination: Destination<'_>,
-    progress: &mut Progress,
-) -> (Summary, Result<(), ImportError>) {
+    destination: RdbDestination<'_>,
+    progress: &mut ProgressMeter,
+) -> (ImportSummary, Result<(), ImportError>) {
     let capabilities = supported_kinds(link).and_then(|it| Ok((it, longest_argument(link)?)));
     let (kinds, argument_bytes_max) = match capabilities {
         Ok(capabilities) => capabilities,
-        Err(error) => return (Summary::default(), Err(error.into())),
+        Err(error) => return (ImportSummary::default(), Err(error.into())),
     };
     let (writer, selection, keeps_expired) = match destination {
-        Destination::Server(settings) => (KeyWriter::new(link, settings), &settings.map, false),
-        Destination::Scratch(map) => (KeyWriter::new(link, &Settings::default()), map, true),
+        RdbDestination::Server(settings) => (KeyWriter::new(link, settings), &settings.map, false),
+        RdbDestination::Scratch(map) => {
+            (KeyWriter::new(link, &ImportSettings::default()), map, true)
+        }
     };
     let mut import = RdbImport {
         file,
@@ -63,7 +65,7 @@ struct RdbImport<'a, 'l> {
     file: &'a Path,
     reader: &'a mut Reader<FileSource>,
     writer: KeyWriter<'l>,
-    progress: &'a mut Progress,
+    progress: &'a mut ProgressMeter,
     /// The types that the server supports.
     kinds: Vec<Kind>,
     argument_bytes_max: usize,
@@ -146,7 +148,7 @@ impl RdbImport<'_, '_> {
         Ok(is_begun)
     }
 
-    fn summary(&mut self) -> &mut Summary {
+    fn summary(&mut self) -> &mut ImportSummary {
         self.writer.summary()
     }
 

@@ -15,8 +15,8 @@ const KINDS: usize = 50;
 
 /// Counts of what the server has confirmed and of what was not imported.
 #[derive(Debug, Default)]
-pub struct Summary {
-    imported: BTreeMap<Kind, Imported>,
+pub struct ImportSummary {
+    imported: BTreeMap<Kind, ImportedCounts>,
     skipped: BTreeMap<String, u64>,
     /// Number of skipped keys of each type, which `skipped` includes.
     lacking: BTreeMap<Kind, u64>,
@@ -34,12 +34,12 @@ pub struct Summary {
     pub cut_bytes: u64,
     /// Number of commands of an append-only file that could not be replayed.
     failed: u64,
-    failures: Vec<Failure>,
+    failures: Vec<ReplayFailure>,
 }
 
 /// Commands of one name that have failed for one reason.
 #[derive(Debug)]
-struct Failure {
+struct ReplayFailure {
     name: String,
     reason: String,
     /// The offset and the key of the first one.
@@ -49,12 +49,12 @@ struct Failure {
 }
 
 #[derive(Debug, Default)]
-struct Imported {
+struct ImportedCounts {
     keys: u64,
     members: u64,
 }
 
-impl Summary {
+impl ImportSummary {
     /// Counts an imported key with its members.
     pub fn import(&mut self, kind: Kind, members: u64) {
         let imported = self.imported.entry(kind).or_default();
@@ -62,7 +62,7 @@ impl Summary {
         imported.members += members;
     }
 
-    /// Removes a key that [`Summary::import`] has counted, because a later command for it was
+    /// Removes a key that [`ImportSummary::import`] has counted, because a later command for it was
     /// refused.
     pub fn undo_import(&mut self, kind: Kind, members: u64) {
         if let Some(imported) = self.imported.get_mut(&kind) {
@@ -95,8 +95,8 @@ impl Summary {
     }
 
     fn skip_many(&mut self, what: String, count: u64) {
-        let is_told = self.skipped.len() < KINDS || self.skipped.contains_key(&what);
-        let what = if is_told { what } else { "others".to_owned() };
+        let is_listed = self.skipped.len() < KINDS || self.skipped.contains_key(&what);
+        let what = if is_listed { what } else { "others".to_owned() };
         *self.skipped.entry(what).or_default() += count;
     }
 
@@ -107,14 +107,20 @@ impl Summary {
         match self.failures.iter_mut().find(|it| it.name == name && it.reason == reason) {
             Some(known) => known.count += 1,
             None if has_room => {
-                self.failures.push(Failure { name, reason, offset, key: shown(key), count: 1 });
+                self.failures.push(ReplayFailure {
+                    name,
+                    reason,
+                    offset,
+                    key: shown(key),
+                    count: 1,
+                });
             }
             None => {}
         }
     }
 
     /// Adds what was skipped or refused while loading the scratch server.
-    pub fn add_problems(&mut self, other: Summary) {
+    pub fn add_problems(&mut self, other: ImportSummary) {
         other.skipped.into_iter().for_each(|(what, count)| self.skip_many(what, count));
         self.lacking.extend(other.lacking);
         self.refused += other.refused;
@@ -215,7 +221,7 @@ impl Summary {
         if self.failed > 0 {
             writeln!(out, "Not replayed\n{}", Row("commands", self.failed))?;
         }
-        for Failure { name, reason, offset, key, count } in &self.failures {
+        for ReplayFailure { name, reason, offset, key, count } in &self.failures {
             write!(out, "  byte {offset}: {name} {key}: {reason}")?;
             match count - 1 {
                 0 => writeln!(out)?,
@@ -249,7 +255,7 @@ mod tests {
 
     #[test]
     fn the_report_has_all_that_happened() {
-        let mut summary = Summary { expired: 2, kept: 3, ..Summary::default() };
+        let mut summary = ImportSummary { expired: 2, kept: 3, ..ImportSummary::default() };
         summary.import(Kind::String, 0);
         summary.import(Kind::Set, 1_234_567);
         summary.skip("list".to_owned());

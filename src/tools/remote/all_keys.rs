@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub struct AllKeys {
     /// The connection to the server that the user has named.
     first: Box<dyn Link>,
-    extent: Extent,
+    extent: ListingScope,
     /// The groups whose keys have yet to be listed, each with the address of a node.
     groups: Vec<(Login, SlotSet)>,
     /// The group whose keys are being listed.
@@ -21,7 +21,7 @@ pub struct AllKeys {
 }
 
 /// Whose keys are listed.
-enum Extent {
+enum ListingScope {
     /// Those of the first server, whether or not other groups have more.
     Server,
     /// Those of a cluster in which the first server has all keys.
@@ -33,7 +33,7 @@ enum Extent {
 impl AllKeys {
     /// The keys of one server, whether or not other groups have more.
     pub fn of(link: impl Link + 'static) -> AllKeys {
-        let (extent, groups) = (Extent::Server, Vec::new());
+        let (extent, groups) = (ListingScope::Server, Vec::new());
         AllKeys { first: Box::new(link), extent, groups, group: None, pages: None }
     }
 
@@ -44,10 +44,10 @@ impl AllKeys {
     pub fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
         let mut all = AllKeys::of(connect(login)?);
         if has_all_keys(&mut *all.first)? {
-            return Ok(AllKeys { extent: Extent::Undivided, ..all });
+            return Ok(AllKeys { extent: ListingScope::Undivided, ..all });
         }
         let primaries = primaries(&mut *all.first)?;
-        all.extent = Extent::Groups(primaries.values().cloned().collect());
+        all.extent = ListingScope::Groups(primaries.values().cloned().collect());
         for ((host, port), slots) in primaries {
             all.groups.push((Login { target: Target::Tcp { host, port }, ..login.clone() }, slots));
         }
@@ -97,9 +97,9 @@ impl AllKeys {
 
     fn check_unmoved(&mut self) -> Result<(), RemoteError> {
         let is_unmoved = match &self.extent {
-            Extent::Server => true,
-            Extent::Undivided => has_all_keys(&mut *self.first)?,
-            Extent::Groups(before) => {
+            ListingScope::Server => true,
+            ListingScope::Undivided => has_all_keys(&mut *self.first)?,
+            ListingScope::Groups(before) => {
                 primaries(&mut *self.first)?.values().all(|slots| before.contains(slots))
             }
         };

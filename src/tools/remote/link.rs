@@ -1,6 +1,6 @@
 //! Interface to something that runs commands: a remote server, or a node in this process.
 
-use super::{CommandBatch, RemoteError, receive, texts, unexpected};
+use super::{CommandBatch, RemoteError, bulk_strings, receive, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_command::LocalClient;
 use std::io;
@@ -71,5 +71,5 @@ pub fn config_value(link: &mut dyn Link, name: &str) -> Result<Option<Vec<u8>>, 
     let Reply::Array(pair) = ask(link, &[b"CONFIG", b"GET", name.as_bytes()])? else {
         return Ok(None);
     };
-    Ok(texts(pair).into_iter().nth(1))
+    Ok(bulk_strings(pair).into_iter().nth(1))
 }

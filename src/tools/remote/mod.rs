@@ -18,8 +18,8 @@ pub use headcount_node::health::text::grouped;
 pub use health::overview;
 pub use link::{Link, ask, call, config_value, info};
 pub use pipeline::{CommandBatch, Pipeline, ask_each, receive};
-pub use progress::{Progress, bar};
-pub use scan::{KeyPage, Pages, databases, libraries, scan_all, select, texts, unexpected};
+pub use progress::{ProgressMeter, bar};
+pub use scan::{KeyPage, Pages, bulk_strings, databases, libraries, scan_all, select, unexpected};
 
 use headcount_base::number::parse_u64;
 use headcount_resp::ErrorCode;

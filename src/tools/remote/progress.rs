@@ -8,12 +8,12 @@ use super::grouped;
 
 const BAR_CELLS: usize = 30;
 const REDRAWN_EVERY: Duration = Duration::from_millis(200);
-const TOLD_EVERY: Duration = Duration::from_secs(5);
+const PRINTED_EVERY: Duration = Duration::from_secs(5);
 
 /// Number of bytes after which the clock is checked again.
 const STEP_BYTES: u64 = 64 * 1024;
 
-pub struct Progress {
+pub struct ProgressMeter {
     file_bytes: u64,
     is_terminal: bool,
     begun: Instant,
@@ -25,11 +25,11 @@ pub struct Progress {
     is_logged: bool,
 }
 
-impl Progress {
+impl ProgressMeter {
     /// Starts to show progress. `file_bytes` is the total length, or 0 if it is unknown.
-    pub fn begin(file_bytes: u64) -> Progress {
+    pub fn begin(file_bytes: u64) -> ProgressMeter {
         let is_terminal = io::stderr().is_terminal();
-        Progress {
+        ProgressMeter {
             file_bytes,
             is_terminal,
             begun: Instant::now(),
@@ -41,13 +41,13 @@ impl Progress {
     }
 
     /// Starts to show progress in the server's log.
-    pub fn in_log(file_bytes: u64) -> Progress {
-        Progress { is_terminal: false, is_logged: true, ..Progress::begin(file_bytes) }
+    pub fn in_log(file_bytes: u64) -> ProgressMeter {
+        ProgressMeter { is_terminal: false, is_logged: true, ..ProgressMeter::begin(file_bytes) }
     }
 
     /// Only counts.
-    pub fn hidden() -> Progress {
-        Progress { next_offset: u64::MAX, ..Progress::begin(0) }
+    pub fn hidden() -> ProgressMeter {
+        ProgressMeter { next_offset: u64::MAX, ..ProgressMeter::begin(0) }
     }
 
     /// Continues with another file, after `bytes` bytes of the current one.
@@ -68,7 +68,7 @@ impl Progress {
             return;
         }
         self.next_offset = offset.saturating_add(STEP_BYTES);
-        let every = if self.is_terminal { REDRAWN_EVERY } else { TOLD_EVERY };
+        let every = if self.is_terminal { REDRAWN_EVERY } else { PRINTED_EVERY };
         if self.shown.unwrap_or(self.begun).elapsed() < every {
             return;
         }

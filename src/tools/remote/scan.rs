@@ -60,7 +60,7 @@ fn scan(
         && parse_u64(next).is_some()
     {
         *cursor = std::mem::take(next);
-        return Ok(texts(std::mem::take(found)));
+        return Ok(bulk_strings(std::mem::take(found)));
     }
     Err(unexpected(&reply))
 }
@@ -77,7 +77,7 @@ pub fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, Rem
 }
 
 /// Returns the bulk strings of an array.
-pub fn texts(replies: Vec<Reply>) -> Vec<Vec<u8>> {
+pub fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
     let text = |reply| match reply {
         Reply::Bulk(text) => Some(text),
         _ => None,

@@ -8,7 +8,7 @@ use headcount_resp::info_text::{field, numbered, part};
 use headcount_store::SlotSet;
 
 /// What the cluster knows of some groups.
-pub struct Named {
+pub struct NamedGroups {
     /// The slots that they have now.
     pub slots: SlotSet,
     /// Whether all of them have lost their data, and have not restored it yet.
@@ -19,13 +19,13 @@ pub struct Named {
 ///
 /// # Errors
 /// Fails if the server cannot be asked, or if a group is unknown or has no slots.
-pub fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<Named, BackupError> {
+pub fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<NamedGroups, BackupError> {
     let info = match remote::call(link, &[b"INFO", b"replication"])? {
         Reply::Bulk(info) => String::from_utf8_lossy(&info).into_owned(),
         other => return Err(remote::unexpected(&other).into()),
     };
     let is_lost = |group: &String| field(&info, "data_lost_in").split(',').any(|it| it == group);
-    Ok(Named { slots: slots_in(&info, groups)?, are_lost: groups.iter().all(is_lost) })
+    Ok(NamedGroups { slots: slots_in(&info, groups)?, are_lost: groups.iter().all(is_lost) })
 }
 
 fn slots_in(info: &str, groups: &[String]) -> Result<SlotSet, BackupError> {

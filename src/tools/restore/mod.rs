@@ -7,10 +7,10 @@ use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use crate::backup::BackupError;
-use crate::backup::{BackupReader, Input, Saved};
+use crate::backup::{BackupInput, BackupKey, BackupReader};
 use crate::cli::RestoreOptions;
 use crate::remote::{
-    self, CommandBatch, Pipeline, Progress, ask, is_lasting, longest_argument, receive,
+    self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
 };
 use headcount_base::key_slot;
 use headcount_client::{Client, Reply};
@@ -18,7 +18,7 @@ use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
 use headcount_store::SlotSet;
-use summary::{DELETED, Summary};
+use summary::{DELETED, RestoreSummary};
 
 /// Time after which retries are given up, because the server's peers seem to be unreachable.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
@@ -44,7 +44,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     if options.file.is_none() && io::stdin().is_terminal() {
         return Err(BackupError::NoBackup);
     }
-    let mut input = Input::open(options.file.as_deref())?;
+    let mut input = BackupInput::open(options.file.as_deref())?;
     input.verify()?;
     let mut client = remote::connect(&options.login)?;
     let argument_bytes_max = longest_argument(&mut client)?;
@@ -61,9 +61,9 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         pipeline: Pipeline::default(),
         retries: CommandBatch::default(),
         retrying_since: None,
-        summary: Summary::new(options.new),
+        summary: RestoreSummary::new(options.new),
     };
-    let (begun, mut progress) = (Instant::now(), Progress::begin(input.bytes));
+    let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(input.bytes));
     let read = reader.each(|key, offset| {
         progress.show(offset, restore.summary.restored());
         restore.key(key)
@@ -106,7 +106,7 @@ struct Restore {
     retries: RestoreBatch,
     /// When the retries began that have not succeeded yet.
     retrying_since: Option<Instant>,
-    summary: Summary,
+    summary: RestoreSummary,
 }
 
 /// Three commands for each key: EXISTS, RESTORE and EXISTS again. The last one is needed because
@@ -121,7 +121,7 @@ fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
 }
 
 impl Restore {
-    fn key(&mut self, key: Saved<'_>) -> Result<(), BackupError> {
+    fn key(&mut self, key: BackupKey<'_>) -> Result<(), BackupError> {
         if self.slots.as_ref().is_some_and(|slots| !slots.contains(key_slot(key.name))) {
             self.summary.skipped += 1;
         } else if !self.select(key.db)? {
@@ -140,19 +140,26 @@ impl Restore {
 
     /// Adds a key that replaces the existing one instead of being merged. RESTORE ignores the
     /// deadline in the payload in this case, so it is passed as an argument.
-    fn replace(&mut self, key: Saved<'_>) {
+    fn replace(&mut self, key: BackupKey<'_>) {
         let now_ms = unix_ms();
         let payload = match Payload::decode(key.payload) {
             Ok(payload) => payload,
             Err(error) => return self.summary.refuse(key.name, &error.to_string()),
         };
-        let ends_ms = payload.state.deadline_ms(payload.read_ms);
-        if ends_ms.is_some_and(|ends_ms| ends_ms <= now_ms) {
+        let expires_at_ms = payload.state.deadline_ms(payload.read_ms);
+        if expires_at_ms.is_some_and(|expires_at_ms| expires_at_ms <= now_ms) {
             self.summary.expired += 1;
             return;
         }
-        let ends_ms = ends_ms.unwrap_or(0).to_string();
-        self.add(&[b"RESTORE", key.name, ends_ms.as_bytes(), key.payload, b"REPLACE", b"ABSTTL"]);
+        let expires_at_ms = expires_at_ms.unwrap_or(0).to_string();
+        self.add(&[
+            b"RESTORE",
+            key.name,
+            expires_at_ms.as_bytes(),
+            key.payload,
+            b"REPLACE",
+            b"ABSTTL",
+        ]);
     }
 
     fn add(&mut self, restore: &[&[u8]]) {

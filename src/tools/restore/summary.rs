@@ -16,7 +16,7 @@ pub const DELETED: &str = "deleted since the backup, which a merge respects; `he
 
 /// Counts of what happened to the keys of a backup.
 #[derive(Debug, Default)]
-pub struct Summary {
+pub struct RestoreSummary {
     /// Whether existing keys are replaced rather than merged.
     is_new: bool,
     /// Number of keys that did not exist on the server and do now.
@@ -27,18 +27,18 @@ pub struct Summary {
     pub expired: u64,
     /// Number of keys that belong to other groups than the chosen ones.
     pub skipped: u64,
-    refused: BTreeMap<String, Refused>,
+    refused: BTreeMap<String, RefusedKeys>,
 }
 
 #[derive(Debug, Default)]
-struct Refused {
+struct RefusedKeys {
     keys: u64,
     names: Vec<String>,
 }
 
-impl Summary {
-    pub fn new(is_new: bool) -> Summary {
-        Summary { is_new, ..Summary::default() }
+impl RestoreSummary {
+    pub fn new(is_new: bool) -> RestoreSummary {
+        RestoreSummary { is_new, ..RestoreSummary::default() }
     }
 
     /// Returns the number of keys that were added or changed.
@@ -84,7 +84,7 @@ impl Summary {
                 keys(self.skipped)
             );
         }
-        for (reason, Refused { keys: count, names }) in &self.refused {
+        for (reason, RefusedKeys { keys: count, names }) in &self.refused {
             let dots = if *count > names.len() as u64 { ", …" } else { "" };
             let _ = writeln!(text, "Not restored: {}: {reason}", keys(*count));
             let _ = writeln!(text, "  {}{dots}", names.join(", "));
@@ -99,7 +99,8 @@ mod tests {
 
     #[test]
     fn the_report_has_all_that_happened() {
-        let mut summary = Summary { added: 1_230, changed: 4, expired: 2, ..Summary::default() };
+        let mut summary =
+            RestoreSummary { added: 1_230, changed: 4, expired: 2, ..RestoreSummary::default() };
         (0..=NAMED).for_each(|_| summary.refuse(b"a\n", DELETED));
         summary.refuse(b"b", "ERR no");
         let report = summary.report(2_000_000, Duration::from_secs(4));

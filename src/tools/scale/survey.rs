@@ -1,7 +1,7 @@
 //! Asks nodes how they see their cluster.
 
 use crate::cli::{Login, PlannedNode, Target};
-use crate::remote::{self, RemoteError, ask, call, texts, unexpected};
+use crate::remote::{self, RemoteError, ask, bulk_strings, call, unexpected};
 use headcount_client::Reply;
 use headcount_resp::KnownError;
 use headcount_resp::info_text::{field, numbered, part};
@@ -119,7 +119,7 @@ fn view_of(address: &str, login: &Login) -> Result<ClusterView, RemoteError> {
 
 fn voter_address(voter: Reply) -> Option<String> {
     let Reply::Array(parts) = voter else { return None };
-    let parts = texts(parts);
+    let parts = bulk_strings(parts);
     let pair = parts.chunks_exact(2).find(|pair| pair[0] == b"address")?;
     Some(String::from_utf8_lossy(&pair[1]).into_owned())
 }

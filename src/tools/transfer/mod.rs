@@ -17,7 +17,7 @@ pub use digest::{KeyDigest, digests, expire_together};
 pub use replicated_command::{concerns, copy_database, key_names, run_on, run_replicated};
 pub use stream_commands::{reference_command, return_command, stream_commands};
 pub use value_encoder::{
-    Chunk, ExpiryCommands, KeyCommand, MEMBERS_MAX, ValueEncoder, push_arguments,
+    ExpiryCommands, KeyCommand, MEMBERS_MAX, ValueChunk, ValueEncoder, push_arguments,
 };
 pub use value_reader::{read_command, value_of_reply};
 

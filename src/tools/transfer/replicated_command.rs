@@ -141,13 +141,13 @@ fn without_option(name: &str, args: Args<'_>) -> Option<Words> {
 
 /// The places of XX among the options of SET or MSETEX, which begin at `at`.
 fn conditions_on_existence(args: Args<'_>, mut at: usize) -> Vec<usize> {
-    let mut places = Vec::new();
+    let mut indexes = Vec::new();
     while at < args.len() {
-        places.extend(is(args, at, "xx").then_some(at));
+        indexes.extend(is(args, at, "xx").then_some(at));
         let has_value = ["ifeq", "ifne", "ifdeq", "ifdne"].iter().any(|word| is(args, at, word));
         at += 1 + usize::from(has_value);
     }
-    places
+    indexes
 }
 
 /// The places of all options on the deadline except the last, from `first` up to FIELDS. A source
@@ -166,11 +166,11 @@ fn overridden_deadlines(args: Args<'_>, first: usize) -> Vec<usize> {
 /// The places of LIMIT and its count in XADD or XTRIM. Redis replaces `~` by the exact threshold
 /// that it has reached, and leaves LIMIT in place, which its replicas ignore.
 fn exact_limits(args: Args<'_>) -> Vec<usize> {
-    let (mut places, mut at) = (Vec::new(), 2);
+    let (mut indexes, mut at) = (Vec::new(), 2);
     while let Some(word) = args.get(at) {
         at += match word.to_ascii_lowercase().as_slice() {
             b"limit" => {
-                places.extend([at, at + 1]);
+                indexes.extend([at, at + 1]);
                 2
             }
             b"maxlen" | b"minid" if is(args, at + 1, "~") => return Vec::new(),
@@ -182,7 +182,7 @@ fn exact_limits(args: Args<'_>) -> Vec<usize> {
             _ => break,
         };
     }
-    places
+    indexes
 }
 
 /// Whether the command gives a key another name or database, and the copy does not have that key.

@@ -37,7 +37,7 @@ impl KeyCommand {
 
 /// A part of a value, which is ready to be sent.
 #[derive(Default)]
-pub struct Chunk {
+pub struct ValueChunk {
     pub commands: Vec<KeyCommand>,
     /// The members that the commands add and that expire, by their Unix times in milliseconds.
     pub expiring: BTreeMap<i64, Vec<Vec<u8>>>,
@@ -66,11 +66,11 @@ impl ValueEncoder {
     }
 
     /// Adds an element, and returns the commands that are complete, which may be none.
-    pub fn push(&mut self, element: Element<'_>) -> Chunk {
+    pub fn push(&mut self, element: Element<'_>) -> ValueChunk {
         if let Element::Stream(element) = element {
             let commands = stream_commands(element, self.has_stream);
             self.has_stream |= !commands.is_empty();
-            return Chunk { commands, ..Chunk::default() };
+            return ValueChunk { commands, ..ValueChunk::default() };
         }
         let known = self.collecting.args.len();
         push_arguments(element, &mut self.collecting.args);
@@ -80,16 +80,16 @@ impl ValueEncoder {
             self.expiring.entry(at_ms).or_default().push(element.name().to_vec());
         }
         let is_full = self.collecting.members >= MEMBERS_MAX as u64 || self.bytes >= CHUNK_BYTES;
-        if is_full { self.flush() } else { Chunk::default() }
+        if is_full { self.flush() } else { ValueChunk::default() }
     }
 
     /// Returns the command for the elements that [`ValueEncoder::push`] has held back, if any.
-    pub fn flush(&mut self) -> Chunk {
+    pub fn flush(&mut self) -> ValueChunk {
         let KeyCommand { name, args, members } = &mut self.collecting;
         let command = KeyCommand { name, args: mem::take(args), members: mem::take(members) };
         self.bytes = 0;
         let commands = if command.members > 0 { vec![command] } else { Vec::new() };
-        Chunk { commands, expiring: mem::take(&mut self.expiring) }
+        ValueChunk { commands, expiring: mem::take(&mut self.expiring) }
     }
 }
 

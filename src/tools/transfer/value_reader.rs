@@ -1,6 +1,6 @@
 //! Reads whole values from Headcount, Redis or Valkey by ordinary commands.
 
-use crate::remote::texts;
+use crate::remote::bulk_strings;
 use headcount_client::Reply;
 use headcount_rdb::read_payload;
 use headcount_store::Value;
@@ -24,9 +24,9 @@ pub fn read_command<'n>(kind: &str, name: &'n [u8]) -> Vec<&'n [u8]> {
 pub fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
     match (kind, reply) {
         ("string", Reply::Bulk(string)) => Ok(Value::Text(string)),
-        ("list", Reply::Array(items)) => Ok(Value::List(texts(items))),
+        ("list", Reply::Array(items)) => Ok(Value::List(bulk_strings(items))),
         ("set", Reply::Array(items)) => {
-            Ok(Value::Set(texts(items).into_iter().map(|member| (member, None)).collect()))
+            Ok(Value::Set(bulk_strings(items).into_iter().map(|member| (member, None)).collect()))
         }
         ("hash", Reply::Array(items)) => {
             Ok(Value::Hash(pairs(items).map(|(name, value)| (name, value, None)).collect()))
@@ -46,6 +46,6 @@ pub fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
 }
 
 fn pairs(items: Vec<Reply>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
-    let mut items = texts(items).into_iter();
+    let mut items = bulk_strings(items).into_iter();
     std::iter::from_fn(move || items.next().zip(items.next()))
 }

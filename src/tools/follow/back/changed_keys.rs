@@ -25,50 +25,50 @@ const READ: Duration = Duration::from_secs(5);
 /// asked for an answer.
 const SILENCE: Duration = Duration::from_secs(30);
 
-pub type Name = Arc<[u8]>;
+pub type KeyName = Arc<[u8]>;
 
 /// The changed keys, each once, in the order in which they have changed.
 #[derive(Default)]
-pub struct Queue {
-    waiting: VecDeque<Name>,
-    known: HashSet<Name>,
+pub struct ChangedKeys {
+    waiting: VecDeque<KeyName>,
+    known: HashSet<KeyName>,
     bytes: usize,
     /// Large keys that were written a short time ago. If one changes all the time, it is written
     /// again only after its pause.
-    resting: HashMap<Name, Rest>,
+    cooling: HashMap<KeyName, Cooldown>,
     /// Whether any key may have changed.
     everything: bool,
 }
 
-struct Rest {
+struct Cooldown {
     until: Instant,
     has_changed: bool,
 }
 
-impl Queue {
+impl ChangedKeys {
     /// Adds a key that has changed.
-    pub fn note(&mut self, name: &[u8]) {
+    pub fn record(&mut self, name: &[u8]) {
         // The comparison of all keys begins later, so it will find this change.
         if self.everything || self.known.contains(name) {
             return;
         }
-        if let Some(rest) = self.resting.get_mut(name) {
-            rest.has_changed = true;
+        if let Some(cooldown) = self.cooling.get_mut(name) {
+            cooldown.has_changed = true;
             return;
         }
         self.bytes += name.len() + NAME_COST;
         if self.bytes > NAMES_BYTES {
-            self.note_everything();
+            self.record_everything();
             return;
         }
-        let name: Name = name.into();
+        let name: KeyName = name.into();
         self.known.insert(name.clone());
         self.waiting.push_back(name);
     }
 
     /// Notes that any key may have changed.
-    pub fn note_everything(&mut self) {
-        *self = Queue { everything: true, ..Queue::default() };
+    pub fn record_everything(&mut self) {
+        *self = ChangedKeys { everything: true, ..ChangedKeys::default() };
     }
 
     /// Returns whether any key may have changed since the last call.
@@ -77,14 +77,14 @@ impl Queue {
     }
 
     /// Removes and returns the first names.
-    pub fn take(&mut self, count: usize, now: Instant) -> Vec<Name> {
-        let rested: Vec<Name> = self
-            .resting
-            .extract_if(|_, rest| rest.until <= now)
-            .filter_map(|(name, rest)| rest.has_changed.then_some(name))
+    pub fn take(&mut self, count: usize, now: Instant) -> Vec<KeyName> {
+        let cooled: Vec<KeyName> = self
+            .cooling
+            .extract_if(|_, cooldown| cooldown.until <= now)
+            .filter_map(|(name, cooldown)| cooldown.has_changed.then_some(name))
             .collect();
-        rested.iter().for_each(|name| self.note(name));
-        let names: Vec<Name> = self.waiting.drain(..count.min(self.waiting.len())).collect();
+        cooled.iter().for_each(|name| self.record(name));
+        let names: Vec<KeyName> = self.waiting.drain(..count.min(self.waiting.len())).collect();
         for name in &names {
             self.known.remove(name);
             self.bytes -= name.len() + NAME_COST;
@@ -93,32 +93,32 @@ impl Queue {
     }
 
     /// Holds a key back until then, however often it changes.
-    pub fn rest(&mut self, name: &Name, until: Instant) {
+    pub fn cool_down(&mut self, name: &KeyName, until: Instant) {
         // A change since the key was read is written after the pause, too.
         let has_changed = self.known.remove(name);
         if has_changed {
             self.waiting.retain(|waiting| waiting != name);
             self.bytes -= name.len() + NAME_COST;
         }
-        self.resting.insert(name.clone(), Rest { until, has_changed });
+        self.cooling.insert(name.clone(), Cooldown { until, has_changed });
     }
 
     /// Number of keys that are still to be written.
     pub fn len(&self) -> usize {
-        self.waiting.len() + self.resting.values().filter(|rest| rest.has_changed).count()
+        self.waiting.len() + self.cooling.values().filter(|cooldown| cooldown.has_changed).count()
     }
 }
 
 /// The thread that receives the names.
-pub struct Watch {
-    pub queue: Arc<Mutex<Queue>>,
+pub struct ChangeTracker {
+    pub queue: Arc<Mutex<ChangedKeys>>,
     must_end: Arc<AtomicBool>,
     thread: Option<JoinHandle<RemoteError>>,
 }
 
-impl Watch {
+impl ChangeTracker {
     /// Begins with all changes from now on to keys whose names have one of the prefixes.
-    pub fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<Watch, RemoteError> {
+    pub fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<ChangeTracker, RemoteError> {
         let mut client = remote::connect(login)?;
         let mut tracking: Vec<&[u8]> = vec![b"CLIENT", b"TRACKING", b"ON", b"BCAST"];
         tracking.extend(prefixes.iter().flat_map(|prefix| [&b"PREFIX"[..], prefix]));
@@ -128,13 +128,14 @@ impl Watch {
             }
         }
         client.set_timeout(Some(READ)).map_err(RemoteError::Broken)?;
-        let (queue, must_end) = (Arc::<Mutex<Queue>>::default(), Arc::<AtomicBool>::default());
+        let (queue, must_end) =
+            (Arc::<Mutex<ChangedKeys>>::default(), Arc::<AtomicBool>::default());
         let (names, stop) = (queue.clone(), must_end.clone());
         let thread = thread::spawn(move || match receive(&mut client, &names, &stop) {
             Ok(()) => RemoteError::Broken(ErrorKind::ConnectionAborted.into()),
             Err(error) => RemoteError::Broken(error),
         });
-        Ok(Watch { queue, must_end, thread: Some(thread) })
+        Ok(ChangeTracker { queue, must_end, thread: Some(thread) })
     }
 
     /// Returns an error once the connection has broken.
@@ -147,16 +148,20 @@ impl Watch {
     }
 }
 
-impl Drop for Watch {
+impl Drop for ChangeTracker {
     /// Lets the thread end when its present read does.
     fn drop(&mut self) {
         self.must_end.store(true, Relaxed);
     }
 }
 
-fn receive(client: &mut Client, queue: &Mutex<Queue>, must_end: &AtomicBool) -> io::Result<()> {
+fn receive(
+    client: &mut Client,
+    queue: &Mutex<ChangedKeys>,
+    must_end: &AtomicBool,
+) -> io::Result<()> {
     while let Some(push) = client.take_push() {
-        note(&push, queue);
+        record(&push, queue);
     }
     let (mut heard, mut has_asked) = (Instant::now(), false);
     while !must_end.load(Relaxed) {
@@ -164,7 +169,7 @@ fn receive(client: &mut Client, queue: &Mutex<Queue>, must_end: &AtomicBool) -> 
         match client.input().fill_buf() {
             Ok([]) => return Err(ErrorKind::UnexpectedEof.into()),
             Ok(_) => {
-                note(&client.receive()?, queue);
+                record(&client.receive()?, queue);
                 (heard, has_asked) = (Instant::now(), false);
             }
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
@@ -182,19 +187,21 @@ fn receive(client: &mut Client, queue: &Mutex<Queue>, must_end: &AtomicBool) -> 
     Ok(())
 }
 
-fn note(message: &Reply, queue: &Mutex<Queue>) {
+fn record(message: &Reply, queue: &Mutex<ChangedKeys>) {
     let Reply::Push(parts) = message else { return };
     match parts.as_slice() {
         [Reply::Bulk(what), Reply::Array(names)] if what == b"invalidate" => {
             let mut queue = queue.lock();
             for name in names {
                 if let Reply::Bulk(name) = name {
-                    queue.note(name);
+                    queue.record(name);
                 }
             }
         }
         // FLUSHALL, FLUSHDB and SWAPDB name no keys.
-        [Reply::Bulk(what), Reply::Null] if what == b"invalidate" => queue.lock().note_everything(),
+        [Reply::Bulk(what), Reply::Null] if what == b"invalidate" => {
+            queue.lock().record_everything()
+        }
         _ => {}
     }
 }
@@ -203,52 +210,52 @@ fn note(message: &Reply, queue: &Mutex<Queue>) {
 mod tests {
     use super::*;
 
-    fn taken(queue: &mut Queue, count: usize, now: Instant) -> Vec<String> {
+    fn taken(queue: &mut ChangedKeys, count: usize, now: Instant) -> Vec<String> {
         let names = queue.take(count, now);
         names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect()
     }
 
     #[test]
     fn a_key_waits_once() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
-        ["a", "b", "a", "c", "b"].iter().for_each(|name| queue.note(name.as_bytes()));
+        let (mut queue, now) = (ChangedKeys::default(), Instant::now());
+        ["a", "b", "a", "c", "b"].iter().for_each(|name| queue.record(name.as_bytes()));
         assert_eq!(queue.len(), 3);
         assert_eq!(taken(&mut queue, 2, now), ["a", "b"]);
-        queue.note(b"a");
+        queue.record(b"a");
         assert_eq!(taken(&mut queue, 9, now), ["c", "a"]);
         assert_eq!((queue.len(), queue.bytes), (0, 0));
     }
 
     #[test]
-    fn a_large_key_rests() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
-        let (large, later): (Name, _) = (b"large"[..].into(), now + Duration::from_secs(1));
+    fn a_large_key_cools_down() {
+        let (mut queue, now) = (ChangedKeys::default(), Instant::now());
+        let (large, later): (KeyName, _) = (b"large"[..].into(), now + Duration::from_secs(1));
         // It has changed again while it was written.
-        queue.note(&large);
-        queue.rest(&large, later);
-        queue.note(b"small");
-        queue.note(&large);
+        queue.record(&large);
+        queue.cool_down(&large, later);
+        queue.record(b"small");
+        queue.record(&large);
         assert_eq!(queue.len(), 2);
         assert_eq!(taken(&mut queue, 9, now), ["small"]);
         assert_eq!(taken(&mut queue, 9, later), ["large"]);
-        queue.rest(&large, later);
+        queue.cool_down(&large, later);
         assert!(taken(&mut queue, 9, later).is_empty(), "it has not changed since");
-        queue.note(&large);
+        queue.record(&large);
         assert_eq!(taken(&mut queue, 9, later), ["large"]);
         assert_eq!((queue.len(), queue.bytes), (0, 0));
     }
 
     #[test]
     fn too_many_names_are_everything() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
+        let (mut queue, now) = (ChangedKeys::default(), Instant::now());
         let long = vec![b'x'; NAMES_BYTES / 4];
         for number in 0..4 {
-            queue.note(&[&long[..], &[number]].concat());
+            queue.record(&[&long[..], &[number]].concat());
         }
-        queue.note(b"later");
+        queue.record(b"later");
         assert!(taken(&mut queue, 9, now).is_empty());
         assert!(queue.take_everything() && !queue.take_everything());
-        queue.note(b"later");
+        queue.record(b"later");
         assert_eq!(taken(&mut queue, 9, now), ["later"]);
     }
 }

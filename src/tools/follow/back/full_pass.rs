@@ -4,7 +4,7 @@ use super::key_reader::{KeyRead, read_keys};
 use super::own_slots::own_slots;
 use super::redis_writer::RedisWriter;
 use crate::cli::{KeyMap, MigrateOptions};
-use crate::follow::error::MigrateError;
+use crate::follow::error::FollowError;
 use crate::follow::left_out::LeftOut;
 use crate::remote::{self, KeyPage, Pages, ask, ask_each, config_value, databases, shown};
 use crate::transfer::{KeyDigest, digests, is_checkpoint};
@@ -18,10 +18,10 @@ use std::collections::BTreeSet;
 const SAMPLE: u64 = 10_000;
 
 /// Names in Headcount, and those of the same keys in Redis.
-type Names = (Vec<Vec<u8>>, Vec<Vec<u8>>);
+type NamePairs = (Vec<Vec<u8>>, Vec<Vec<u8>>);
 
 /// Connections to both servers, and which keys belong together.
-pub struct Servers<'o> {
+pub struct ServerPair<'o> {
     pub headcount: Client,
     pub redis: RedisWriter,
     pub map: &'o KeyMap,
@@ -31,25 +31,25 @@ pub struct Servers<'o> {
     slots: Option<SlotSet>,
 }
 
-impl<'o> Servers<'o> {
+impl<'o> ServerPair<'o> {
     pub fn connect(
         options: &'o MigrateOptions,
         left_out: LeftOut,
-    ) -> Result<Servers<'o>, MigrateError> {
+    ) -> Result<ServerPair<'o>, FollowError> {
         let mut headcount = remote::connect(&options.target)?;
         if !remote::has_all_keys(&mut headcount)? {
-            return Err(MigrateError::Divided(options.target.target.clone()));
+            return Err(FollowError::Divided(options.target.target.clone()));
         }
         // Reading all keys must not change which ones are evicted.
         ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
         let mut redis = RedisWriter::connect(&options.source, left_out)?;
         let slots = own_slots(&mut redis.link, &options.source.target)?;
         let redis_databases = databases(&mut redis.link)?.into_iter().collect();
-        Ok(Servers { headcount, redis, map: &options.map, redis_databases, slots })
+        Ok(ServerPair { headcount, redis, map: &options.map, redis_databases, slots })
     }
 
     /// Reports what cannot be copied to Redis.
-    pub fn report_limits(&mut self) -> Result<(), MigrateError> {
+    pub fn report_limits(&mut self) -> Result<(), FollowError> {
         let lacks = match (self.redis.expiry.hashes, self.redis.expiry.sets) {
             (true, true) => "members of sorted sets",
             (true, false) => "members of sets and sorted sets",
@@ -69,7 +69,7 @@ impl<'o> Servers<'o> {
     }
 
     /// Asks again which slots Redis has. Returns whether they have changed.
-    pub fn refresh_slots(&mut self) -> Result<bool, MigrateError> {
+    pub fn refresh_slots(&mut self) -> Result<bool, FollowError> {
         if self.slots.is_none() {
             return Ok(false);
         }
@@ -85,7 +85,7 @@ impl<'o> Servers<'o> {
         &mut self,
         to: u64,
         names: impl Iterator<Item = &'n [u8]>,
-    ) -> Result<Option<Names>, MigrateError> {
+    ) -> Result<Option<NamePairs>, FollowError> {
         let Some(from) = self.map.source_database(to) else { return Ok(None) };
         if !remote::select(&mut self.headcount, to)? || !self.redis.select(from)? {
             return Ok(None);
@@ -102,7 +102,7 @@ impl<'o> Servers<'o> {
     }
 
     /// Writes those keys of a page of Headcount that differ.
-    fn write_differences(&mut self, page: &KeyPage) -> Result<(), MigrateError> {
+    fn write_differences(&mut self, page: &KeyPage) -> Result<(), FollowError> {
         let names = page.names.iter().map(Vec::as_slice);
         let Some((own, theirs)) = self.select(page.db, names)? else { return Ok(()) };
         let redis = &mut self.redis;
@@ -119,13 +119,13 @@ impl<'o> Servers<'o> {
                     redis.put(name, &value, header.expires_at_ms)?;
                 }
             }
-            Ok::<(), MigrateError>(())
+            Ok::<(), FollowError>(())
         })?;
         redis.flush()
     }
 
     /// Returns those keys of a page of Redis that Headcount could have and does not have.
-    fn extra(&mut self, page: &KeyPage) -> Result<Vec<Vec<u8>>, MigrateError> {
+    fn extra(&mut self, page: &KeyPage) -> Result<Vec<Vec<u8>>, FollowError> {
         let to = self.map.database(page.db);
         if self.map.source_database(to) != Some(page.db)
             || !remote::select(&mut self.headcount, to)?
@@ -143,7 +143,7 @@ impl<'o> Servers<'o> {
 
     /// Fails if Headcount lacks most keys of Redis. It may have restarted without its data, and the
     /// copy in Redis must not be lost, too.
-    pub fn refuse_lost_data(&mut self) -> Result<(), MigrateError> {
+    pub fn refuse_lost_data(&mut self) -> Result<(), FollowError> {
         let (mut looked, mut missing) = (0, 0);
         let mut pages = Pages::of(&mut self.redis.link)?;
         while looked < SAMPLE
@@ -154,7 +154,7 @@ impl<'o> Servers<'o> {
         }
         match 2 * missing > looked {
             true => {
-                Err(MigrateError::LostData { server: self.redis.target.clone(), missing, looked })
+                Err(FollowError::LostData { server: self.redis.target.clone(), missing, looked })
             }
             false => Ok(()),
         }
@@ -162,17 +162,17 @@ impl<'o> Servers<'o> {
 }
 
 /// A comparison that proceeds page by page, so that changes can be written in between.
-pub struct Pass {
+pub struct FullPass {
     pages: Pages,
     /// Whether the pages are Redis's, to find keys that Headcount does not have.
     finds_extra: bool,
     compared: u64,
 }
 
-impl Pass {
-    pub fn begin(servers: &mut Servers<'_>) -> Result<Pass, MigrateError> {
+impl FullPass {
+    pub fn begin(servers: &mut ServerPair<'_>) -> Result<FullPass, FollowError> {
         let pages = Pages::of(&mut servers.headcount)?;
-        Ok(Pass { pages, finds_extra: false, compared: 0 })
+        Ok(FullPass { pages, finds_extra: false, compared: 0 })
     }
 
     /// Number of Headcount's keys that were compared.
@@ -181,7 +181,7 @@ impl Pass {
     }
 
     /// Compares the next page. Returns `None` at the end.
-    pub fn step(mut self, servers: &mut Servers<'_>) -> Result<Option<Pass>, MigrateError> {
+    pub fn step(mut self, servers: &mut ServerPair<'_>) -> Result<Option<FullPass>, FollowError> {
         if self.finds_extra {
             let Some(page) = self.pages.next(&mut servers.redis.link)? else { return Ok(None) };
             let extra = servers.extra(&page)?;

@@ -13,14 +13,14 @@ mod own_slots;
 mod redis_writer;
 
 use super::checkpoint;
-use super::error::MigrateError;
+use super::error::FollowError;
 use super::left_out::LeftOut;
 use super::until_signal::until_stopped;
 use crate::cli::MigrateOptions;
 use crate::remote::{self, RemoteError, ask, call, databases, grouped, keys, libraries};
 use crate::transfer::{CHECKPOINT_PREFIX, is_checkpoint};
-use changed_keys::{Name, Watch};
-use full_pass::{Pass, Servers};
+use changed_keys::{ChangeTracker, KeyName};
+use full_pass::{FullPass, ServerPair};
 use headcount_client::Reply;
 use headcount_rdb::read_functions;
 use headcount_resp::info_text::field;
@@ -49,19 +49,19 @@ const CIRCLE: Duration = Duration::from_secs(1);
 /// # Errors
 /// Fails if a server cannot be reached at first, if going on would destroy data, or if Redis has
 /// refused anything.
-pub fn back(options: &MigrateOptions) -> Result<(), MigrateError> {
+pub fn back(options: &MigrateOptions) -> Result<(), FollowError> {
     until_stopped(options, run)
 }
 
-fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, MigrateError> {
+fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, FollowError> {
     let redis = &options.source.target;
     eprintln!(
         "Copying Headcount's changes to {redis}. What other clients write there is overwritten"
     );
-    let (mut has_begun, mut pause, mut told) = (false, RETRY, String::new());
+    let (mut has_begun, mut pause, mut reported) = (false, RETRY, String::new());
     loop {
         let mut is_in_step = false;
-        let begun = Session::begin(options, left_out, !has_begun);
+        let begun = BackSession::begin(options, left_out, !has_begun);
         has_begun |= begun.is_ok();
         let Err(error) = begun.and_then(|mut session| {
             let ended = session.run();
@@ -69,20 +69,20 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
             ended
         });
         let is_temporary = match &error {
-            MigrateError::Remote(RemoteError::Loading(_)) => true,
-            MigrateError::Remote(_) | MigrateError::NotWritten { .. } => has_begun,
+            FollowError::Remote(RemoteError::Loading(_)) => true,
+            FollowError::Remote(_) | FollowError::NotWritten { .. } => has_begun,
             _ => false,
         };
         if !is_temporary {
             return Err(error);
         }
         if is_in_step {
-            (pause, told) = (RETRY, String::new());
+            (pause, reported) = (RETRY, String::new());
         }
         let reason = error.to_string();
-        if told != reason {
+        if reported != reason {
             eprintln!("Interrupted: {reason}. Trying again");
-            told = reason;
+            reported = reason;
         }
         thread::sleep(pause);
         pause = (2 * pause).min(RETRY_MAX);
@@ -90,54 +90,55 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Migra
 }
 
 /// The work on a pair of connections, until one of them breaks.
-struct Session<'o> {
+struct BackSession<'o> {
     options: &'o MigrateOptions,
-    watch: Watch,
-    servers: Servers<'o>,
+    tracker: ChangeTracker,
+    servers: ServerPair<'o>,
     /// The comparison of all keys, while it runs.
-    pass: Option<Pass>,
+    pass: Option<FullPass>,
     is_in_step: bool,
     /// The source code of the function libraries that were written.
     libraries: Vec<Vec<u8>>,
 }
 
-impl<'o> Session<'o> {
+impl<'o> BackSession<'o> {
     fn begin(
         options: &'o MigrateOptions,
         left_out: &LeftOut,
         is_first: bool,
-    ) -> Result<Session<'o>, MigrateError> {
+    ) -> Result<BackSession<'o>, FollowError> {
         // If another `follow` copies in the opposite direction, its position moves.
-        let (prefix, positions) = (options.map.prefix.as_slice(), CHECKPOINT_PREFIX.as_bytes());
-        let is_covered = positions.starts_with(prefix);
+        let (prefix, checkpoints) = (options.map.prefix.as_slice(), CHECKPOINT_PREFIX.as_bytes());
+        let is_covered = checkpoints.starts_with(prefix);
         let prefixes: &[&[u8]] = match prefix {
             [] => &[],
             _ if is_covered => &[prefix],
-            _ if prefix.starts_with(positions) => &[positions],
-            _ => &[prefix, positions],
+            _ if prefix.starts_with(checkpoints) => &[checkpoints],
+            _ => &[prefix, checkpoints],
         };
-        let watch = Watch::begin(&options.target, prefixes)?;
-        let mut servers = Servers::connect(options, left_out.clone())?;
+        let tracker = ChangeTracker::begin(&options.target, prefixes)?;
+        let mut servers = ServerPair::connect(options, left_out.clone())?;
         if is_first {
             servers.report_limits()?;
         }
         let (pass, libraries) = (None, Vec::new());
-        let mut session = Session { options, watch, servers, pass, is_in_step: false, libraries };
+        let mut session =
+            BackSession { options, tracker, servers, pass, is_in_step: false, libraries };
         session.refuse_circle()?;
         session.servers.refuse_lost_data()?;
-        session.pass = Some(Pass::begin(&mut session.servers)?);
+        session.pass = Some(FullPass::begin(&mut session.servers)?);
         Ok(session)
     }
 
-    fn run(&mut self) -> Result<Infallible, MigrateError> {
+    fn run(&mut self) -> Result<Infallible, FollowError> {
         self.write_libraries()?;
         let mut reported = Instant::now();
         loop {
-            self.watch.check()?;
+            self.tracker.check()?;
             let begun = Instant::now();
             // A running comparison is not started again, or it might never end.
-            if self.pass.is_none() && self.watch.queue.lock().take_everything() {
-                self.pass = Some(Pass::begin(&mut self.servers)?);
+            if self.pass.is_none() && self.tracker.queue.lock().take_everything() {
+                self.pass = Some(FullPass::begin(&mut self.servers)?);
             }
             if let Some(pass) = self.pass.take() {
                 self.pass = pass.step(&mut self.servers)?;
@@ -153,7 +154,7 @@ impl<'o> Session<'o> {
                 reported = Instant::now();
                 self.write_libraries()?;
                 if self.servers.refresh_slots()? {
-                    self.watch.queue.lock().note_everything();
+                    self.tracker.queue.lock().record_everything();
                 }
                 self.report();
             }
@@ -168,24 +169,24 @@ impl<'o> Session<'o> {
             eprintln!("{} compared", keys(pass.compared()));
         }
         let written = grouped(self.servers.redis.written);
-        let waiting = self.watch.queue.lock().len();
+        let waiting = self.tracker.queue.lock().len();
         let suffix = self.servers.redis.left_out.suffix();
         eprintln!("{written} changes applied, {} waiting{suffix}", keys(waiting as u64));
     }
 
     /// Writes the first keys that have changed, and returns their number.
-    fn write_changes(&mut self) -> Result<usize, MigrateError> {
-        let names = self.watch.queue.lock().take(AT_ONCE, Instant::now());
+    fn write_changes(&mut self) -> Result<usize, FollowError> {
+        let names = self.tracker.queue.lock().take(AT_ONCE, Instant::now());
         if names.is_empty() {
             return Ok(0);
         }
         for name in names.iter().filter(|name| is_checkpoint(name)) {
             if self.is_followed(name)? {
-                return Err(MigrateError::Circle(self.options.source.target.clone()));
+                return Err(FollowError::Circle(self.options.source.target.clone()));
             }
         }
         // The names do not say in which database the keys are.
-        let Servers { headcount, redis_databases, map, .. } = &mut self.servers;
+        let ServerPair { headcount, redis_databases, map, .. } = &mut self.servers;
         let mut all: BTreeSet<u64> = databases(headcount)?.into_iter().collect();
         all.extend(redis_databases.iter().map(|db| map.database(*db)));
         for to in all {
@@ -195,11 +196,11 @@ impl<'o> Session<'o> {
     }
 
     /// Copies keys from one of Headcount's databases to Redis, and deletes those that it lacks.
-    fn write_database(&mut self, to: u64, names: &[Name]) -> Result<(), MigrateError> {
+    fn write_database(&mut self, to: u64, names: &[KeyName]) -> Result<(), FollowError> {
         let Some((own, theirs)) = self.servers.select(to, names.iter().map(|name| &**name))? else {
             return Ok(());
         };
-        let (servers, queue) = (&mut self.servers, &self.watch.queue);
+        let (servers, queue) = (&mut self.servers, &self.tracker.queue);
         let (redis, mut missing) = (&mut servers.redis, Vec::new());
         read_keys(&mut servers.headcount, &own, redis.expiry, |first, found| {
             let names = own.iter().zip(&theirs).skip(first);
@@ -211,12 +212,12 @@ impl<'o> Session<'o> {
                         let bytes = redis.put(name, &value, header.expires_at_ms)?;
                         let pause = Duration::from_secs_f64(bytes as f64 / KEY_BYTES_PER_S);
                         if pause > PACE {
-                            queue.lock().rest(&own[..].into(), Instant::now() + pause);
+                            queue.lock().cool_down(&own[..].into(), Instant::now() + pause);
                         }
                     }
                 }
             }
-            Ok::<(), MigrateError>(())
+            Ok::<(), FollowError>(())
         })?;
         redis.delete(&missing)
     }
@@ -224,14 +225,14 @@ impl<'o> Session<'o> {
     /// Queues the keys again that Redis has refused to RESTORE.
     fn requeue_refused(&mut self) {
         let names = std::mem::take(&mut self.servers.redis.again);
-        let mut queue = self.watch.queue.lock();
-        names.iter().for_each(|name| queue.note(&self.options.map.name(name)));
+        let mut queue = self.tracker.queue.lock();
+        names.iter().for_each(|name| queue.record(&self.options.map.name(name)));
     }
 
     /// Writes the function libraries that have changed. None is deleted, because Headcount may have
     /// refused one when it was moved.
-    fn write_libraries(&mut self) -> Result<(), MigrateError> {
-        let Servers { headcount, redis, .. } = &mut self.servers;
+    fn write_libraries(&mut self) -> Result<(), FollowError> {
+        let ServerPair { headcount, redis, .. } = &mut self.servers;
         let libraries = match libraries(headcount) {
             Err(RemoteError::Refused(_)) => return Ok(()),
             libraries => libraries?,
@@ -256,27 +257,27 @@ impl<'o> Session<'o> {
 
     /// Fails if `headcount follow` runs in the opposite direction. Redis sends published messages
     /// to its replicas too, so a message moves the position of a running `follow`.
-    fn refuse_circle(&mut self) -> Result<(), MigrateError> {
+    fn refuse_circle(&mut self) -> Result<(), FollowError> {
         let (source, map) = (&self.options.source.target, &self.options.map);
         let key = checkpoint::key_of(source, map);
         if !self.is_followed(&key)? {
             return Ok(());
         }
-        let Servers { headcount, redis, .. } = &mut self.servers;
+        let ServerPair { headcount, redis, .. } = &mut self.servers;
         let before = call(headcount, &[b"GET", &key])?;
         ask(&mut redis.link, &[b"PUBLISH", CHECKPOINT_PREFIX.as_bytes(), b"Is anybody there?"])?;
         let begun = Instant::now();
         while begun.elapsed() < CIRCLE {
             thread::sleep(PACE);
             if call(headcount, &[b"GET", &key])? != before {
-                return Err(MigrateError::Circle(source.clone()));
+                return Err(FollowError::Circle(source.clone()));
             }
         }
         Ok(())
     }
 
     /// Whether a key contains the position of `headcount follow` in the changes of this Redis.
-    fn is_followed(&mut self, key: &[u8]) -> Result<bool, MigrateError> {
+    fn is_followed(&mut self, key: &[u8]) -> Result<bool, FollowError> {
         let headcount = &mut self.servers.headcount;
         remote::select(headcount, 0)?;
         let Reply::Bulk(position) = ask(headcount, &[b"GET", key])? else { return Ok(false) };

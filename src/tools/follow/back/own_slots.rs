@@ -1,7 +1,7 @@
 //! The slots that a node of a Redis Cluster has.
 
 use crate::cli::Target;
-use crate::follow::error::MigrateError;
+use crate::follow::error::FollowError;
 use crate::remote::{call, info, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_store::SlotSet;
@@ -10,7 +10,7 @@ use headcount_store::SlotSet;
 ///
 /// # Errors
 /// Fails if the node has no slots, as is the case with replicas.
-pub fn own_slots(redis: &mut Client, target: &Target) -> Result<Option<SlotSet>, MigrateError> {
+pub fn own_slots(redis: &mut Client, target: &Target) -> Result<Option<SlotSet>, FollowError> {
     if !info(redis, "cluster")?.is_some_and(|info| info.contains("cluster_enabled:1")) {
         return Ok(None);
     }
@@ -20,7 +20,7 @@ pub fn own_slots(redis: &mut Client, target: &Target) -> Result<Option<SlotSet>,
     };
     let slots: SlotSet = ranges.iter().filter_map(|range| range_of(range, &me)).flatten().collect();
     match slots.is_empty() {
-        true => Err(MigrateError::NoSlots(target.clone())),
+        true => Err(FollowError::NoSlots(target.clone())),
         false => Ok(Some(slots)),
     }
 }

@@ -4,7 +4,7 @@
 //! it again.
 
 use crate::cli::{Login, Target};
-use crate::follow::error::MigrateError;
+use crate::follow::error::FollowError;
 use crate::follow::left_out::LeftOut;
 use crate::remote::{self, CommandBatch, ask_each, is_lasting, longest_argument};
 use crate::transfer::{ExpiryCommands, MEMBERS_MAX, ValueEncoder};
@@ -53,7 +53,7 @@ pub struct RedisWriter {
 }
 
 impl RedisWriter {
-    pub fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, MigrateError> {
+    pub fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, FollowError> {
         let mut link = remote::connect_redis(login)?;
         let mut knows = |commands: ExpiryCommands| {
             let probe = commands.get([b"a".to_vec()].into_iter());
@@ -82,7 +82,7 @@ impl RedisWriter {
         name: &[u8],
         value: &Value,
         expires_at_ms: Option<u64>,
-    ) -> Result<usize, MigrateError> {
+    ) -> Result<usize, FollowError> {
         let before = self.batch.bytes().len();
         let Some(kind) = value.rdb_kind() else { return Ok(0) };
         let mut push = |words: &[&[u8]]| self.batch.push(name.to_vec(), words);
@@ -125,13 +125,13 @@ impl RedisWriter {
 
     /// Deletes keys of the selected database, except those of types that Headcount lacks, which it
     /// has never had.
-    pub fn delete(&mut self, names: &[Vec<u8>]) -> Result<(), MigrateError> {
+    pub fn delete(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
         let names = self.deletable(names)?;
         self.unlink(&names)
     }
 
     /// Deletes keys of the selected database.
-    pub fn unlink(&mut self, names: &[Vec<u8>]) -> Result<(), MigrateError> {
+    pub fn unlink(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
         for name in names {
             self.batch.push(name.clone(), &[b"UNLINK", name]);
             self.written += 1;
@@ -140,7 +140,7 @@ impl RedisWriter {
     }
 
     /// Returns those keys of the selected database that exist and are of a type that Headcount has.
-    pub fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, MigrateError> {
+    pub fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, FollowError> {
         self.flush()?;
         let kinds = ask_each(&mut self.link, b"TYPE", names)?;
         let is_known = |kind: &Reply| match kind {
@@ -154,7 +154,7 @@ impl RedisWriter {
     }
 
     /// Selects a database. Returns `false` if the server has no such database.
-    pub fn select(&mut self, db: u64) -> Result<bool, MigrateError> {
+    pub fn select(&mut self, db: u64) -> Result<bool, FollowError> {
         self.flush()?;
         let is_there = remote::select(&mut self.link, db)?;
         if !is_there {
@@ -164,7 +164,7 @@ impl RedisWriter {
     }
 
     /// Loads a function library.
-    pub fn load_library(&mut self, code: &[u8]) -> Result<(), MigrateError> {
+    pub fn load_library(&mut self, code: &[u8]) -> Result<(), FollowError> {
         self.flush()?;
         if let Reply::Error(text) =
             remote::ask(&mut self.link, &[b"FUNCTION", b"LOAD", b"REPLACE", code])?
@@ -175,7 +175,7 @@ impl RedisWriter {
     }
 
     /// Sends the collected commands, and waits for the replies.
-    pub fn flush(&mut self) -> Result<(), MigrateError> {
+    pub fn flush(&mut self) -> Result<(), FollowError> {
         let batch = std::mem::take(&mut self.batch);
         for ((name, words), reply) in batch.iter().zip(batch.run(&mut self.link)?) {
             // The reply of EXEC contains those of the commands before.
@@ -194,10 +194,10 @@ impl RedisWriter {
         name: &[u8],
         command: &[u8],
         text: &[u8],
-    ) -> Result<(), MigrateError> {
+    ) -> Result<(), FollowError> {
         let reason = String::from_utf8_lossy(text).trim_end_matches('.').to_owned();
         if is_lasting(text) || ErrorCode::Moved.matches(text) {
-            return Err(MigrateError::NotWritten { server: self.target.clone(), reason });
+            return Err(FollowError::NotWritten { server: self.target.clone(), reason });
         }
         if command == b"RESTORE" {
             // The provider does not allow it, or the server is too old for the payload.

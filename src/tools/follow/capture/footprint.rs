@@ -6,7 +6,7 @@ use headcount_command::Args;
 
 /// What a command can change in its keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Touch {
+pub enum Footprint {
     /// A text is written as a whole.
     Text,
     /// An integer is counted.
@@ -18,70 +18,71 @@ pub enum Touch {
     /// The member or field at this argument is counted.
     CountMember(usize),
     /// Elements are pushed or taken at the ends of a list.
-    Ends,
+    ListEnds,
     /// Only the deadline of the key changes.
     Deadline,
     /// The parts of a stream that the arguments name.
     StreamParts,
     /// Bits or HyperLogLog registers are written. Headcount merges the command itself.
-    Cells,
+    OverlayCells,
     /// Anything may change.
     Any,
 }
 
-impl Touch {
+impl Footprint {
     /// `name` is the lower-case name of the command.
-    pub fn of(name: &str, args: Args<'_>) -> Touch {
-        let every =
-            |from: usize, step: usize| Touch::Members((from..args.len()).step_by(step).collect());
+    pub fn of(name: &str, args: Args<'_>) -> Footprint {
+        let every = |from: usize, step: usize| {
+            Footprint::Members((from..args.len()).step_by(step).collect())
+        };
         match name {
             "set" | "setnx" | "getset" | "append" | "setrange" | "mset" | "msetnx" | "msetex"
-            | "incrbyfloat" => Touch::Text,
-            "incr" | "decr" | "incrby" | "decrby" | "increx" => Touch::Count,
+            | "incrbyfloat" => Footprint::Text,
+            "incr" | "decr" | "incrby" | "decrby" | "increx" => Footprint::Count,
             "sadd" | "srem" | "hdel" | "zrem" => every(2, 1),
-            "smove" => Touch::Members(vec![3]),
+            "smove" => Footprint::Members(vec![3]),
             "hset" | "hmset" | "hsetnx" => every(2, 2),
-            "hincrby" => Touch::CountMember(2),
-            "hincrbyfloat" => Touch::Members(vec![2]),
-            "zincrby" => Touch::CountMember(3),
+            "hincrby" => Footprint::CountMember(2),
+            "hincrbyfloat" => Footprint::Members(vec![2]),
+            "zincrby" => Footprint::CountMember(3),
             "zadd" => scored(args),
             "hexpire" | "hpexpire" | "hexpireat" | "hpexpireat" | "hpersist" | "hgetex" => {
-                fields(args, 1).map_or(Touch::Any, Touch::MemberDeadlines)
+                fields(args, 1).map_or(Footprint::Any, Footprint::MemberDeadlines)
             }
-            "hgetdel" => fields(args, 1).map_or(Touch::Any, Touch::Members),
-            "hsetex" => fields(args, 2).map_or(Touch::Any, Touch::Members),
+            "hgetdel" => fields(args, 1).map_or(Footprint::Any, Footprint::Members),
+            "hsetex" => fields(args, 2).map_or(Footprint::Any, Footprint::Members),
             "lpush" | "rpush" | "lpushx" | "rpushx" | "lpop" | "rpop" | "ltrim" | "lmove"
-            | "blmove" | "rpoplpush" | "brpoplpush" => Touch::Ends,
+            | "blmove" | "rpoplpush" | "brpoplpush" => Footprint::ListEnds,
             "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" | "getex" => {
-                Touch::Deadline
+                Footprint::Deadline
             }
-            "setbit" | "bitfield" | "pfadd" => Touch::Cells,
+            "setbit" | "bitfield" | "pfadd" => Footprint::OverlayCells,
             "xadd" | "xtrim" | "xdel" | "xdelex" | "xack" | "xackdel" | "xclaim" | "xnack"
             | "xsetid" | "xgroup" => stream(args),
-            _ => Touch::Any,
+            _ => Footprint::Any,
         }
     }
 }
 
 /// ZADD: the members after the options, each after its score.
-fn scored(args: Args<'_>) -> Touch {
+fn scored(args: Args<'_>) -> Footprint {
     let is = |at: usize, option: &str| args[at].eq_ignore_ascii_case(option.as_bytes());
     let options = ["nx", "xx", "gt", "lt", "ch", "incr"];
     let first = (2..args.len()).find(|at| !options.iter().any(|option| is(*at, option)));
     let first = first.unwrap_or(args.len());
     match (2..first).any(|at| is(at, "incr")) {
-        true => Touch::CountMember((first + 1).min(args.len() - 1)),
-        false => Touch::Members((first + 1..args.len()).step_by(2).collect()),
+        true => Footprint::CountMember((first + 1).min(args.len() - 1)),
+        false => Footprint::Members((first + 1..args.len()).step_by(2).collect()),
     }
 }
 
 /// Some commands also remove parts that they do not name.
-fn stream(args: Args<'_>) -> Touch {
+fn stream(args: Args<'_>) -> Footprint {
     let removes_more = |word: &[u8]| {
         let removers = ["destroy", "delconsumer", "delref", "acked"];
         removers.iter().any(|remover| word.eq_ignore_ascii_case(remover.as_bytes()))
     };
-    if args.iter().any(removes_more) { Touch::Any } else { Touch::StreamParts }
+    if args.iter().any(removes_more) { Footprint::Any } else { Footprint::StreamParts }
 }
 
 /// The places of the fields after `FIELDS number`. Options may follow them.
@@ -99,18 +100,18 @@ mod tests {
     #[test]
     fn members_are_found_among_the_arguments() {
         for (command, expected) in [
-            ("SADD s a b", Touch::Members(vec![2, 3])),
-            ("HSET h a 1 b 2", Touch::Members(vec![2, 4])),
-            ("ZADD z NX CH 1 a 2 b", Touch::Members(vec![5, 7])),
-            ("ZADD z INCR 1 a", Touch::CountMember(4)),
-            ("HPEXPIREAT h 99 FIELDS 2 a b", Touch::MemberDeadlines(vec![5, 6])),
-            ("HSETEX h PXAT 99 FIELDS 2 a 1 b 2", Touch::Members(vec![6, 8])),
-            ("HSETEX h FIELDS 1 a 1 PXAT 99", Touch::Members(vec![4])),
-            ("SUNIONSTORE s a b", Touch::Any),
+            ("SADD s a b", Footprint::Members(vec![2, 3])),
+            ("HSET h a 1 b 2", Footprint::Members(vec![2, 4])),
+            ("ZADD z NX CH 1 a 2 b", Footprint::Members(vec![5, 7])),
+            ("ZADD z INCR 1 a", Footprint::CountMember(4)),
+            ("HPEXPIREAT h 99 FIELDS 2 a b", Footprint::MemberDeadlines(vec![5, 6])),
+            ("HSETEX h PXAT 99 FIELDS 2 a 1 b 2", Footprint::Members(vec![6, 8])),
+            ("HSETEX h FIELDS 1 a 1 PXAT 99", Footprint::Members(vec![4])),
+            ("SUNIONSTORE s a b", Footprint::Any),
         ] {
             let words = Words::new(command.split(' ').map(str::as_bytes));
             let name = command.split(' ').next().unwrap_or_default().to_lowercase();
-            assert_eq!(Touch::of(&name, Args::of(&words)), expected, "{command}");
+            assert_eq!(Footprint::of(&name, Args::of(&words)), expected, "{command}");
         }
     }
 }

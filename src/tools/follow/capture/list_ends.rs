@@ -1,20 +1,20 @@
 //! What a command does at the ends of lists.
 
-use crate::follow::external_writes::{Edits, SourceKey};
+use crate::follow::external_writes::{ExternalWrites, SourceKey};
 use headcount_base::number::{parse_i64, parse_u64};
 use headcount_command::Args;
 use headcount_store::ListView;
 
 /// Elements that a command takes from a list, the outermost first.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Taken {
+pub struct PoppedElements {
     left: Vec<Vec<u8>>,
     right: Vec<Vec<u8>>,
 }
 
-impl Taken {
+impl PoppedElements {
     /// What the command will take from the list `key`, as the list is now.
-    pub fn by(name: &str, args: Args<'_>, key: &[u8], list: &ListView<'_>) -> Taken {
+    pub fn by(name: &str, args: Args<'_>, key: &[u8], list: &ListView<'_>) -> PoppedElements {
         let len = list.len();
         let (left, right) = match name {
             "lpop" | "rpop" => {
@@ -31,23 +31,23 @@ impl Taken {
             _ => (0, 0),
         };
         let (left, right) = (left.min(len), right.min(len));
-        Taken {
+        PoppedElements {
             left: list.range(0..left).map(<[u8]>::to_vec).collect(),
             right: list.range(len - right..len).rev().map(<[u8]>::to_vec).collect(),
         }
     }
 
     /// Adds what the command has taken from the list and pushed to it.
-    pub fn tell(
+    pub fn record(
         &self,
         name: &str,
         args: Args<'_>,
         key: SourceKey<'_>,
         list: &ListView<'_>,
-        edits: &mut Edits<'_>,
+        writes: &mut ExternalWrites<'_>,
     ) {
         for (change, texts) in [("lpop", &self.left), ("rpop", &self.right)] {
-            edits.chunks(key, change, texts);
+            writes.chunks(key, change, texts);
         }
         let is_target = args.get(2) == Some(key.name);
         let end =
@@ -56,15 +56,15 @@ impl Taken {
                 false => "rpush",
             };
         let moved = match name {
-            "lpush" | "lpushx" => return edits.chunks(key, "lpush", &pushed(args)),
-            "rpush" | "rpushx" => return edits.chunks(key, "rpush", &pushed(args)),
+            "lpush" | "lpushx" => return writes.chunks(key, "lpush", &pushed(args)),
+            "rpush" | "rpushx" => return writes.chunks(key, "rpush", &pushed(args)),
             "lmove" | "blmove" if is_target => end(args.get(4)),
             "rpoplpush" | "brpoplpush" if is_target => "lpush",
             _ => return,
         };
-        let place = if moved == "lpush" { 0 } else { list.len().saturating_sub(1) };
-        if let Some(text) = list.get(place) {
-            edits.change(key, moved, &[text]);
+        let index = if moved == "lpush" { 0 } else { list.len().saturating_sub(1) };
+        if let Some(text) = list.get(index) {
+            writes.change(key, moved, &[text]);
         }
     }
 }
@@ -80,11 +80,11 @@ fn side(is_left: bool, count: usize) -> (usize, usize) {
 /// How many elements LTRIM removes on the left and on the right.
 fn trimmed(args: Args<'_>, len: usize) -> (usize, usize) {
     let signed = i64::try_from(len).unwrap_or(i64::MAX);
-    let place = |at: usize| {
-        let place = args.get(at).and_then(parse_i64).unwrap_or(0);
-        if place < 0 { place.saturating_add(signed) } else { place }
+    let index = |at: usize| {
+        let index = args.get(at).and_then(parse_i64).unwrap_or(0);
+        if index < 0 { index.saturating_add(signed) } else { index }
     };
-    let (first, last) = (place(2).clamp(0, signed), place(3).min(signed - 1));
+    let (first, last) = (index(2).clamp(0, signed), index(3).min(signed - 1));
     if first > last {
         return (len, 0);
     }

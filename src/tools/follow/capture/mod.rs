@@ -9,18 +9,18 @@ mod list_ends;
 mod stream_parts;
 
 use super::external_writes::{
-    Edits, MemberChanges, SourceKey, deadline_word, has_nearly_expired, increment_of,
+    ExternalWrites, MemberChanges, SourceKey, deadline_word, has_nearly_expired, increment_of,
 };
 use crate::remote::{Local, RemoteError, call, databases};
 use crate::transfer::{copy_database, key_names, run_on};
-use footprint::Touch;
+use footprint::Footprint;
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::table::Flags;
 use headcount_command::{Args, find_keys};
 use headcount_store::{KeyRef, Keys, Kind, Value};
-use list_ends::Taken;
+use list_ends::PoppedElements;
 use stream_parts::named_parts;
 
 /// Why a script has no effect in Headcount. Nobody knows which keys it has written.
@@ -29,31 +29,31 @@ const WHOLE_SCRIPT: &str =
 
 /// A key before a command.
 #[derive(Default)]
-struct Before {
+struct KeyBefore {
     kind: Option<Kind>,
-    ends_ms: Option<u64>,
+    expires_at_ms: Option<u64>,
     /// The value, if anything may change.
     value: Option<Value>,
     /// The text or score of the member that is counted.
     counted: Option<Vec<u8>>,
-    taken: Taken,
+    popped: PoppedElements,
     /// Members that have nearly expired and get another deadline.
-    ending: Vec<Vec<u8>>,
+    expiring: Vec<Vec<u8>>,
     /// Fields that are written after their deadline has passed.
     expired: Vec<Vec<u8>>,
     /// The DUMP of a key that has nearly expired.
     payload: Option<Vec<u8>>,
 }
 
-impl Before {
+impl KeyBefore {
     fn has_nearly_expired(&self, now_ms: u64) -> bool {
-        self.ends_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, now_ms))
+        self.expires_at_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, now_ms))
     }
 }
 
-pub struct Effects<'e, 'm> {
+pub struct ChangeCapture<'e, 'm> {
     pub copy: &'e mut Local,
-    pub edits: &'e mut Edits<'m>,
+    pub writes: &'e mut ExternalWrites<'m>,
     pub now_ms: u64,
     /// Whether the source may delete a key to free memory.
     pub evicts: bool,
@@ -63,12 +63,12 @@ pub struct Effects<'e, 'm> {
 
 /// A command with its name in the command table.
 #[derive(Clone, Copy)]
-struct Request<'r> {
+struct SourceCommand<'r> {
     name: &'static str,
     args: Args<'r>,
 }
 
-impl Effects<'_, '_> {
+impl ChangeCapture<'_, '_> {
     /// Runs a command on the copy, and adds its effects to the edits.
     ///
     /// # Errors
@@ -76,7 +76,7 @@ impl Effects<'_, '_> {
     pub fn run(&mut self, args: Args<'_>) -> Result<(), String> {
         let entry = registry::named(args).ok_or("unknown command")?;
         let name = entry.command.name;
-        let request = Request { name, args };
+        let request = SourceCommand { name, args };
         match name {
             "flushall" => return self.flush(request, None),
             "flushdb" => return self.flush(request, Some(self.copy.db())),
@@ -87,20 +87,20 @@ impl Effects<'_, '_> {
             _ if !entry.command.flags.has(Flags::WRITE) => return run_on(self.copy, request.args),
             _ => {}
         }
-        let touch = Touch::of(name, args);
+        let footprint = Footprint::of(name, args);
         let keys = self.keys(request, entry);
-        let before: Vec<Before> =
-            keys.iter().map(|(db, key)| self.before(*db, key, &touch, request)).collect();
+        let before: Vec<KeyBefore> =
+            keys.iter().map(|(db, key)| self.before(*db, key, &footprint, request)).collect();
         run_on(self.copy, request.args)?;
         for ((db, key), before) in keys.iter().zip(before) {
-            self.effect(*db, key, &before, &touch, request);
+            self.effect(*db, key, &before, &footprint, request);
         }
         Ok(())
     }
 
     /// The keys that a command may change, with their databases. MOVE and COPY name another one.
-    fn keys(&self, request: Request<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
-        let Request { name, args } = request;
+    fn keys(&self, request: SourceCommand<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
+        let SourceCommand { name, args } = request;
         let number = |at: usize| u16::try_from(args.get(at).and_then(parse_u64)?).ok();
         let db = self.copy.db();
         let found = find_keys(entry, args);
@@ -121,33 +121,43 @@ impl Effects<'_, '_> {
         keys
     }
 
-    fn before(&mut self, db: u16, name: &[u8], touch: &Touch, request: Request<'_>) -> Before {
+    fn before(
+        &mut self,
+        db: u16,
+        name: &[u8],
+        footprint: &Footprint,
+        request: SourceCommand<'_>,
+    ) -> KeyBefore {
         let key = KeyRef::new(db, name);
         let mut keys = self.copy.open(key);
-        let (kind, ends_ms) = head(&keys, key);
-        let mut before = Before { kind, ends_ms, ..Before::default() };
-        match touch {
-            Touch::Any | Touch::Count => before.value = keys.value(key).map(|(value, _)| value),
-            Touch::CountMember(at) => before.counted = member_text(&keys, key, &request.args[*at]),
-            Touch::MemberDeadlines(places) => {
-                let names = places.iter().filter_map(|at| request.args.get(*at));
-                let ends_soon = |name: &&[u8]| {
+        let (kind, expires_at_ms) = head(&keys, key);
+        let mut before = KeyBefore { kind, expires_at_ms, ..KeyBefore::default() };
+        match footprint {
+            Footprint::Any | Footprint::Count => {
+                before.value = keys.value(key).map(|(value, _)| value)
+            }
+            Footprint::CountMember(at) => {
+                before.counted = member_value(&keys, key, &request.args[*at])
+            }
+            Footprint::MemberDeadlines(indexes) => {
+                let names = indexes.iter().filter_map(|at| request.args.get(*at));
+                let expires_soon = |name: &&[u8]| {
                     let at_ms = member(&keys, key, kind, name).and_then(|(_, at_ms)| at_ms);
                     at_ms.is_some_and(|at_ms| has_nearly_expired(at_ms, self.now_ms))
                 };
-                before.ending = names.filter(ends_soon).map(<[u8]>::to_vec).collect();
+                before.expiring = names.filter(expires_soon).map(<[u8]>::to_vec).collect();
             }
-            Touch::Members(places) if kind == Some(Kind::Hash) => {
-                let names = places.iter().filter_map(|at| request.args.get(*at));
+            Footprint::Members(indexes) if kind == Some(Kind::Hash) => {
+                let names = indexes.iter().filter_map(|at| request.args.get(*at));
                 let is_over = |name: &&[u8]| {
                     field_deadline(&keys, key, name).flatten().is_some_and(|at| at <= self.now_ms)
                 };
                 before.expired = names.filter(is_over).map(<[u8]>::to_vec).collect();
             }
-            Touch::StreamParts => before.value = stream_parts(&keys, key, request),
-            Touch::Ends => {
+            Footprint::StreamParts => before.value = stream_parts(&keys, key, request),
+            Footprint::ListEnds => {
                 if let Ok(Some(list)) = keys.list(key) {
-                    before.taken = Taken::by(request.name, request.args, name, &list);
+                    before.popped = PoppedElements::by(request.name, request.args, name, &list);
                 }
             }
             _ => {}
@@ -166,52 +176,56 @@ impl Effects<'_, '_> {
         &mut self,
         db: u16,
         name: &[u8],
-        before: &Before,
-        touch: &Touch,
-        request: Request<'_>,
+        before: &KeyBefore,
+        footprint: &Footprint,
+        request: SourceCommand<'_>,
     ) {
         let key = KeyRef::new(db, name);
         let keys = self.copy.open(key);
-        let (kind, ends_ms) = head(&keys, key);
-        let of = SourceKey { db: db.into(), name, ends_ms };
+        let (kind, expires_at_ms) = head(&keys, key);
+        let of = SourceKey { db: db.into(), name, expires_at_ms };
         let had_nearly_expired = before.has_nearly_expired(self.now_ms);
         let Some(kind) = kind else {
             if before.kind.is_some() {
-                let may_have_ended = self.has_relative_deadlines && before.ends_ms.is_some();
+                let may_have_ended = self.has_relative_deadlines && before.expires_at_ms.is_some();
                 let is_expiry = had_nearly_expired || may_have_ended || self.evicts;
-                self.edits.change(of, if is_expiry { "expired" } else { "del" }, &[]);
+                self.writes.change(of, if is_expiry { "expired" } else { "del" }, &[]);
             }
             return;
         };
-        let is_over = ends_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+        let is_over = expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
         if let Some(payload) =
-            before.payload.as_ref().filter(|_| before.ends_ms != ends_ms && !is_over)
+            before.payload.as_ref().filter(|_| before.expires_at_ms != expires_at_ms && !is_over)
         {
             // The key may have expired in Headcount before it was renewed.
-            self.edits.change(of, "revive", &[payload]);
+            self.writes.change(of, "revive", &[payload]);
         }
         if before.kind.is_some_and(|before| before != kind) {
-            self.edits.change(of, "del", &[]);
+            self.writes.change(of, "del", &[]);
         }
-        Changed { keys, key, of, kind }.tell(before, touch, request, self.edits);
-        if before.ends_ms != ends_ms {
-            self.edits.change(of, "pexpireat", &[&deadline_word(ends_ms)]);
+        ChangedKey { keys, key, of, kind }.record(before, footprint, request, self.writes);
+        if before.expires_at_ms != expires_at_ms {
+            self.writes.change(of, "pexpireat", &[&deadline_word(expires_at_ms)]);
         }
     }
 
     /// FLUSHDB and FLUSHALL delete what clients of the source have written.
-    fn flush(&mut self, request: Request<'_>, db: Option<u16>) -> Result<(), String> {
+    fn flush(&mut self, request: SourceCommand<'_>, db: Option<u16>) -> Result<(), String> {
         let in_use = databases(self.copy).map_err(text)?;
         for of in in_use.into_iter().filter(|of| db.is_none_or(|db| u64::from(db) == *of)) {
             for name in key_names(self.copy, of).map_err(text)? {
-                self.edits.change(SourceKey { db: of, name: &name, ends_ms: None }, "del", &[]);
+                self.writes.change(
+                    SourceKey { db: of, name: &name, expires_at_ms: None },
+                    "del",
+                    &[],
+                );
             }
         }
         run_on(self.copy, request.args)
     }
 
     /// SWAPDB changes every key of two databases.
-    fn swap(&mut self, request: Request<'_>) -> Result<(), String> {
+    fn swap(&mut self, request: SourceCommand<'_>) -> Result<(), String> {
         let number = |at: usize| request.args.get(at).and_then(parse_u64);
         let both: Vec<u64> = [number(1), number(2)].into_iter().flatten().collect();
         let mut keys = Vec::new();
@@ -225,85 +239,88 @@ impl Effects<'_, '_> {
             .filter_map(|db| u16::try_from(*db).ok())
             .flat_map(|db| keys.iter().map(move |name| (db, name)));
         let keys: Vec<(u16, &Vec<u8>)> = keys.collect();
-        let before: Vec<Before> =
-            keys.iter().map(|(db, name)| self.before(*db, name, &Touch::Any, request)).collect();
+        let before: Vec<KeyBefore> = keys
+            .iter()
+            .map(|(db, name)| self.before(*db, name, &Footprint::Any, request))
+            .collect();
         run_on(self.copy, request.args)?;
         for ((db, name), before) in keys.into_iter().zip(before) {
-            self.effect(db, name, &before, &Touch::Any, request);
+            self.effect(db, name, &before, &Footprint::Any, request);
         }
         Ok(())
     }
 }
 
 /// A key of the copy after a command.
-struct Changed<'c, 'k> {
+struct ChangedKey<'c, 'k> {
     keys: Keys<'k>,
     key: KeyRef<'c>,
     of: SourceKey<'c>,
     kind: Kind,
 }
 
-impl Changed<'_, '_> {
+impl ChangedKey<'_, '_> {
     /// Removes the expired fields that the command has created again. Valkey sends only HSET for a
     /// count in such a field, without the HDEL that Redis sends.
-    fn remove_replaced(&self, expired: &[Vec<u8>], edits: &mut Edits<'_>) {
+    fn remove_replaced(&self, expired: &[Vec<u8>], writes: &mut ExternalWrites<'_>) {
         let is_new = |name: &&[u8]| field_deadline(&self.keys, self.key, name) == Some(None);
         let names: Vec<&[u8]> = expired.iter().map(Vec::as_slice).filter(is_new).collect();
-        edits.chunks(self.of, "hdel", &names);
+        writes.chunks(self.of, "hdel", &names);
     }
 
     /// Adds what the command has changed in the value.
-    fn tell(
+    fn record(
         &mut self,
-        before: &Before,
-        touch: &Touch,
-        request: Request<'_>,
-        edits: &mut Edits<'_>,
+        before: &KeyBefore,
+        footprint: &Footprint,
+        request: SourceCommand<'_>,
+        writes: &mut ExternalWrites<'_>,
     ) {
-        match touch {
-            Touch::Deadline => {}
-            Touch::Cells => {
+        match footprint {
+            Footprint::Deadline => {}
+            Footprint::OverlayCells => {
                 let words: Vec<&[u8]> = request.args.from(2).iter().collect();
-                edits.change(self.of, request.name, &words);
+                writes.change(self.of, request.name, &words);
             }
-            Touch::Text => {
+            Footprint::Text => {
                 if let Ok(Some(text)) = self.keys.string(self.key) {
-                    edits.change(self.of, "set", &[&text]);
+                    writes.change(self.of, "set", &[&text]);
                 }
             }
-            Touch::Members(places) | Touch::MemberDeadlines(places) => {
-                let names = places.iter().filter_map(|at| request.args.get(*at));
+            Footprint::Members(indexes) | Footprint::MemberDeadlines(indexes) => {
+                let names = indexes.iter().filter_map(|at| request.args.get(*at));
                 // If only the deadline has changed, others may have written the value meanwhile.
                 // But a member may have expired in Headcount before it was renewed.
                 let is_written = |name: &[u8]| {
-                    matches!(touch, Touch::Members(_)) || before.ending.iter().any(|it| it == name)
+                    matches!(footprint, Footprint::Members(_))
+                        || before.expiring.iter().any(|it| it == name)
                 };
                 let names: Vec<&[u8]> = names.collect();
-                self.remove_replaced(&before.expired, edits);
-                members(&self.keys, self.key, self.of, &names, is_written, edits);
+                self.remove_replaced(&before.expired, writes);
+                members(&self.keys, self.key, self.of, &names, is_written, writes);
             }
-            Touch::CountMember(at) => {
+            Footprint::CountMember(at) => {
                 let name = &request.args[*at];
-                if let Some(after) = member_text(&self.keys, self.key, name) {
+                if let Some(after) = member_value(&self.keys, self.key, name) {
                     let counted = before.counted.as_deref();
-                    count_member(self.kind, self.of, name, counted, &after, edits);
+                    count_member(self.kind, self.of, name, counted, &after, writes);
                 }
             }
-            Touch::Ends => {
+            Footprint::ListEnds => {
                 if let Ok(Some(list)) = self.keys.list(self.key) {
-                    before.taken.tell(request.name, request.args, self.of, &list, edits);
+                    before.popped.record(request.name, request.args, self.of, &list, writes);
                 }
             }
-            Touch::StreamParts => {
+            Footprint::StreamParts => {
                 let before = before.value.as_ref();
                 if let Some(parts) = stream_parts(&self.keys, self.key, request) {
-                    edits.difference(self.of, before, &parts);
+                    writes.difference(self.of, before, &parts);
                 }
             }
-            Touch::Any | Touch::Count => {
+            Footprint::Any | Footprint::Count => {
                 if let Some((value, _)) = self.keys.value(self.key) {
                     let before = before.value.as_ref().filter(|_| before.kind == Some(self.kind));
-                    edits.difference(self.of, before, &value);
+                    writes.difference(self.of, before, &value);
                 }
             }
         }
@@ -324,12 +341,12 @@ fn field_deadline(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Optio
 }
 
 /// Those parts of a stream that a command may change.
-fn stream_parts(keys: &Keys<'_>, key: KeyRef<'_>, request: Request<'_>) -> Option<Value> {
+fn stream_parts(keys: &Keys<'_>, key: KeyRef<'_>, request: SourceCommand<'_>) -> Option<Value> {
     Some(Value::Stream(named_parts(keys.stream(key).ok()??.all(), request.args)))
 }
 
 /// The text of a field, or the score of a member.
-fn member_text(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Vec<u8>> {
+fn member_value(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Vec<u8>> {
     match keys.kind(key).ok()?? {
         Kind::Hash => keys.hash(key).ok()??.get(name).map(|text| text.to_vec()),
         Kind::SortedSet => {
@@ -345,14 +362,14 @@ fn count_member(
     name: &[u8],
     before: Option<&[u8]>,
     after: &[u8],
-    edits: &mut Edits<'_>,
+    writes: &mut ExternalWrites<'_>,
 ) {
     if kind == Kind::SortedSet {
-        return edits.change(key, "zincrby", &[name, before.unwrap_or(b"0"), after]);
+        return writes.change(key, "zincrby", &[name, before.unwrap_or(b"0"), after]);
     }
     match increment_of(before, after) {
-        Some(by) => edits.change(key, "hincrby", &[name, &by]),
-        None => edits.change(key, "hset", &[name, after]),
+        Some(by) => writes.change(key, "hincrby", &[name, &by]),
+        None => writes.change(key, "hset", &[name, after]),
     }
 }
 
@@ -364,10 +381,10 @@ fn members(
     of: SourceKey<'_>,
     names: &[&[u8]],
     is_written: impl Fn(&[u8]) -> bool,
-    edits: &mut Edits<'_>,
+    writes: &mut ExternalWrites<'_>,
 ) {
     let (mut written, mut removed): (Vec<Vec<u8>>, Vec<&[u8]>) = Default::default();
-    let mut ends: Vec<(Option<u64>, &[u8])> = Vec::new();
+    let mut deadlines: Vec<(Option<u64>, &[u8])> = Vec::new();
     let kind = keys.kind(key).ok().flatten();
     let MemberChanges { add, remove, expire } = match kind {
         Some(Kind::Set) => MemberChanges::SET,
@@ -378,23 +395,23 @@ fn members(
         match member(keys, key, kind, name) {
             Some((words, at_ms)) if is_written(name) => {
                 written.extend(words);
-                ends.extend(at_ms.map(|at_ms| (Some(at_ms), *name)));
+                deadlines.extend(at_ms.map(|at_ms| (Some(at_ms), *name)));
             }
-            Some((_, at_ms)) => ends.push((at_ms, name)),
+            Some((_, at_ms)) => deadlines.push((at_ms, name)),
             None => removed.push(name),
         }
     }
-    edits.chunks(of, add, &written);
-    edits.chunks(of, remove, &removed);
-    for (at_ms, name) in ends {
-        edits.change(of, expire, &[&deadline_word(at_ms), name]);
+    writes.chunks(of, add, &written);
+    writes.chunks(of, remove, &removed);
+    for (at_ms, name) in deadlines {
+        writes.change(of, expire, &[&deadline_word(at_ms), name]);
     }
 }
 
 /// The words by which a member is added, and its deadline. `None` if there is no such member.
-type Member = Option<(Vec<Vec<u8>>, Option<u64>)>;
+type MemberState = Option<(Vec<Vec<u8>>, Option<u64>)>;
 
-fn member(keys: &Keys<'_>, key: KeyRef<'_>, kind: Option<Kind>, name: &[u8]) -> Member {
+fn member(keys: &Keys<'_>, key: KeyRef<'_>, kind: Option<Kind>, name: &[u8]) -> MemberState {
     match kind? {
         Kind::Set => {
             let set = keys.set(key).ok()??;

@@ -5,24 +5,24 @@
 //! pattern.
 
 use crate::cli::{Login, MigrateOptions};
-use crate::follow::checkpoint::Progress;
-use crate::follow::error::MigrateError;
-use crate::follow::transaction_writer::Handover;
+use crate::follow::checkpoint::Checkpoint;
+use crate::follow::error::FollowError;
+use crate::follow::transaction_writer::TransactionWriter;
 use crate::remote;
 use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_resp::info_text::field;
 
 /// By what a source is recognised.
-pub struct Identity {
+pub struct SourceIdentity {
     /// The ids of its stream: the present one, and that of the server from which it took over.
     ids: Vec<String>,
     /// Whether it is a replica in a Redis Cluster.
     pub is_cluster_replica: bool,
 }
 
-impl Identity {
+impl SourceIdentity {
     /// Asks the source. One that may not be asked has no ids.
-    pub fn of(login: &Login) -> Identity {
+    pub fn of(login: &Login) -> SourceIdentity {
         let info = remote::connect(login).map(|mut client| {
             let section = |name| remote::info(&mut client, name).ok().flatten().unwrap_or_default();
             ["replication", "cluster"].map(section).concat()
@@ -32,11 +32,14 @@ impl Identity {
         // An id of zeros means that there is none.
         let ids = ids.into_iter().filter(|id| !id.trim_matches('0').is_empty()).collect();
         let is_replica = field(&info, "role") == "slave";
-        Identity { ids, is_cluster_replica: is_replica && field(&info, "cluster_enabled") == "1" }
+        SourceIdentity {
+            ids,
+            is_cluster_replica: is_replica && field(&info, "cluster_enabled") == "1",
+        }
     }
 
-    fn has(&self, progress: &Progress) -> bool {
-        self.ids.contains(&progress.source.id)
+    fn has(&self, checkpoint: &Checkpoint) -> bool {
+        self.ids.contains(&checkpoint.source.id)
     }
 }
 
@@ -46,14 +49,14 @@ impl Identity {
 /// # Errors
 /// Headcount cannot be asked.
 pub fn recognise(
-    source: &Identity,
-    handover: &mut Handover<'_>,
+    source: &SourceIdentity,
+    writer: &mut TransactionWriter<'_>,
     options: &MigrateOptions,
-) -> Result<Option<u32>, MigrateError> {
+) -> Result<Option<u32>, FollowError> {
     let selection = options.map.to_string();
-    let mut guest = None;
-    for (key, progress) in handover.positions()? {
-        if !source.has(&progress) {
+    let mut external_id = None;
+    for (key, checkpoint) in writer.checkpoints()? {
+        if !source.has(&checkpoint) {
             continue;
         }
         let name = String::from_utf8_lossy(&key).into_owned();
@@ -63,10 +66,10 @@ pub fn recognise(
             eprintln!(
                 "Headcount already has data of this server, copied from another address. Continuing there"
             );
-            handover.take_over(&key, progress)?;
+            writer.take_over(&key, checkpoint)?;
             return Ok(None);
         }
-        guest = Some(progress.guest);
+        external_id = Some(checkpoint.external_id);
     }
-    Ok(guest)
+    Ok(external_id)
 }

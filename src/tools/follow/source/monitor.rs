@@ -5,7 +5,7 @@
 //! even if it arrives much later.
 
 use crate::cli::Login;
-use crate::follow::checkpoint::Position;
+use crate::follow::checkpoint::ReplicationOffset;
 use crate::remote;
 use headcount_client::Client;
 use headcount_node::clock::unix_ms;
@@ -25,9 +25,9 @@ const SILENT: u32 = 10;
 const SAMPLES_MAX: usize = 10_000;
 
 /// Answers of the source. The thread that asks ends when this is dropped.
-pub struct Observer(Arc<Mutex<Observed>>);
+pub struct SourceMonitor(Arc<Mutex<SourceState>>);
 
-struct Observed {
+struct SourceState {
     /// The replication id of the stream that is followed. Others have other offsets.
     id: String,
     /// How many bytes of changes the source has produced, by the latest answer.
@@ -36,35 +36,35 @@ struct Observed {
     unanswered: u32,
     /// Whether it may delete keys to free memory.
     evicts: bool,
-    samples: Samples,
+    samples: OffsetSamples,
 }
 
 /// Times at which the source was asked (Unix ms), each with the length of its stream. Of samples
 /// with the same length only the latest is kept.
 #[derive(Default)]
-struct Samples(VecDeque<(u64, u64)>);
+struct OffsetSamples(VecDeque<(u64, u64)>);
 
-impl Observer {
-    pub fn start(login: &Login) -> Observer {
-        let observed = Observed {
+impl SourceMonitor {
+    pub fn start(login: &Login) -> SourceMonitor {
+        let state = SourceState {
             id: String::new(),
             produced: None,
             unanswered: 0,
             evicts: true,
-            samples: Samples::default(),
+            samples: OffsetSamples::default(),
         };
-        let observed = Arc::new(Mutex::new(observed));
-        let (shared, login) = (Arc::downgrade(&observed), login.clone());
+        let state = Arc::new(Mutex::new(state));
+        let (shared, login) = (Arc::downgrade(&state), login.clone());
         thread::spawn(move || {
             let (mut client, mut count) = (None, 0u32);
-            while let Some(observed) = shared.upgrade() {
-                poll(&login, &mut client, count.is_multiple_of(ASK_MEMORY), &observed);
+            while let Some(state) = shared.upgrade() {
+                poll(&login, &mut client, count.is_multiple_of(ASK_MEMORY), &state);
                 count = count.wrapping_add(1);
-                drop(observed);
+                drop(state);
                 thread::sleep(INTERVAL);
             }
         });
-        Observer(observed)
+        SourceMonitor(state)
     }
 
     pub fn produced(&self) -> Option<u64> {
@@ -88,11 +88,11 @@ impl Observer {
     }
 
     /// Begins with the stream after a position. What follows was produced after `since_ms`.
-    pub fn begin(&self, since_ms: u64, position: &Position) {
-        let mut observed = self.0.lock();
-        observed.id.clone_from(&position.id);
-        observed.samples = Samples(VecDeque::from([(since_ms, position.offset)]));
-        observed.produced = None;
+    pub fn begin(&self, since_ms: u64, position: &ReplicationOffset) {
+        let mut state = self.0.lock();
+        state.id.clone_from(&position.id);
+        state.samples = OffsetSamples(VecDeque::from([(since_ms, position.offset)]));
+        state.produced = None;
     }
 
     /// Goes on with the same stream under another id.
@@ -101,8 +101,8 @@ impl Observer {
     }
 }
 
-impl Samples {
-    fn note(&mut self, asked_ms: u64, produced: u64) {
+impl OffsetSamples {
+    fn record(&mut self, asked_ms: u64, produced: u64) {
         match self.0.back_mut() {
             Some((at_ms, known)) if *known == produced => *at_ms = asked_ms,
             _ => self.0.push_back((asked_ms, produced)),
@@ -125,7 +125,7 @@ impl Samples {
     }
 }
 
-fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, observed: &Mutex<Observed>) {
+fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, state: &Mutex<SourceState>) {
     if client.is_none() {
         *client = remote::connect(login).ok();
         if let Some(client) = client {
@@ -137,19 +137,18 @@ fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, observed:
     let replication = section(client, "replication").unwrap_or_default();
     let offset = line(&replication, "master_repl_offset:").and_then(|text| text.parse().ok());
     let memory = if asks_memory { section(client, "memory") } else { None };
-    let mut observed = observed.lock();
-    let is_same = line(&replication, "master_replid:").is_none_or(|id| *id == *observed.id);
+    let mut state = state.lock();
+    let is_same = line(&replication, "master_replid:").is_none_or(|id| *id == *state.id);
     let produced = offset.filter(|_| is_same);
-    observed.produced = produced;
-    observed.unanswered =
-        if produced.is_some() { 0 } else { observed.unanswered.saturating_add(1) };
+    state.produced = produced;
+    state.unanswered = if produced.is_some() { 0 } else { state.unanswered.saturating_add(1) };
     if let Some(produced) = produced {
-        observed.samples.note(asked_ms, produced);
+        state.samples.record(asked_ms, produced);
     }
     if let Some(memory) = memory {
         let has_limit = line(&memory, "maxmemory:").is_none_or(|bytes| bytes != "0");
         let policy = line(&memory, "maxmemory_policy:");
-        observed.evicts = has_limit && policy.is_none_or(|policy| policy != "noeviction");
+        state.evicts = has_limit && policy.is_none_or(|policy| policy != "noeviction");
     }
 }
 
@@ -168,9 +167,9 @@ mod tests {
 
     #[test]
     fn a_change_was_made_after_the_last_look_that_did_not_show_it() {
-        let mut samples = Samples::default();
+        let mut samples = OffsetSamples::default();
         for (asked_ms, produced) in [(100, 10), (120, 10), (140, 30), (160, 50)] {
-            samples.note(asked_ms, produced);
+            samples.record(asked_ms, produced);
         }
         assert_eq!(samples.before(5), None, "from before the first sample");
         assert_eq!((samples.before(10), samples.before(29)), (Some(120), Some(120)));

@@ -5,8 +5,8 @@
 //! minute (`repl-timeout`).
 
 use crate::cli::Login;
-use crate::follow::checkpoint::Position;
-use crate::follow::error::MigrateError;
+use crate::follow::checkpoint::ReplicationOffset;
+use crate::follow::error::FollowError;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
 use headcount_resp::{ErrorCode, KnownError};
@@ -44,7 +44,7 @@ const TEMPORARY: [ErrorCode; 5] = [
     ErrorCode::Busy,
 ];
 
-pub struct Source {
+pub struct ReplicaLink {
     client: Client,
     acknowledged: Instant,
     /// Whether any changes have arrived.
@@ -52,19 +52,19 @@ pub struct Source {
 }
 
 /// How the stream begins.
-pub enum Beginning {
+pub enum SyncMode {
     /// With the changes since the position that was asked for. The id may be new.
-    Changes(Position),
+    Partial(ReplicationOffset),
     /// With all data, which is that of this position.
-    Everything(Position),
+    Full(ReplicationOffset),
 }
 
-impl Source {
+impl ReplicaLink {
     /// Connects, and asks for what has changed since `position`, or for everything.
     pub fn connect(
         login: &Login,
-        position: Option<&Position>,
-    ) -> Result<(Source, Beginning), MigrateError> {
+        position: Option<&ReplicationOffset>,
+    ) -> Result<(ReplicaLink, SyncMode), FollowError> {
         let mut client = remote::connect_redis(login)?;
         for words in [
             &["REPLCONF", "listening-port", NO_PORT][..],
@@ -81,32 +81,32 @@ impl Source {
         client.set_timeout(Some(SNAPSHOT)).map_err(RemoteError::Broken)?;
         let psync: &[&str] = &["PSYNC", &id, &next];
         client.send(&[psync]).map_err(RemoteError::Broken)?;
-        let mut source = Source { client, acknowledged: Instant::now(), has_begun: false };
+        let mut source = ReplicaLink { client, acknowledged: Instant::now(), has_begun: false };
         let answer = source.line()?;
         let words: Vec<&str> = answer.split_whitespace().collect();
-        let beginning = match (words.as_slice(), position) {
+        let mode = match (words.as_slice(), position) {
             (["+FULLRESYNC", id, offset], _) => {
-                let offset = offset.parse().map_err(|_| MigrateError::Protocol(answer.clone()))?;
-                Beginning::Everything(Position { id: (*id).to_owned(), offset, db: 0 })
+                let offset = offset.parse().map_err(|_| FollowError::Protocol(answer.clone()))?;
+                SyncMode::Full(ReplicationOffset { id: (*id).to_owned(), offset, db: 0 })
             }
-            (["+CONTINUE"], Some(position)) => Beginning::Changes(position.clone()),
+            (["+CONTINUE"], Some(position)) => SyncMode::Partial(position.clone()),
             (["+CONTINUE", id], Some(position)) => {
-                Beginning::Changes(Position { id: (*id).to_owned(), ..position.clone() })
+                SyncMode::Partial(ReplicationOffset { id: (*id).to_owned(), ..position.clone() })
             }
             _ => {
                 let reason = answer.trim_start_matches('-').to_owned();
                 let is_temporary = ErrorCode::of(&reason).is_some_and(|it| TEMPORARY.contains(&it));
                 return Err(match is_temporary || KnownError::CannotSync.matches(&reason) {
-                    true => MigrateError::NotReady(reason),
-                    false => MigrateError::Refused(reason),
+                    true => FollowError::NotReady(reason),
+                    false => FollowError::Refused(reason),
                 });
             }
         };
-        Ok((source, beginning))
+        Ok((source, mode))
     }
 
     /// Reads the next line that is not empty. The server sends empty ones while it is busy.
-    fn line(&mut self) -> Result<String, MigrateError> {
+    fn line(&mut self) -> Result<String, FollowError> {
         loop {
             let mut line = Vec::new();
             let read = self.client.input().read_until(b'\n', &mut line);
@@ -121,16 +121,16 @@ impl Source {
     }
 
     /// Writes the server's data, an RDB file, to `out`.
-    pub fn receive_data(&mut self, out: &mut impl Write) -> Result<(), MigrateError> {
+    pub fn receive_data(&mut self, out: &mut impl Write) -> Result<(), FollowError> {
         let head = self.line()?;
         if let Some(mark) = head.strip_prefix("$EOF:") {
             return self.receive_until(mark.as_bytes(), out);
         }
         let length = head.strip_prefix('$').and_then(|digits| digits.parse().ok());
-        let mut left: usize = length.ok_or(MigrateError::Protocol(head))?;
+        let mut left: usize = length.ok_or(FollowError::Protocol(head))?;
         while left > 0 {
             let read = self.read(left)?;
-            out.write_all(&read).map_err(MigrateError::Write)?;
+            out.write_all(&read).map_err(FollowError::Write)?;
             left -= read.len();
         }
         Ok(())
@@ -147,9 +147,9 @@ impl Source {
         Ok(read)
     }
 
-    fn receive_until(&mut self, mark: &[u8], out: &mut impl Write) -> Result<(), MigrateError> {
+    fn receive_until(&mut self, mark: &[u8], out: &mut impl Write) -> Result<(), FollowError> {
         if mark.len() != MARK_BYTES {
-            return Err(MigrateError::Protocol(
+            return Err(FollowError::Protocol(
                 "the mark of its data's end is malformed".to_owned(),
             ));
         }
@@ -159,7 +159,7 @@ impl Source {
             // The mark is the last thing that is sent until the replica answers.
             held.extend(self.read(usize::MAX)?);
             let whole = held.len().saturating_sub(MARK_BYTES);
-            out.write_all(&held[..whole]).map_err(MigrateError::Write)?;
+            out.write_all(&held[..whole]).map_err(FollowError::Write)?;
             held.drain(..whole);
             if held == mark {
                 return Ok(());

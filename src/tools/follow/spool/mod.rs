@@ -8,11 +8,11 @@
 pub mod rebuild;
 pub mod segment;
 
-use super::checkpoint::Position;
-use super::error::MigrateError;
+use super::checkpoint::ReplicationOffset;
+use super::error::FollowError;
 use crate::cli::MigrateOptions;
 use headcount_disk::DirectoryLock;
-use segment::Segment;
+use segment::SpoolSegment;
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -35,40 +35,40 @@ pub const RDB: &str = "rdb";
 pub const COMMANDS: &str = "commands";
 
 #[derive(Clone)]
-pub struct Folder {
+pub struct Spool {
     path: PathBuf,
     /// Identifies the copy. Headcount keeps it beside the position.
     pub id: u64,
     /// The present id of the source's stream. It changes when another server takes over.
     source_id: String,
-    segments: Vec<Arc<Segment>>,
+    segments: Vec<Arc<SpoolSegment>>,
     _lock: Arc<DirectoryLock>,
 }
 
-impl Folder {
+impl Spool {
     /// Opens the folder of the copy with this id or, if there is none, the one for this source and
     /// this selection of its keys.
     ///
     /// # Errors
     /// The folder cannot be used, or another process uses it.
-    pub fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Folder, MigrateError> {
+    pub fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Spool, FollowError> {
         let path = path_of(options, copy)?;
-        let io_error = |error| MigrateError::Folder { path: path.clone(), error };
+        let io_error = |error| FollowError::Spool { path: path.clone(), error };
         // It contains all data of the source.
         DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(io_error)?;
         let lock = DirectoryLock::take(&path).map_err(io_error)?;
-        let lock = lock.ok_or_else(|| MigrateError::InUse(path.clone()))?;
+        let lock = lock.ok_or_else(|| FollowError::InUse(path.clone()))?;
         let id = id_of(&path).unwrap_or_default();
         let source_id = fs::read_to_string(path.join(SOURCE_FILE)).unwrap_or_default();
-        let mut folder = Folder {
+        let mut spool = Spool {
             path: path.clone(),
             id,
             source_id,
             segments: Vec::new(),
             _lock: Arc::new(lock),
         };
-        folder.find_segments().map_err(io_error)?;
-        Ok(folder)
+        spool.find_segments().map_err(io_error)?;
+        Ok(spool)
     }
 
     pub fn path(&self) -> &Path {
@@ -81,8 +81,8 @@ impl Folder {
     }
 
     /// Converts an error of the file system into one that names the folder.
-    pub fn io_error(&self, error: io::Error) -> MigrateError {
-        MigrateError::Folder { path: self.path.clone(), error }
+    pub fn io_error(&self, error: io::Error) -> FollowError {
+        FollowError::Spool { path: self.path.clone(), error }
     }
 
     /// Opens the segments from the oldest data on, up to the first that is missing. Whatever is
@@ -94,7 +94,7 @@ impl Folder {
             if !path.exists() {
                 break;
             }
-            match Segment::open(path, number)? {
+            match SpoolSegment::open(path, number)? {
                 Some(segment) => self.segments.push(Arc::new(segment)),
                 None => break,
             }
@@ -103,28 +103,28 @@ impl Folder {
     }
 
     /// The files with this extension, by the place that their names state.
-    fn places(&self, extension: &str) -> io::Result<Vec<(Place, PathBuf)>> {
+    fn offsets(&self, extension: &str) -> io::Result<Vec<(SpoolOffset, PathBuf)>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.path)? {
             let path = entry?.path();
             let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
-            let place =
-                Place::parse(stem).filter(|_| path.extension() == Some(OsStr::new(extension)));
-            found.extend(place.map(|place| (place, path)));
+            let spool_offset = SpoolOffset::parse(stem)
+                .filter(|_| path.extension() == Some(OsStr::new(extension)));
+            found.extend(spool_offset.map(|spool_offset| (spool_offset, path)));
         }
         Ok(found)
     }
 
     /// All data, the oldest first.
-    fn data(&self) -> io::Result<Vec<(Place, PathBuf)>> {
-        let mut data = [self.places(RDB)?, self.places(COMMANDS)?].concat();
+    fn data(&self) -> io::Result<Vec<(SpoolOffset, PathBuf)>> {
+        let mut data = [self.offsets(RDB)?, self.offsets(COMMANDS)?].concat();
         data.sort_unstable();
         Ok(data)
     }
 
     /// Where data as of a place is stored.
-    pub fn data_file(&self, place: Place) -> PathBuf {
-        self.path.join(format!("{}-{}.{COMMANDS}", place.segment, place.offset))
+    pub fn data_file(&self, spool_offset: SpoolOffset) -> PathBuf {
+        self.path.join(format!("{}-{}.{COMMANDS}", spool_offset.segment, spool_offset.offset))
     }
 
     pub fn file(&self, number: u64, extension: &str) -> PathBuf {
@@ -135,22 +135,25 @@ impl Folder {
     ///
     /// # Errors
     /// The folder cannot be read.
-    pub fn data_before(&self, place: Place) -> io::Result<Option<(Place, PathBuf)>> {
-        Ok(self.data()?.into_iter().rfind(|(at, _)| *at <= place))
+    pub fn data_before(
+        &self,
+        spool_offset: SpoolOffset,
+    ) -> io::Result<Option<(SpoolOffset, PathBuf)>> {
+        Ok(self.data()?.into_iter().rfind(|(at, _)| *at <= spool_offset))
     }
 
-    pub fn segment(&self, number: u64) -> Option<&Arc<Segment>> {
+    pub fn segment(&self, number: u64) -> Option<&Arc<SpoolSegment>> {
         self.segments.iter().find(|segment| segment.number == number)
     }
 
-    pub fn last(&self) -> Option<&Arc<Segment>> {
+    pub fn last(&self) -> Option<&Arc<SpoolSegment>> {
         self.segments.last()
     }
 
     /// The position up to which the source's stream is in the folder.
-    pub fn end(&self) -> Option<Position> {
+    pub fn end(&self) -> Option<ReplicationOffset> {
         let end = self.segments.iter().rev().find_map(|segment| segment.end())?;
-        Some(Position { id: self.source_id.clone(), ..end })
+        Some(ReplicationOffset { id: self.source_id.clone(), ..end })
     }
 
     /// Notes the id under which the source's stream continues.
@@ -168,12 +171,13 @@ impl Folder {
     /// Whether the changes since the latest data take so much more room than the data that it
     /// should be stored again.
     pub fn is_overgrown(&self) -> bool {
-        let Some((place, data)) = self.data().ok().and_then(|mut data| data.pop()) else {
+        let Some((spool_offset, data)) = self.data().ok().and_then(|mut data| data.pop()) else {
             return false;
         };
         let data_bytes = fs::metadata(data).map_or(0, |metadata| metadata.len());
-        let since = self.segments.iter().filter(|segment| segment.number >= place.segment);
-        let bytes = since.map(|segment| segment.len()).sum::<u64>().saturating_sub(place.offset);
+        let since = self.segments.iter().filter(|segment| segment.number >= spool_offset.segment);
+        let bytes =
+            since.map(|segment| segment.len()).sum::<u64>().saturating_sub(spool_offset.offset);
         bytes > CHANGES_MIN_BYTES.max(CHANGES_PER_DATA * data_bytes)
     }
 
@@ -186,9 +190,9 @@ impl Folder {
     ///
     /// # Errors
     /// The folder cannot be written.
-    pub fn start_anew(&mut self, source_id: &str) -> io::Result<()> {
+    pub fn reset(&mut self, source_id: &str) -> io::Result<()> {
         self.segments.clear();
-        for (_, path) in [self.data()?, self.places(STREAM)?].concat() {
+        for (_, path) in [self.data()?, self.offsets(STREAM)?].concat() {
             fs::remove_file(path)?;
         }
         self.rename_source(source_id)?;
@@ -197,7 +201,7 @@ impl Folder {
     }
 
     /// Adds a segment, whose number has to be the next.
-    pub fn add(&mut self, segment: Arc<Segment>) {
+    pub fn add(&mut self, segment: Arc<SpoolSegment>) {
         self.segments.push(segment);
     }
 
@@ -211,8 +215,8 @@ impl Folder {
         let latest = data.pop();
         let Some((kept, _)) = latest.and(data.pop()) else { return Ok(()) };
         self.segments.retain(|segment| segment.number >= kept.segment);
-        let segments = self.places(STREAM)?.into_iter();
-        let segments = segments.filter(|(place, _)| place.segment < kept.segment);
+        let segments = self.offsets(STREAM)?.into_iter();
+        let segments = segments.filter(|(spool_offset, _)| spool_offset.segment < kept.segment);
         for (_, path) in data.into_iter().chain(segments) {
             fs::remove_file(path)?;
         }
@@ -222,32 +226,32 @@ impl Folder {
 
 /// A place in the segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct SpoolOffset {
     pub segment: u64,
     pub offset: u64,
 }
 
-impl Place {
+impl SpoolOffset {
     /// Parses the name of a file without its extension: `SEGMENT` or `SEGMENT-OFFSET`.
-    fn parse(stem: &str) -> Option<Place> {
+    fn parse(stem: &str) -> Option<SpoolOffset> {
         let (segment, offset) = stem.split_once('-').unwrap_or((stem, "0"));
-        Some(Place { segment: segment.parse().ok()?, offset: offset.parse().ok()? })
+        Some(SpoolOffset { segment: segment.parse().ok()?, offset: offset.parse().ok()? })
     }
 }
 
-fn id_of(folder: &Path) -> Option<u64> {
-    fs::read_to_string(folder.join(ID_FILE)).ok()?.trim().parse().ok()
+fn id_of(spool: &Path) -> Option<u64> {
+    fs::read_to_string(spool.join(ID_FILE)).ok()?.trim().parse().ok()
 }
 
 /// A folder below `--dir` or, without that, below one of the user.
-fn path_of(options: &MigrateOptions, copy: Option<u64>) -> Result<PathBuf, MigrateError> {
+fn path_of(options: &MigrateOptions, copy: Option<u64>) -> Result<PathBuf, FollowError> {
     let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     let base = options.dir.clone().or_else(|| {
         let state = variable("XDG_STATE_HOME").map(PathBuf::from);
         let state = state.or_else(|| Some(PathBuf::from(variable("HOME")?).join(".local/state")));
         Some(state?.join("headcount/follow"))
     });
-    let base = base.ok_or(MigrateError::NoFolder)?;
+    let base = base.ok_or(FollowError::NoSpool)?;
     let mut folders = fs::read_dir(&base).into_iter().flatten().flatten().map(|entry| entry.path());
     let known = folders.find(|path| copy.is_some() && id_of(path) == copy);
     let name = format!("{} to {}{}", options.source.target, options.target.target, options.map);

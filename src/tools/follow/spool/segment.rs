@@ -1,7 +1,7 @@
 //! Parts of the source's stream, as files. One thread appends what arrives; another reads it as
 //! fast as Headcount takes it, also after a restart.
 
-use crate::follow::checkpoint::Position;
+use crate::follow::checkpoint::ReplicationOffset;
 use parking_lot::{Condvar, Mutex};
 use rustix::fs::{FallocateFlags, fallocate};
 use std::fs::File;
@@ -15,28 +15,28 @@ use std::time::{Duration, UNIX_EPOCH};
 /// one of the segment before.
 const HEAD: &str = "headcount-follow 1";
 
-pub struct Segment {
+pub struct SpoolSegment {
     /// Segments are read in the order of their numbers.
     pub number: u64,
     /// Where the segment begins in the source's stream.
-    pub source: Option<Position>,
+    pub source: Option<ReplicationOffset>,
     /// The database that the first command concerns; `None` for that of the segment before.
     pub db: Option<u64>,
     path: PathBuf,
     file: File,
     head_bytes: u64,
     /// Length of the content, and whether more may follow.
-    state: Mutex<State>,
+    state: Mutex<SegmentState>,
     has_grown: Condvar,
 }
 
 #[derive(Clone, Copy)]
-struct State {
+struct SegmentState {
     bytes: u64,
     is_open: bool,
 }
 
-impl Segment {
+impl SpoolSegment {
     /// Creates an empty segment in place of any file of that name.
     ///
     /// # Errors
@@ -44,9 +44,9 @@ impl Segment {
     pub fn create(
         path: PathBuf,
         number: u64,
-        source: Option<Position>,
+        source: Option<ReplicationOffset>,
         db: Option<u64>,
-    ) -> io::Result<Segment> {
+    ) -> io::Result<SpoolSegment> {
         let mut file =
             File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
         let mut head = HEAD.to_owned();
@@ -57,15 +57,24 @@ impl Segment {
         head.push('\n');
         file.write_all(head.as_bytes())?;
         let (head_bytes, state) =
-            (head.len() as u64, Mutex::new(State { bytes: 0, is_open: true }));
-        Ok(Segment { number, source, db, path, file, head_bytes, state, has_grown: Condvar::new() })
+            (head.len() as u64, Mutex::new(SegmentState { bytes: 0, is_open: true }));
+        Ok(SpoolSegment {
+            number,
+            source,
+            db,
+            path,
+            file,
+            head_bytes,
+            state,
+            has_grown: Condvar::new(),
+        })
     }
 
     /// Opens a segment of an earlier run. Returns `None` if the file is none.
     ///
     /// # Errors
     /// The file cannot be read.
-    pub fn open(path: PathBuf, number: u64) -> io::Result<Option<Segment>> {
+    pub fn open(path: PathBuf, number: u64) -> io::Result<Option<SpoolSegment>> {
         let file = File::options().read(true).write(true).open(&path)?;
         let mut head = String::new();
         let head_bytes = BufReader::new(&file).read_line(&mut head)? as u64;
@@ -76,10 +85,11 @@ impl Segment {
         let id = words.next().map(str::to_owned);
         let mut number_of = || words.next()?.parse().ok();
         let (offset, db) = (number_of(), number_of());
-        let source = id.zip(offset).map(|(id, offset)| Position { id, offset, db: 0 });
+        let source = id.zip(offset).map(|(id, offset)| ReplicationOffset { id, offset, db: 0 });
         let bytes = file.metadata()?.len().saturating_sub(head_bytes);
-        let (state, has_grown) = (Mutex::new(State { bytes, is_open: false }), Condvar::new());
-        Ok(Some(Segment { number, source, db, path, file, head_bytes, state, has_grown }))
+        let (state, has_grown) =
+            (Mutex::new(SegmentState { bytes, is_open: false }), Condvar::new());
+        Ok(Some(SpoolSegment { number, source, db, path, file, head_bytes, state, has_grown }))
     }
 
     pub fn path(&self) -> &Path {
@@ -99,9 +109,9 @@ impl Segment {
     }
 
     /// The position after the content in the source's stream.
-    pub fn end(&self) -> Option<Position> {
+    pub fn end(&self) -> Option<ReplicationOffset> {
         let source = self.source.clone()?;
-        Some(Position { offset: source.offset + self.len(), ..source })
+        Some(ReplicationOffset { offset: source.offset + self.len(), ..source })
     }
 
     /// Appends to the content. If that fails, nothing is appended.
@@ -170,11 +180,11 @@ mod tests {
 
     #[test]
     fn a_segment_is_read_while_it_grows_and_after_a_restart() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("1.stream");
-        let from = Position { id: "abc".to_owned(), offset: 100, db: 0 };
+        let spool = tempfile::tempdir().expect("a folder");
+        let path = spool.path().join("1.stream");
+        let from = ReplicationOffset { id: "abc".to_owned(), offset: 100, db: 0 };
         let segment =
-            Segment::create(path.clone(), 1, Some(from.clone()), Some(3)).expect("a file");
+            SpoolSegment::create(path.clone(), 1, Some(from.clone()), Some(3)).expect("a file");
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 segment.append(b"one ").expect("written");
@@ -185,8 +195,8 @@ mod tests {
             while segment.read(read.len() as u64, 3, wait, &mut read).expect("read") {}
             assert_eq!(read, b"one two");
         });
-        let again = Segment::open(path, 1).expect("read").expect("a segment");
+        let again = SpoolSegment::open(path, 1).expect("read").expect("a segment");
         assert_eq!((again.source.clone(), again.db, again.len()), (Some(from.clone()), Some(3), 7));
-        assert_eq!(again.end(), Some(Position { offset: 107, ..from }));
+        assert_eq!(again.end(), Some(ReplicationOffset { offset: 107, ..from }));
     }
 }
