@@ -86,7 +86,7 @@ impl Schedule {
     }
 }
 
-/// Returns when the first backup of this run is due, in Unix seconds.
+/// Returns when this process has to write its first backup, in Unix seconds.
 fn first_s(node: &Arc<Node>, backups: &Backups, now_s: u64) -> u64 {
     let last_s = last_s(&backups.dir);
     node.last_backup_s.store(last_s.unwrap_or(0), Relaxed);
@@ -132,7 +132,7 @@ fn write(node: &Arc<Node>, folder: &Path) -> Result<PathBuf, BackupError> {
     Ok(path)
 }
 
-/// The present time, such as `2026-12-20T22-15-57Z`.
+/// Returns the present time, such as `2026-12-20T22-15-57Z`.
 fn time() -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
@@ -148,7 +148,7 @@ fn remove_old(folder: &Path, keep: usize) -> io::Result<()> {
     all.iter().take(old).try_for_each(fs::remove_file)
 }
 
-/// The backups in a folder, the oldest first.
+/// Returns the backups in a folder, the oldest first.
 fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
     let mut paths: Vec<PathBuf> = paths.collect::<io::Result<_>>()?;
@@ -156,12 +156,12 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         name.starts_with(BEGIN) && name.ends_with(END)
     });
-    // Times of this format sort like texts.
+    // Times of this format sort like strings.
     paths.sort();
     Ok(paths)
 }
 
-/// When the last backup was finished, in Unix seconds; `None` if there is none.
+/// Returns when the last backup was finished, in Unix seconds, or `None` if there is none.
 fn last_s(folder: &Path) -> Option<u64> {
     modified_s(files(folder).ok()?.last()?)
 }

@@ -1,7 +1,7 @@
-//! The position up to which Headcount has the changes of a source. Headcount itself stores it.
+//! The checkpoint, which says up to where Headcount has the changes of a source.
 //!
-//! It is written in the same transaction as the changes, so that each change is applied once even
-//! if `headcount follow` or the server is killed and started again.
+//! Headcount itself stores the checkpoint, in the same transaction as the changes. So each change
+//! is applied once, even if `headcount follow` or the server is killed and restarted.
 
 use super::spool::SpoolOffset;
 use crate::cli::{KeyMap, Target};
@@ -9,7 +9,7 @@ use crate::remote::{Link, RemoteError, call};
 use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_client::Reply;
 
-/// A position in a source's stream of changes.
+/// A position in the source's replication stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicationOffset {
     /// Redis's replication id, which names a history of the data.
@@ -20,33 +20,32 @@ pub struct ReplicationOffset {
     pub db: u64,
 }
 
-/// What Headcount has of a source.
+/// The point up to which Headcount has the changes of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The position in the source's stream.
     pub source: ReplicationOffset,
-    /// The node id under which Headcount merges what the source writes.
+    /// The id of the external writer under which Headcount merges what the source writes.
     pub external_id: u32,
-    /// The folder with the copy of the source's data, by its id.
+    /// The id of the spool that has the copy of the source's data.
     pub copy: u64,
-    /// The position in the segments of that folder.
+    /// The position in the segments of that spool.
     pub spool_offset: SpoolOffset,
-    /// A time (Unix ms) before which the source has not made the changes that follow; 0 if none is
-    /// known.
+    /// A lower bound (Unix ms) for when the source made the changes after the checkpoint, or 0.
     pub made_after_ms: u64,
 }
 
-/// What the position's key contains.
+/// The content of a checkpoint's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredCheckpoint {
     Nothing,
-    /// The position of a release that had no copy of the source's data.
+    /// The key was written by a release that kept no copy of the source's data.
     EarlierRelease,
     Current(Checkpoint),
 }
 
 impl StoredCheckpoint {
-    /// The copy to which the position belongs, by the id of its folder.
+    /// Returns the id of the spool to which the checkpoint belongs, once the full sync is complete.
     pub fn copy(&self) -> Option<u64> {
         match self {
             StoredCheckpoint::Current(checkpoint) if checkpoint.spool_offset.segment > 0 => {
@@ -57,12 +56,12 @@ impl StoredCheckpoint {
     }
 }
 
-/// The key that contains the position in a server's stream. Each selection of keys has its own.
+/// Returns the name of the checkpoint's key. Each source and selection of keys has its own.
 pub fn key_of(source: &Target, map: &KeyMap) -> Vec<u8> {
     format!("{CHECKPOINT_PREFIX}{source}{map}").into_bytes()
 }
 
-/// Reads what an earlier run, or an earlier connection, has stored.
+/// Reads the checkpoint that an earlier process or connection has stored.
 pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     Ok(match call(link, &[b"GET", key])? {
@@ -72,7 +71,7 @@ pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteE
     })
 }
 
-/// Reads the position, and watches it until the next transaction.
+/// Reads the checkpoint, and watches its key until the next transaction.
 pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     call(link, &[b"WATCH", key])?;
@@ -80,8 +79,8 @@ pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, Remote
 }
 
 impl Checkpoint {
-    /// The value of the key. It begins with the position in the source's stream, which is all that
-    /// earlier releases read.
+    /// Returns the value of the checkpoint's key. It begins with the replication offset, which is
+    /// all that earlier releases read.
     pub fn encode(&self) -> Vec<u8> {
         let Checkpoint {
             source: ReplicationOffset { id, offset: at, db }, external_id, copy, ..

@@ -1,4 +1,4 @@
-//! Errors of moving between servers.
+//! Errors of `headcount follow`.
 
 use crate::cli::Target;
 use crate::import::ImportError;
@@ -6,7 +6,7 @@ use crate::remote::{RemoteError, grouped};
 use std::io;
 use std::path::PathBuf;
 
-/// Why a server cannot be followed, compared or exported. The text is shown to the user.
+/// Why a server cannot be followed. The text is shown to the user.
 #[derive(Debug, thiserror::Error)]
 pub enum FollowError {
     #[error(transparent)]
@@ -21,7 +21,8 @@ pub enum FollowError {
          them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
     )]
     Divided(Target),
-    /// Unlike [`FollowError::Remote`], this ends `follow`, whose copy is ahead of Headcount.
+    /// Unlike [`FollowError::Remote`], this error is not retried, because the copy of the source's
+    /// data is already ahead of Headcount.
     #[error(
         "Headcount does not take the next changes. {0}\nNone of them is lost: remove the cause, and start `headcount \
          follow` again"
@@ -53,7 +54,7 @@ pub enum FollowError {
     #[error(
         "Headcount has data of this server, but the copy that an earlier `headcount follow` has kept is not in {}. It is \
          needed to find out what has changed since. If it is in another directory, name that by --dir. Otherwise copy \
-         everything anew with --again: this replaces keys, including what clients of Headcount have counted in them",
+         everything from scratch with --again: this replaces keys, including what clients of Headcount have counted in them",
         .0.display()
     )]
     SpoolMissing(PathBuf),

@@ -1,7 +1,7 @@
-//! The commands that bring a change of the source to Headcount.
+//! Builds the commands that bring a change of the source to Headcount.
 //!
-//! They are GUEST commands: Headcount merges them as those of one more writer, so they cover only
-//! what clients of the source have written.
+//! These are GUEST commands, which Headcount merges as the writes of an external writer. So they
+//! overwrite or delete only what clients of the source have written.
 
 use crate::cli::KeyMap;
 use crate::remote::CommandBatch;
@@ -18,14 +18,14 @@ use std::mem::discriminant;
 /// Maximum number of elements in one command.
 const CHUNK: usize = 1_000;
 const NO_DEADLINE: &[u8] = b"-1";
-/// Time before its deadline from which a key or member counts as expired. It may have expired in
+/// Time before its deadline from which a key or member counts as expired, because it may expire in
 /// Headcount before its renewal arrives.
 const NEARLY_MS: u64 = 2_000;
 
 /// Commands for Headcount.
 pub type WriteBatch = CommandBatch<WriteTag>;
 
-/// What is known of a command besides its words.
+/// The database and the label of a command in a [`WriteBatch`].
 #[derive(Clone, Copy)]
 pub struct WriteTag {
     /// The database of Headcount.
@@ -61,9 +61,9 @@ pub struct SourceKey<'k> {
 
 pub struct ExternalWrites<'m> {
     pub map: &'m KeyMap,
-    /// The node id under which Headcount merges what the source writes, as a word.
+    /// The id of the external writer, as a command argument.
     external_id: String,
-    /// How long ago the changes may have been made, as a word.
+    /// How long ago the source may have made the changes, as a command argument.
     age_ms: String,
     now_ms: u64,
     batch: WriteBatch,
@@ -78,7 +78,7 @@ pub fn increment_of(before: Option<&[u8]>, after: &[u8]) -> Option<Vec<u8>> {
     Some(parse_i64(after)?.checked_sub(before.map_or(Some(0), parse_i64)?)?.to_string().into())
 }
 
-/// A deadline as a word of a command.
+/// Formats a deadline as a command argument.
 pub fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
     at_ms.map_or_else(|| NO_DEADLINE.to_vec(), |at_ms| at_ms.to_string().into_bytes())
 }
@@ -128,8 +128,8 @@ impl<'m> ExternalWrites<'m> {
         }
     }
 
-    /// Adds what turns one value of the source into another. Integers are counted, so that what
-    /// clients of Headcount have counted is kept.
+    /// Adds the changes that turn one value of the source into another. A changed integer is sent
+    /// as an increment, so that increments by clients of Headcount are kept.
     pub fn difference(&mut self, key: SourceKey<'_>, before: Option<&Value>, after: &Value) {
         if before.is_some_and(|before| discriminant(before) != discriminant(after)) {
             self.change(key, "del", &[]);
@@ -223,9 +223,8 @@ impl<'m> ExternalWrites<'m> {
     fn stream(&mut self, key: SourceKey<'_>, before: &[PlainPart], after: &[PlainPart]) {
         let known: HashMap<&[u8], &[u8]> =
             before.iter().map(|(name, body, _)| (&name[..], &body[..])).collect();
-        // The clock of the copy stands still, so it does not know when a consumer was active.
-        let activity =
-            ConsumerActivity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
+        // The clock of the copy is stopped, so the copy does not know when a consumer was active.
+        let activity = ConsumerActivity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
         let mut by_deadline: BTreeMap<Option<u64>, Vec<&[u8]>> = BTreeMap::new();
         for (name, body, at_ms) in after {
             if known.get(&name[..]) != Some(&&body[..]) {
@@ -243,7 +242,7 @@ impl<'m> ExternalWrites<'m> {
         );
     }
 
-    /// Sends the part between the elements that both lists begin and end with.
+    /// Adds the change of the part between the common prefix and the common suffix of two lists.
     fn list(&mut self, key: SourceKey<'_>, before: &[Vec<u8>], after: &[Vec<u8>]) {
         let same = |pairs: &mut dyn Iterator<Item = (&Vec<u8>, &Vec<u8>)>| {
             pairs.take_while(|(before, after)| before == after).count()

@@ -1,9 +1,4 @@
-//! `headcount follow`: copies the data of a running Redis or Valkey, and then merges its changes.
-//!
-//! To Headcount the source is one more writer. So `follow` keeps a true copy of the source's data,
-//! as a replica does, and hands over what each command has changed in it (`effects`, `edits`). The
-//! copy and the stream since then are also on disk (`folder`), so that a restart goes on where the
-//! last run has ended. Headcount stores that position together with the changes (`position`).
+//! The main loop of `headcount follow`: connects to the source, copies its data, and keeps up.
 
 use super::checkpoint::{Checkpoint, ReplicationOffset, StoredCheckpoint};
 use super::error::FollowError;
@@ -41,21 +36,21 @@ const RETRY: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval at which the state is shown.
 const REPORT: Duration = Duration::from_secs(10);
-/// Fewer missing keys are never taken for a loss of the source's data.
+/// Minimum number of missing keys that is taken for a loss of the source's data.
 const LOST_MIN: u64 = 10;
-/// Interval at which Headcount gets the position if nothing has changed for it. Changes before that
-/// are read again after a restart, and old ones are removed at some point.
+/// Interval at which a checkpoint is written even if nothing has changed for Headcount. Otherwise
+/// the checkpoint could point to changes that compaction has removed.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a step waits for changes.
 const WAIT: Duration = Duration::from_millis(50);
 
-/// Why a replica in a Redis Cluster is not copied. Its keys would count twice.
+/// The reason why a replica in a Redis Cluster is not copied: its keys would count twice.
 const CLUSTER_REPLICA: &str = "it is a replica in its cluster now. Its keys belong to a master: run a `headcount follow` for that one";
 
 /// Runs `headcount follow` until it is interrupted.
 ///
 /// # Errors
-/// Fails if one of the servers refuses what is needed, if the changes since an earlier run are no
+/// Fails if one of the servers refuses what is needed, if the changes since the checkpoint are no
 /// longer known, or if anything was left out.
 pub fn follow(options: &MigrateOptions) -> Result<(), FollowError> {
     until_stopped(options, run)
@@ -124,24 +119,23 @@ struct Follower<'o> {
     monitor: SourceMonitor,
     /// The copy of the source's data; `None` until Headcount has all data for the first time.
     applier: Option<StreamApplier>,
-    /// The node id under which Headcount merges what the source writes.
+    /// The id of the external writer under which Headcount merges what the source writes.
     external_id: u32,
-    /// Stores the data as of now when its changes take too much room.
+    /// The thread that writes a new snapshot when the spooled changes take too much room.
     compaction: Option<JoinHandle<Result<(), FollowError>>>,
-    /// Whether old changes stay in the folder, because removing them has failed.
+    /// Whether old changes stay in the spool, because removing them has failed.
     keeps_all: bool,
-    /// The time (Unix ms) up to which the folder had all changes of the source when the last
+    /// The time (Unix ms) up to which the spool had all changes of the source when the last
     /// connection ended.
     complete_until_ms: u64,
-    /// A time (Unix ms) before which the source has not made the changes that are not applied yet.
+    /// A lower bound (Unix ms) for when the source made the changes that are not applied yet.
     made_after_ms: u64,
-    /// When Headcount last got a position.
+    /// When the last checkpoint was written.
     checkpointed: Instant,
 }
 
 impl Follower<'_> {
-    /// Rebuilds the copy as of the position that Headcount has stored. Without one, everything is
-    /// copied.
+    /// Rebuilds the copy as of Headcount's checkpoint. Without a checkpoint, a full sync follows.
     fn resume(&mut self) -> Result<(), FollowError> {
         self.applier = match &self.writer.stored {
             StoredCheckpoint::Nothing => None,
@@ -160,7 +154,7 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// Continues after changes that are in the folder already.
+    /// Continues after the changes that are in the spool already (a partial sync).
     fn continue_stream(
         &mut self,
         source: ReplicaLink,
@@ -168,7 +162,7 @@ impl Follower<'_> {
     ) -> Result<Option<RemoteError>, FollowError> {
         eprintln!("Continuing at byte {} of the changes", grouped(position.offset));
         if self.monitor.produced_after(position.offset).is_none() {
-            // This run has not asked the source yet.
+            // The monitor has no sample yet, because this process has just started.
             let written_ms = self.spool.last().and_then(|last| last.written_ms());
             self.monitor.begin(written_ms.unwrap_or_default(), &position);
         }
@@ -189,7 +183,7 @@ impl Follower<'_> {
         segment.map(Arc::new).map_err(|error| self.spool.io_error(error))
     }
 
-    /// Receives all data, and brings Headcount to its state. What has changed meanwhile follows.
+    /// Runs a full sync, and then applies what has changed meanwhile.
     fn copy(
         &mut self,
         mut source: ReplicaLink,
@@ -230,7 +224,7 @@ impl Follower<'_> {
         })
     }
 
-    /// Hands all data over for the first time.
+    /// Loads the source's RDB file and writes all its data to Headcount for the first time.
     fn begin(&mut self, data: &Path) -> Result<(), FollowError> {
         let (copy, loaded) = load(data, &self.options.map, self.options.memory_max_bytes)?;
         eprint!("{}", loaded.report);
@@ -249,8 +243,8 @@ impl Follower<'_> {
         }
     }
 
-    /// Hands all data over. This has to be repeated if Headcount has lost a part meanwhile, or has
-    /// executed the last transaction of a `headcount follow` that was killed.
+    /// Writes all data to Headcount. The caller has to repeat this if Headcount has lost a part
+    /// meanwhile, or has executed the last transaction of a `headcount follow` that was killed.
     fn write_all_data(
         &mut self,
         applier: &mut StreamApplier,
@@ -259,8 +253,8 @@ impl Follower<'_> {
         let existing = match &stored {
             StoredCheckpoint::Nothing if self.external_id > 0 => ExistingKeys::OfSource,
             StoredCheckpoint::Current(earlier) => {
-                // The guest stays the same. If this copy is interrupted, too, the next one can
-                // still delete what the earlier one has written.
+                // The external writer keeps its id. If this sync is interrupted too, the next one
+                // can still delete what the earlier one has written.
                 self.external_id = earlier.external_id;
                 match !self.options.again && self.writer.has_other_copy(self.external_id)? {
                     true => ExistingKeys::OfSource,
@@ -289,7 +283,8 @@ impl Follower<'_> {
         self.writer.write(&WriteBatch::default(), Some(&checkpoint))
     }
 
-    /// Compares the new data with the copy, which has to have everything that had arrived before.
+    /// Spools the difference between the copy and the data of a repeated full sync, after the copy
+    /// has applied everything that had arrived before.
     fn spool_difference(
         &mut self,
         data: &Path,
@@ -311,8 +306,8 @@ impl Follower<'_> {
             return Err(FollowError::SourceLostData { server, missing, looked, position });
         }
         segment.set_open(false);
-        // Under its own name the segment is complete. Only then does the new stream count, whose
-        // segment follows it.
+        // Renaming marks the segment as complete. The segment of the new stream follows it, and is
+        // ignored after a restart until then.
         let renamed = fs::rename(part, self.spool.file(number, STREAM));
         renamed.map_err(|error| self.spool.io_error(error))?;
         let id = next.source.as_ref().map(|source| source.id.clone()).unwrap_or_default();
@@ -404,8 +399,8 @@ impl Follower<'_> {
         }
     }
 
-    /// Stores the data as of now if its changes take too much room, and removes old ones when it is
-    /// done.
+    /// Starts a compaction if the spooled changes take too much room, and removes old changes when
+    /// a compaction has finished.
     fn compact_if_overgrown(&mut self) {
         if let Some(compaction) = self.compaction.take_if(|compaction| compaction.is_finished()) {
             let compacted = compaction.join().unwrap_or_else(|panic| resume_unwind(panic));
@@ -438,7 +433,7 @@ impl Follower<'_> {
             }
             None => Some(self.complete_until_ms),
         };
-        // The observer knows nothing of what an earlier run or connection has left in the folder.
+        // The monitor has no samples for what an earlier process or connection has spooled.
         let made_after_ms = made_after_ms.unwrap_or(self.made_after_ms);
         let age_ms = unix_ms().saturating_sub(made_after_ms);
         let mut writes = ExternalWrites::new(&self.options.map, self.external_id, age_ms);
@@ -471,7 +466,7 @@ impl Follower<'_> {
         Ok(step)
     }
 
-    /// Continues from the state with which Headcount was restarted.
+    /// Continues from the older checkpoint with which Headcount was restarted.
     fn roll_back(&mut self) -> Result<(), FollowError> {
         eprintln!("Headcount has lost its latest writes: applying the changes since then again");
         // The copy is ahead of Headcount, so it must not be used if rebuilding it fails.

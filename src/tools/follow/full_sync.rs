@@ -1,4 +1,5 @@
-//! All data of the source: loading it, writing it to Headcount, and comparing it with earlier data.
+//! Full synchronisation: loads all data of the source, and either writes it to Headcount or
+//! compares it with the earlier copy.
 
 use super::checkpoint::{Checkpoint, ReplicationOffset, StoredCheckpoint};
 use super::error::FollowError;
@@ -27,11 +28,10 @@ const BATCHES: usize = 2;
 /// Interval at which the progress is shown.
 const REPORT: Duration = Duration::from_secs(5);
 
-/// Loads an RDB file into a server in this process. Also returns what was found, of the keys that
-/// `selection` takes.
+/// Loads an RDB file into a scratch server. The report covers the keys that `selection` takes.
 ///
 /// # Errors
-/// The file is damaged, or its data takes more memory than allowed.
+/// Fails if the file is damaged, or if its data takes more memory than allowed.
 pub fn load(
     file: &Path,
     selection: &KeyMap,
@@ -49,17 +49,14 @@ pub fn load(
 /// What happens to keys that Headcount has already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExistingKeys {
-    /// There are none.
+    /// Headcount has no keys.
     None,
     Replaced,
-    /// Only what the source had written in them is replaced.
+    /// Only what the source had written in the keys is replaced.
     OfSource,
 }
 
 /// Writes all data to Headcount, and deletes what an earlier copy has written in other keys.
-///
-/// # Errors
-/// Headcount cannot take the data.
 pub fn write_all_data(
     writer: &mut TransactionWriter<'_>,
     copy: &mut Local,
@@ -79,8 +76,8 @@ pub fn write_all_data(
         spool_offset: SpoolOffset { segment: 0, offset: earlier.unwrap_or_default() },
         ..Checkpoint::default()
     };
-    // Headcount executes nothing any more that a killed `headcount follow` has sent, because that
-    // was watching the position.
+    // Writing the checkpoint aborts any transaction that a killed `headcount follow` has sent,
+    // because that transaction watches the checkpoint.
     let mut written = write(writer, &WriteBatch::default(), &mut checkpoint)?;
     if written == CommitOutcome::Done && earlier.is_some() {
         written = delete_earlier_copy(writer, options, copy, &mut checkpoint)?;
@@ -91,7 +88,7 @@ pub fn write_all_data(
     }
 }
 
-/// Writes a part of the copy. Each gets a position of its own, by which a lost part is noticed.
+/// Writes a part of the copy. Each part gets its own checkpoint, so that a lost part is noticed.
 fn write(
     writer: &mut TransactionWriter<'_>,
     batch: &WriteBatch,
@@ -181,7 +178,7 @@ fn read_all(
                 ExistingKeys::Replaced => writes.delete(key),
                 ExistingKeys::OfSource => writes.change(key, "del", &[]),
             }
-            // A key that has expired since the copy was made leaves nothing, either.
+            // A key that has expired since the copy was made is only deleted.
             if expires_at_ms.is_none_or(|at_ms| at_ms > unix_ms()) {
                 writes.difference(key, None, &value);
             }
@@ -203,7 +200,7 @@ fn value(copy: &Local, db: u64, name: &[u8]) -> Option<(Value, Option<u64>)> {
     copy.open(key).value(key)
 }
 
-/// The deadline of a key; `None` if there is no such key.
+/// Returns the deadline of a key, or `None` if there is no such key.
 fn deadline(copy: &Local, db: u64, name: &[u8]) -> Option<Option<u64>> {
     let key = KeyRef::new(u16::try_from(db).ok()?, name);
     copy.open(key).deadline(key).ok()?
@@ -220,9 +217,6 @@ pub struct SyncDifference {
 }
 
 /// Writes commands that turn the earlier data into the new.
-///
-/// # Errors
-/// The segment cannot be written.
 pub fn write_difference(
     before: &mut Local,
     after: &mut Local,
@@ -274,9 +268,6 @@ pub fn write_difference(
 }
 
 /// Writes commands that create all data of a copy, and select the same database as it has.
-///
-/// # Errors
-/// The segment cannot be written.
 pub fn write_all(copy: &mut Local, segment: &SpoolSegment) -> Result<(), FollowError> {
     let selected = copy.db();
     write_difference(&mut Local::scratch(), copy, segment)?;

@@ -1,4 +1,5 @@
-//! The writes that a move could not apply, counted by reason. They decide its exit code.
+//! The writes that `headcount follow` could not apply, counted by reason. They decide its exit
+//! code.
 
 use super::error::FollowError;
 use crate::remote::grouped;
@@ -27,7 +28,7 @@ struct LeftOutCounts {
 }
 
 impl LeftOut {
-    /// Keeps the counts in a file from now on, and begins with those that an earlier run has left.
+    /// Keeps the counts in a file from now on, and begins with those that the file already has.
     pub fn keep_in(&self, file: PathBuf) {
         let mut counts = self.0.lock();
         for line in fs::read_to_string(&file).unwrap_or_default().lines() {
@@ -51,7 +52,7 @@ impl LeftOut {
         }
     }
 
-    /// Notes that at least so many keys are missing. Each full copy finds the same keys again.
+    /// Records that at least this many keys are missing. Each full sync finds the same keys again.
     pub fn at_least(&self, reason: &str, keys: u64) {
         self.0.lock().update(reason, |count| count.max(keys));
     }
@@ -80,7 +81,7 @@ impl LeftOut {
         }
     }
 
-    /// The end of a line about the progress, which is empty as long as nothing is left out.
+    /// Returns the end of a progress line, which is empty as long as nothing is left out.
     pub fn suffix(&self) -> String {
         match self.0.lock().total() {
             0 => String::new(),

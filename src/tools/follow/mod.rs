@@ -1,8 +1,12 @@
-//! Moving from a running Redis or Valkey to Headcount, client by client, and back.
+//! `headcount follow`: copies the data of a running Redis or Valkey, the source, and then merges
+//! its changes. With `--back`, the module `back` copies in the opposite direction.
 //!
-//! `follow` copies the data and then applies every change, as a replica of that server does.
-//! `compare` finds keys that differ. For the way back, `back` keeps Redis up to date from
-//! Headcount, and `export` writes a file that Redis loads.
+//! To Headcount the source is an external writer. `follow` keeps an exact copy of the source's data
+//! in a scratch server, as a replica does. It runs each command of the replication stream on that
+//! copy, finds out what has changed (`capture`), and sends only that change to Headcount
+//! (`external_writes`). A snapshot of the copy and the stream since then are also on disk
+//! (`spool`), and each transaction stores how far Headcount has got (`checkpoint`), so a restart
+//! neither loses nor repeats a change. See docs/design/follow.md.
 
 mod back;
 mod capture;

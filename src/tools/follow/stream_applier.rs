@@ -67,8 +67,8 @@ impl StreamApplier {
         }
     }
 
-    /// Applies the next commands of the segment up to `limit`. Waits for a while if there are none.
-    /// Without `effects` only the copy changes, because Headcount has them already.
+    /// Applies the next commands of the segment up to `limit`, and waits for a while if there are
+    /// none. Without `effects` only the copy changes, because Headcount already has these changes.
     pub fn step(
         &mut self,
         segment: &SpoolSegment,
@@ -147,13 +147,13 @@ impl StreamApplier {
         self.has_relative_deadlines |= with_absolute_deadline(&name, args, now_ms).is_some();
 
         let Some(CaptureSink { writes, evicts, left_out }) = sink else {
-            // What fails here was counted when it was handed over.
+            // A command that fails here was counted as left out when it was first applied.
             run_replicated(&mut self.copy, args, now_ms, run_on).ok();
             return;
         };
         if let Some(label) = ["publish", "spublish", "function"].into_iter().find(|it| *it == name)
         {
-            // If it fails, Headcount says so.
+            // An error of the copy is ignored, because Headcount reports the same one.
             writes.plain(0, label, &args.iter().collect::<Vec<_>>());
             run_on(&mut self.copy, args).ok();
             return;

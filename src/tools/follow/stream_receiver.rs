@@ -54,7 +54,8 @@ pub fn receive(
 }
 
 /// Appends what has arrived to the segment, and waits while the disk is full. The source closes the
-/// connection if that takes too long, and sends the rest later. Returns false if it was given up.
+/// connection if that takes too long, and sends the rest later. Returns `false` if the thread was
+/// told to end meanwhile.
 fn store(arrived: &mut Vec<u8>, segment: &SpoolSegment, shared: &ReceiverState) -> bool {
     let mut is_reported = false;
     while let Err(error) = segment.append(arrived) {

@@ -1,8 +1,8 @@
-//! Writes changes to the Headcount server: transactions, each with the position that it reaches.
+//! Writes changes to Headcount in transactions, each with the checkpoint that it reaches.
 //!
-//! The position is watched between them. It changes if the server has lost writes, as a node does
-//! that its cluster had forgotten, and then the next transaction is not executed. The position is
-//! written as the guest, too, so that a node loses it exactly with the guest's changes.
+//! The checkpoint's key is watched between transactions. It changes if the server has lost writes,
+//! as a removed node does when it rejoins, and then the next transaction is not executed. The
+//! checkpoint is an external write too, so a node loses it exactly when it loses the changes.
 
 use super::checkpoint::{self, Checkpoint, StoredCheckpoint};
 use super::error::FollowError;
@@ -25,13 +25,13 @@ const RETRY: Duration = Duration::from_millis(500);
 pub struct TransactionWriter<'o> {
     login: &'o Login,
     client: Client,
-    /// The key that contains the position.
+    /// The name of the checkpoint's key.
     key: Vec<u8>,
-    /// What the server has stored, as far as is known.
+    /// The checkpoint that the server had when it was last read or written.
     pub stored: StoredCheckpoint,
     /// Whether the server has a database of this number.
     databases: BTreeMap<u64, bool>,
-    /// Counts the edits that the server does not take.
+    /// Counts the writes that the server refuses.
     pub left_out: LeftOut,
     pub applied: u64,
 }
@@ -42,9 +42,9 @@ enum TransactionFailure {
     Broken(RemoteError),
     /// The server refuses writes at present, for instance because its memory is full.
     Refused(String),
-    /// Somebody else has changed the position.
+    /// The checkpoint has changed since it was watched.
     Moved,
-    /// These edits concern keys that cannot be in a transaction.
+    /// The writes at these indexes concern linearizable keys, which cannot be in a transaction.
     Linearizable(Vec<usize>),
     Fatal(FollowError),
 }
@@ -52,7 +52,7 @@ enum TransactionFailure {
 /// A command in a transaction.
 struct QueuedCommand {
     label: &'static str,
-    /// The index of the edit, if it is one.
+    /// The index of the command in its [`WriteBatch`], or `None` for MULTI, SELECT and the like.
     edit: Option<usize>,
 }
 
@@ -65,7 +65,7 @@ pub enum CommitOutcome {
 }
 
 impl<'o> TransactionWriter<'o> {
-    /// Connects to the server and reads the position that it has stored.
+    /// Connects to the server and reads its checkpoint.
     pub fn connect(
         options: &'o MigrateOptions,
         left_out: LeftOut,
@@ -84,9 +84,9 @@ impl<'o> TransactionWriter<'o> {
         Ok(TransactionWriter { login, client, key, stored, databases, left_out, applied: 0 })
     }
 
-    /// Writes edits in one transaction, which also stores `progress` if there is any. Waits while
-    /// the server cannot be reached or refuses writes. After an error the move must not go on,
-    /// because the server lacks these edits.
+    /// Sends writes in one transaction, which also stores `checkpoint` if there is one. Waits while
+    /// the server cannot be reached or refuses writes. After an error `follow` must not go on,
+    /// because the server lacks these writes.
     pub fn write(
         &mut self,
         writes: &WriteBatch,
@@ -136,13 +136,13 @@ impl<'o> TransactionWriter<'o> {
         }
     }
 
-    /// Reads what is stored. Returns what was stored before.
+    /// Reads the checkpoint again, and returns the previous one.
     fn read_again(&mut self) -> Result<StoredCheckpoint, FollowError> {
         let stored = checkpoint::watch(&mut self.client, &self.key)?;
         Ok(std::mem::replace(&mut self.stored, stored))
     }
 
-    /// Connects again, and reads what is stored. Returns what was stored before.
+    /// Connects again, reads the checkpoint, and returns the previous one.
     fn reconnect(&mut self) -> Result<StoredCheckpoint, FollowError> {
         loop {
             thread::sleep(RETRY);
@@ -165,8 +165,8 @@ impl<'o> TransactionWriter<'o> {
         }
     }
 
-    /// Sends the transaction once, without the edits in `unfit`. Those that it leaves out are added
-    /// there, so that another attempt does not count them again.
+    /// Sends the transaction once, without the writes whose indexes are in `skipped`. Writes that
+    /// are left out are added to `skipped`, so that another attempt does not count them again.
     fn try_to_write(
         &mut self,
         writes: &WriteBatch,
@@ -202,7 +202,7 @@ impl<'o> TransactionWriter<'o> {
         }
         batch.push(own("EXEC"), &[b"EXEC"]);
         batch.push(own("WATCH"), &[b"WATCH", &self.key]);
-        // The counts are on disk before the position moves past their writes.
+        // The counts are on disk before the checkpoint moves past their writes.
         self.left_out.save();
         self.execute(&batch)
     }
@@ -252,12 +252,12 @@ impl<'o> TransactionWriter<'o> {
         Ok(is_there)
     }
 
-    /// The key in which the position is stored.
+    /// Returns the name of the checkpoint's key.
     pub fn key(&self) -> String {
         String::from_utf8_lossy(&self.key).into_owned()
     }
 
-    /// The positions of all moves, with their keys.
+    /// Returns the checkpoints of all sources, with the names of their keys.
     pub fn checkpoints(&mut self) -> Result<Vec<(Vec<u8>, Checkpoint)>, FollowError> {
         call(&mut self.client, &[b"SELECT", b"0"])?;
         let mut found = Vec::new();
@@ -270,7 +270,7 @@ impl<'o> TransactionWriter<'o> {
         Ok(found)
     }
 
-    /// Whether the same guest has also copied another selection of keys.
+    /// Whether the same external writer has also copied another selection of keys.
     pub fn has_other_copy(&mut self, external_id: u32) -> Result<bool, FollowError> {
         let checkpoints = self.checkpoints()?;
         Ok(checkpoints
@@ -278,7 +278,7 @@ impl<'o> TransactionWriter<'o> {
             .any(|(key, checkpoint)| *key != self.key && checkpoint.external_id == external_id))
     }
 
-    /// Continues from the position of another key, which is renamed.
+    /// Continues from the checkpoint in another key, which is renamed.
     pub fn take_over(&mut self, key: &[u8], checkpoint: Checkpoint) -> Result<(), FollowError> {
         call(&mut self.client, &[b"RENAME", key, &self.key])?;
         self.stored = StoredCheckpoint::Current(checkpoint);
@@ -291,7 +291,7 @@ impl<'o> TransactionWriter<'o> {
     }
 }
 
-/// Connects, after a server that has just started has loaded its data.
+/// Connects to a server, and waits while it is loading its data.
 fn connect_loaded(login: &Login) -> Result<Client, RemoteError> {
     let mut has_reported = false;
     loop {

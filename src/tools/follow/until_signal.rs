@@ -1,4 +1,4 @@
-//! Runs a move until the user stops it.
+//! Runs `headcount follow` in either direction until the user stops it.
 
 use super::error::FollowError;
 use super::left_out::LeftOut;
@@ -9,14 +9,14 @@ use std::thread;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
-/// A move, which ends by itself only if it fails.
+/// The main loop of one direction, which ends by itself only if it fails.
 type Work = fn(&MigrateOptions, &LeftOut) -> Result<Infallible, FollowError>;
 
 /// Runs `work` until SIGINT or SIGTERM. The caller then has to end the process, and with it the
-/// thread of `work`: a move may be killed at any moment.
+/// thread of `work`, which is safe to kill at any moment.
 ///
 /// # Errors
-/// `work` has failed, or has left something out.
+/// Fails if `work` has failed or has left something out.
 pub fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), FollowError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     runtime.map_err(FollowError::Start)?.block_on(async {

@@ -2,7 +2,7 @@
 //! commands.
 //!
 //! The keys of an RDB file are sent while the file is read, so memory does not depend on its size.
-//! An append-only file is a history of commands, which `replay` first runs in a scratch server.
+//! An append-only file is a history of commands, which a scratch server runs first.
 
 mod aof_replay;
 mod at_start;
@@ -118,7 +118,7 @@ impl RedisData {
         Ok(RedisData { files, first })
     }
 
-    /// Writes all data to the server behind `link`.
+    /// Writes all data to the server of `link`.
     fn import(
         self,
         settings: &ImportSettings,

@@ -20,24 +20,25 @@ pub struct AllKeys {
     pages: Option<Pages>,
 }
 
-/// Whose keys are listed.
+/// Which keys are listed.
 enum ListingScope {
-    /// Those of the first server, whether or not other groups have more.
+    /// The keys of the first server, whether or not other node groups have more.
     Server,
-    /// Those of a cluster in which the first server has all keys.
+    /// The keys of a cluster in which the first server has all keys.
     Undivided,
-    /// Those of groups that had these slots at the start.
+    /// The keys of the node groups that had these slots at the start.
     Groups(Vec<SlotSet>),
 }
 
 impl AllKeys {
-    /// The keys of one server, whether or not other groups have more.
+    /// Lists the keys of one server, whether or not other node groups have more.
     pub fn of(link: impl Link + 'static) -> AllKeys {
         let (extent, groups) = (ListingScope::Server, Vec::new());
         AllKeys { first: Box::new(link), extent, groups, group: None, pages: None }
     }
 
-    /// The keys of the cluster to which a server belongs. All groups have to accept the login.
+    /// Lists the keys of the cluster to which a server belongs. All groups have to accept the
+    /// login.
     ///
     /// # Errors
     /// Fails if the server cannot be used, or reaches no node of some group.
@@ -108,9 +109,6 @@ impl AllKeys {
 }
 
 /// Whether a server has all keys, because it is in no cluster or its group has all slots.
-///
-/// # Errors
-/// Fails if the connection broke.
 pub fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
     Ok(match info(link, "replication")? {
         Some(info) => !field(&info, "slots").parse().is_ok_and(|slots: usize| slots < KEY_SLOTS),
@@ -125,7 +123,7 @@ fn ranges(link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
     }
 }
 
-/// The slots of each group, by the host and the port of its primary.
+/// Returns the slots of each node group, by the host and the port of its primary.
 fn primaries(link: &mut dyn Link) -> Result<BTreeMap<(String, u16), SlotSet>, RemoteError> {
     let mut slots: BTreeMap<(String, u16), Vec<u16>> = BTreeMap::new();
     for (address, range) in ranges(link)?.iter().filter_map(primary_of) {

@@ -1,5 +1,5 @@
-//! Shared parts of what works on a running server: the connection to another process or to the node
-//! of this one, progress output and SCAN.
+//! What the subcommands share that work on a running server: the connection to another process or
+//! to the node of this one, pipelining, SCAN, and progress output.
 
 mod all_keys;
 mod connect;
@@ -31,9 +31,6 @@ const NAME_BYTES: usize = 128;
 
 /// Returns the maximum length of an argument in bytes. The server closes the connection if one is
 /// longer.
-///
-/// # Errors
-/// Fails if the connection broke.
 pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
     let bytes = config_value(link, "proto-max-bulk-len")?.and_then(|digits| parse_u64(&digits));
     Ok(bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(ARGUMENT_BYTES_MAX))

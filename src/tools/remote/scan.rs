@@ -111,9 +111,6 @@ pub struct KeyPage {
 
 impl Pages {
     /// Begins with the first database that contains keys.
-    ///
-    /// # Errors
-    /// See [`databases`].
     pub fn of(link: &mut dyn Link) -> Result<Pages, RemoteError> {
         Ok(Pages { databases: databases(link)?.into(), cursor: END.to_vec() })
     }

@@ -7,11 +7,11 @@ use headcount_client::Reply;
 use headcount_resp::info_text::{field, numbered, part};
 use headcount_store::SlotSet;
 
-/// What the cluster knows of some groups.
+/// What the cluster knows of the node groups that the user has named.
 pub struct NamedGroups {
-    /// The slots that they have now.
+    /// The slots that the groups have now.
     pub slots: SlotSet,
-    /// Whether all of them have lost their data, and have not restored it yet.
+    /// Whether all of the groups have lost their data, and have not restored it yet.
     pub are_lost: bool,
 }
 

@@ -17,8 +17,8 @@ use std::ops::RangeInclusive;
 const UNKNOWN: &str = "unknown command";
 const LACKING: &str = "its key has a type that Headcount lacks";
 
-/// Runs a command as its source has, by calling `run` with each command that this takes. A relative
-/// deadline counts from `now_ms`.
+/// Runs a command as its source has, by calling `run` with each command that it translates to. A
+/// relative deadline counts from `now_ms`.
 ///
 /// # Errors
 /// Returns why the command cannot be applied. The keys that it has replaced in the source are
@@ -75,17 +75,14 @@ pub fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
     }
 }
 
-/// The database to which COPY writes, if it names one.
+/// Returns the database to which COPY writes, if the command names one.
 pub fn copy_database(args: Args<'_>) -> Option<u16> {
     // If the option is repeated, the last one counts.
     let option = (3..args.len()).rfind(|at| is(args, *at, "db"))?;
     u16::try_from(parse_u64(args.get(option + 1)?)?).ok()
 }
 
-/// The names of all keys of a database. The selected database stays the same.
-///
-/// # Errors
-/// The copy has no such database.
+/// Returns the names of all keys of a database. The selected database stays the same.
 pub fn key_names(copy: &mut Local, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
     let selected = copy.db();
     let select = |copy: &mut Local, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
@@ -109,7 +106,7 @@ fn is(args: Args<'_>, at: usize, word: &str) -> bool {
     args.get(at).is_some_and(|given| given.eq_ignore_ascii_case(word.as_bytes()))
 }
 
-/// The slots whose keys a node of a Redis Cluster deletes after they have moved to another.
+/// Returns the slots whose keys a node of a Redis Cluster deletes after they have migrated.
 fn dropped_slots(name: &str, args: Args<'_>) -> Option<Vec<RangeInclusive<u64>>> {
     let slot = |at| parse_u64(args.get(at)?);
     match name {
@@ -139,7 +136,7 @@ fn without_option(name: &str, args: Args<'_>) -> Option<Words> {
     (!left_out.is_empty()).then(|| Words::new(kept.map(|(_, word)| word)))
 }
 
-/// The places of XX among the options of SET or MSETEX, which begin at `at`.
+/// Returns the indexes of XX among the options of SET or MSETEX, which begin at `at`.
 fn conditions_on_existence(args: Args<'_>, mut at: usize) -> Vec<usize> {
     let mut indexes = Vec::new();
     while at < args.len() {
@@ -150,7 +147,7 @@ fn conditions_on_existence(args: Args<'_>, mut at: usize) -> Vec<usize> {
     indexes
 }
 
-/// The places of all options on the deadline except the last, from `first` up to FIELDS. A source
+/// Returns the indexes of all expiry options except the last, from `first` up to FIELDS. A source
 /// that lets its clients repeat such an option makes only the last one absolute.
 fn overridden_deadlines(args: Args<'_>, first: usize) -> Vec<usize> {
     let width = |at| match at {
@@ -163,8 +160,8 @@ fn overridden_deadlines(args: Args<'_>, first: usize) -> Vec<usize> {
     options.into_iter().flatten().collect()
 }
 
-/// The places of LIMIT and its count in XADD or XTRIM. Redis replaces `~` by the exact threshold
-/// that it has reached, and leaves LIMIT in place, which its replicas ignore.
+/// Returns the indexes of LIMIT and its count in XADD or XTRIM. Redis replaces `~` by the exact
+/// threshold that it has reached, and leaves LIMIT in place, which its replicas ignore.
 fn exact_limits(args: Args<'_>) -> Vec<usize> {
     let (mut indexes, mut at) = (Vec::new(), 2);
     while let Some(word) = args.get(at) {
@@ -192,7 +189,8 @@ fn lacks_first_key(name: &str, args: Args<'_>, copy: &Local) -> bool {
         .is_some_and(|key| copy.open(key).exists(key) == Ok(false))
 }
 
-/// The keys whose values a command replaces, with their databases. `db` is the selected one.
+/// Returns the keys whose values a command replaces, with their databases. `db` is the selected
+/// one.
 fn replaced_keys(args: Args<'_>, db: u16) -> Vec<(u16, &[u8])> {
     let Some(entry) = registry::named(args) else { return Vec::new() };
     let db = copy_database(args).filter(|_| entry.command.name == "copy").unwrap_or(db);

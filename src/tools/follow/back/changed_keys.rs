@@ -21,8 +21,7 @@ const NAMES_BYTES: usize = 256 << 20;
 const NAME_COST: usize = 64;
 /// Maximum time that a read may block.
 const READ: Duration = Duration::from_secs(5);
-/// Time without any message after which the connection counts as broken. Meanwhile Headcount is
-/// asked for an answer.
+/// Time without any message after which the connection counts as broken. A PING is sent meanwhile.
 const SILENCE: Duration = Duration::from_secs(30);
 
 pub type KeyName = Arc<[u8]>;
@@ -66,7 +65,7 @@ impl ChangedKeys {
         self.waiting.push_back(name);
     }
 
-    /// Notes that any key may have changed.
+    /// Records that any key may have changed.
     pub fn record_everything(&mut self) {
         *self = ChangedKeys { everything: true, ..ChangedKeys::default() };
     }
@@ -92,7 +91,7 @@ impl ChangedKeys {
         names
     }
 
-    /// Holds a key back until then, however often it changes.
+    /// Holds a key back until a time, however often it changes.
     pub fn cool_down(&mut self, name: &KeyName, until: Instant) {
         // A change since the key was read is written after the pause, too.
         let has_changed = self.known.remove(name);
@@ -117,7 +116,7 @@ pub struct ChangeTracker {
 }
 
 impl ChangeTracker {
-    /// Begins with all changes from now on to keys whose names have one of the prefixes.
+    /// Starts to track all changes to keys whose names have one of the prefixes.
     pub fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<ChangeTracker, RemoteError> {
         let mut client = remote::connect(login)?;
         let mut tracking: Vec<&[u8]> = vec![b"CLIENT", b"TRACKING", b"ON", b"BCAST"];

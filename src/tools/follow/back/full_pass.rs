@@ -79,7 +79,7 @@ impl<'o> ServerPair<'o> {
         Ok(has_changed)
     }
 
-    /// Selects one of Headcount's databases and the one that belongs to it. Returns the names that
+    /// Selects one of Headcount's databases and its counterpart in Redis. Returns the names that
     /// are copied, or `None` if there are no such databases.
     pub fn select<'n>(
         &mut self,

@@ -35,7 +35,7 @@ const RETRY: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
 /// Time in which changes are collected, so that a counter is not written for each increment.
 const PACE: Duration = Duration::from_millis(50);
-/// Interval at which the state is shown, and functions are looked at.
+/// Interval at which the state is shown and function libraries are compared.
 const REPORT: Duration = Duration::from_secs(10);
 /// Number of changed keys that are written at once.
 const AT_ONCE: usize = 500;
@@ -89,7 +89,7 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Follo
     }
 }
 
-/// The work on a pair of connections, until one of them breaks.
+/// One connection to each server, and the work on them until one breaks.
 struct BackSession<'o> {
     options: &'o MigrateOptions,
     tracker: ChangeTracker,
@@ -107,7 +107,7 @@ impl<'o> BackSession<'o> {
         left_out: &LeftOut,
         is_first: bool,
     ) -> Result<BackSession<'o>, FollowError> {
-        // If another `follow` copies in the opposite direction, its position moves.
+        // Checkpoints are tracked too, because one changes if another `follow` copies forwards.
         let (prefix, checkpoints) = (options.map.prefix.as_slice(), CHECKPOINT_PREFIX.as_bytes());
         let is_covered = checkpoints.starts_with(prefix);
         let prefixes: &[&[u8]] = match prefix {
@@ -256,7 +256,7 @@ impl<'o> BackSession<'o> {
     }
 
     /// Fails if `headcount follow` runs in the opposite direction. Redis sends published messages
-    /// to its replicas too, so a message moves the position of a running `follow`.
+    /// to its replicas too, so a message advances the checkpoint of a running `follow`.
     fn refuse_circle(&mut self) -> Result<(), FollowError> {
         let (source, map) = (&self.options.source.target, &self.options.map);
         let key = checkpoint::key_of(source, map);
@@ -276,7 +276,7 @@ impl<'o> BackSession<'o> {
         Ok(())
     }
 
-    /// Whether a key contains the position of `headcount follow` in the changes of this Redis.
+    /// Whether a key contains the checkpoint of a `headcount follow` from this Redis.
     fn is_followed(&mut self, key: &[u8]) -> Result<bool, FollowError> {
         let headcount = &mut self.servers.headcount;
         remote::select(headcount, 0)?;

@@ -1,5 +1,5 @@
-//! Which part of its keys a command can change. Without that, a large collection would have to be
-//! compared as a whole after each command.
+//! The footprint of a command: the part of its keys that it can change. Without it, a large
+//! collection would have to be compared as a whole after each command.
 
 use headcount_base::number::parse_u64;
 use headcount_command::Args;
@@ -7,21 +7,21 @@ use headcount_command::Args;
 /// What a command can change in its keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Footprint {
-    /// A text is written as a whole.
+    /// A string is written as a whole.
     Text,
-    /// An integer is counted.
+    /// An integer is incremented.
     Count,
     /// The members or fields at these arguments are added, changed or removed.
     Members(Vec<usize>),
     /// Only the deadlines of the members or fields at these arguments change.
     MemberDeadlines(Vec<usize>),
-    /// The member or field at this argument is counted.
+    /// The member or field at this argument is incremented.
     CountMember(usize),
-    /// Elements are pushed or taken at the ends of a list.
+    /// Elements are pushed or popped at the ends of a list.
     ListEnds,
     /// Only the deadline of the key changes.
     Deadline,
-    /// The parts of a stream that the arguments name.
+    /// The parts of a stream that the arguments name change.
     StreamParts,
     /// Bits or HyperLogLog registers are written. Headcount merges the command itself.
     OverlayCells,
@@ -30,7 +30,7 @@ pub enum Footprint {
 }
 
 impl Footprint {
-    /// `name` is the lower-case name of the command.
+    /// Returns the footprint of a command, whose `name` is in lower case.
     pub fn of(name: &str, args: Args<'_>) -> Footprint {
         let every = |from: usize, step: usize| {
             Footprint::Members((from..args.len()).step_by(step).collect())
@@ -64,7 +64,7 @@ impl Footprint {
     }
 }
 
-/// ZADD: the members after the options, each after its score.
+/// Returns the footprint of ZADD, whose members follow the options, each after its score.
 fn scored(args: Args<'_>) -> Footprint {
     let is = |at: usize, option: &str| args[at].eq_ignore_ascii_case(option.as_bytes());
     let options = ["nx", "xx", "gt", "lt", "ch", "incr"];
@@ -76,7 +76,7 @@ fn scored(args: Args<'_>) -> Footprint {
     }
 }
 
-/// Some commands also remove parts that they do not name.
+/// Returns the footprint of a stream command. Some also remove parts that they do not name.
 fn stream(args: Args<'_>) -> Footprint {
     let removes_more = |word: &[u8]| {
         let removers = ["destroy", "delconsumer", "delref", "acked"];
@@ -85,7 +85,7 @@ fn stream(args: Args<'_>) -> Footprint {
     if args.iter().any(removes_more) { Footprint::Any } else { Footprint::StreamParts }
 }
 
-/// The places of the fields after `FIELDS number`. Options may follow them.
+/// Returns the indexes of the fields after `FIELDS number`. Options may follow the fields.
 fn fields(args: Args<'_>, step: usize) -> Option<Vec<usize>> {
     let option = (2..args.len()).find(|at| args[*at].eq_ignore_ascii_case(b"fields"))?;
     let count = usize::try_from(parse_u64(args.get(option + 1)?)?).ok()?;

@@ -1,11 +1,11 @@
-//! What a command does at the ends of lists.
+//! Captures what a command does at the ends of lists.
 
 use crate::follow::external_writes::{ExternalWrites, SourceKey};
 use headcount_base::number::{parse_i64, parse_u64};
 use headcount_command::Args;
 use headcount_store::ListView;
 
-/// Elements that a command takes from a list, the outermost first.
+/// Elements that a command pops from a list, the outermost first.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct PoppedElements {
     left: Vec<Vec<u8>>,
@@ -13,7 +13,7 @@ pub struct PoppedElements {
 }
 
 impl PoppedElements {
-    /// What the command will take from the list `key`, as the list is now.
+    /// Returns what a command that has not run yet will pop from the list `key`.
     pub fn by(name: &str, args: Args<'_>, key: &[u8], list: &ListView<'_>) -> PoppedElements {
         let len = list.len();
         let (left, right) = match name {
@@ -37,7 +37,7 @@ impl PoppedElements {
         }
     }
 
-    /// Adds what the command has taken from the list and pushed to it.
+    /// Adds what the command has popped from the list and pushed to it.
     pub fn record(
         &self,
         name: &str,
@@ -77,7 +77,7 @@ fn side(is_left: bool, count: usize) -> (usize, usize) {
     if is_left { (count, 0) } else { (0, count) }
 }
 
-/// How many elements LTRIM removes on the left and on the right.
+/// Returns how many elements LTRIM removes on the left and on the right.
 fn trimmed(args: Args<'_>, len: usize) -> (usize, usize) {
     let signed = i64::try_from(len).unwrap_or(i64::MAX);
     let index = |at: usize| {

@@ -1,4 +1,4 @@
-//! What a command of the source changes.
+//! Captures what a command of the source changes.
 //!
 //! The command runs on a copy of the source's data, where it does exactly what it did there. What
 //! has changed is then read from the copy: which element RPOP has taken, or whether SET … NX has
@@ -23,7 +23,7 @@ use headcount_store::{KeyRef, Keys, Kind, Value};
 use list_ends::PoppedElements;
 use stream_parts::named_parts;
 
-/// Why a script has no effect in Headcount. Nobody knows which keys it has written.
+/// The reason why a replicated script has no effect in Headcount: its writes are unknown.
 const WHOLE_SCRIPT: &str =
     "the script was replicated instead of its writes: set `lua-replicate-commands yes` in Redis";
 
@@ -34,7 +34,7 @@ struct KeyBefore {
     expires_at_ms: Option<u64>,
     /// The value, if anything may change.
     value: Option<Value>,
-    /// The text or score of the member that is counted.
+    /// The value of the field, or the score of the member, that is incremented.
     counted: Option<Vec<u8>>,
     popped: PoppedElements,
     /// Members that have nearly expired and get another deadline.
@@ -69,7 +69,7 @@ struct SourceCommand<'r> {
 }
 
 impl ChangeCapture<'_, '_> {
-    /// Runs a command on the copy, and adds its effects to the edits.
+    /// Runs a command on the copy, and adds its changes to the external writes.
     ///
     /// # Errors
     /// Returns why Headcount cannot run the command, which then has no effect.
@@ -98,7 +98,8 @@ impl ChangeCapture<'_, '_> {
         Ok(())
     }
 
-    /// The keys that a command may change, with their databases. MOVE and COPY name another one.
+    /// Returns the keys that a command may change, with their databases. MOVE and COPY can write to
+    /// another database than the selected one.
     fn keys(&self, request: SourceCommand<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
         let SourceCommand { name, args } = request;
         let number = |at: usize| u16::try_from(args.get(at).and_then(parse_u64)?).ok();
@@ -209,7 +210,7 @@ impl ChangeCapture<'_, '_> {
         }
     }
 
-    /// FLUSHDB and FLUSHALL delete what clients of the source have written.
+    /// Runs FLUSHDB or FLUSHALL, which in Headcount delete only what the source has written.
     fn flush(&mut self, request: SourceCommand<'_>, db: Option<u16>) -> Result<(), String> {
         let in_use = databases(self.copy).map_err(text)?;
         for of in in_use.into_iter().filter(|of| db.is_none_or(|db| u64::from(db) == *of)) {
@@ -224,7 +225,7 @@ impl ChangeCapture<'_, '_> {
         run_on(self.copy, request.args)
     }
 
-    /// SWAPDB changes every key of two databases.
+    /// Runs SWAPDB, which changes every key of two databases.
     fn swap(&mut self, request: SourceCommand<'_>) -> Result<(), String> {
         let number = |at: usize| request.args.get(at).and_then(parse_u64);
         let both: Vec<u64> = [number(1), number(2)].into_iter().flatten().collect();
@@ -260,8 +261,8 @@ struct ChangedKey<'c, 'k> {
 }
 
 impl ChangedKey<'_, '_> {
-    /// Removes the expired fields that the command has created again. Valkey sends only HSET for a
-    /// count in such a field, without the HDEL that Redis sends.
+    /// Removes the expired fields that the command has created again. Valkey sends only HSET for an
+    /// increment of such a field, without the HDEL that Redis sends.
     fn remove_replaced(&self, expired: &[Vec<u8>], writes: &mut ExternalWrites<'_>) {
         let is_new = |name: &&[u8]| field_deadline(&self.keys, self.key, name) == Some(None);
         let names: Vec<&[u8]> = expired.iter().map(Vec::as_slice).filter(is_new).collect();
@@ -335,17 +336,17 @@ fn head(keys: &Keys<'_>, key: KeyRef<'_>) -> (Option<Kind>, Option<u64>) {
     (keys.kind(key).ok().flatten(), keys.deadline(key).ok().flatten().flatten())
 }
 
-/// The deadline of a field; `None` if there is no such field.
+/// Returns the deadline of a field, or `None` if there is no such field.
 fn field_deadline(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Option<u64>> {
     keys.hash(key).ok()??.deadline(name)
 }
 
-/// Those parts of a stream that a command may change.
+/// Returns the parts of a stream that a command may change.
 fn stream_parts(keys: &Keys<'_>, key: KeyRef<'_>, request: SourceCommand<'_>) -> Option<Value> {
     Some(Value::Stream(named_parts(keys.stream(key).ok()??.all(), request.args)))
 }
 
-/// The text of a field, or the score of a member.
+/// Returns the value of a field, or the score of a member.
 fn member_value(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Vec<u8>> {
     match keys.kind(key).ok()?? {
         Kind::Hash => keys.hash(key).ok()??.get(name).map(|text| text.to_vec()),

@@ -1,4 +1,4 @@
-//! Which parts of a stream a command can change. Without that, a long stream would have to be
+//! Finds the parts of a stream that a command can change, so that a long stream need not be
 //! compared as a whole after each command.
 
 use headcount_base::number::parse_u64;
@@ -37,8 +37,8 @@ pub fn named_parts(stream: &Stream, args: Args<'_>) -> Vec<PlainPart> {
     names.into_iter().filter_map(part).collect()
 }
 
-/// The entries that the options MAXLEN and MINID of a command may remove. Redis tells its replicas
-/// the exact limit.
+/// Returns the entries that the options MAXLEN and MINID of a command may remove. Redis tells its
+/// replicas the exact limit.
 fn trimmed(stream: &Stream, words: &[&[u8]]) -> Vec<EntryId> {
     let option = |name: &[u8]| {
         let at = words.iter().position(|word| word.eq_ignore_ascii_case(name))?;

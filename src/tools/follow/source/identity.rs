@@ -1,7 +1,7 @@
 //! Recognises a source whose data Headcount has already, under another address or in part.
 //!
-//! A first copy replaces keys. It must not do that to keys that clients of Headcount have used
-//! since an earlier move from the same source, which had the name `localhost` then, or another
+//! A first full sync replaces keys. It must not replace keys that clients of Headcount have used
+//! since the same source was followed under another name, such as `localhost`, or with another
 //! pattern.
 
 use crate::cli::{Login, MigrateOptions};
@@ -12,16 +12,16 @@ use crate::remote;
 use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_resp::info_text::field;
 
-/// By what a source is recognised.
+/// What a source reports about itself in INFO.
 pub struct SourceIdentity {
-    /// The ids of its stream: the present one, and that of the server from which it took over.
+    /// The source's present replication id, and that of the server from which it took over.
     ids: Vec<String>,
-    /// Whether it is a replica in a Redis Cluster.
+    /// Whether the source is a replica in a Redis Cluster.
     pub is_cluster_replica: bool,
 }
 
 impl SourceIdentity {
-    /// Asks the source. One that may not be asked has no ids.
+    /// Asks the source. The identity has no ids if the user may not run INFO.
     pub fn of(login: &Login) -> SourceIdentity {
         let info = remote::connect(login).map(|mut client| {
             let section = |name| remote::info(&mut client, name).ok().flatten().unwrap_or_default();
@@ -43,11 +43,8 @@ impl SourceIdentity {
     }
 }
 
-/// Looks for data of the same source in Headcount. The same selection of keys is continued. For
-/// another one, returns the node id under which Headcount merges what the source writes.
-///
-/// # Errors
-/// Headcount cannot be asked.
+/// Looks for a checkpoint of the same source in Headcount. If it has the same selection of keys,
+/// `writer` continues from it. If it has another, returns the id of its external writer.
 pub fn recognise(
     source: &SourceIdentity,
     writer: &mut TransactionWriter<'_>,

@@ -1,8 +1,8 @@
 //! Polls INFO of the source on a separate connection.
 //!
-//! A thread asks many times a second how long the source's stream of changes is. So `follow` knows
-//! whether Headcount has everything, and the earliest time at which a change can have been made,
-//! even if it arrives much later.
+//! A thread reads the source's replication offset many times a second. So `follow` knows whether
+//! Headcount has everything, and the earliest time at which a change can have been made, even if
+//! the change arrives much later.
 
 use crate::cli::Login;
 use crate::follow::checkpoint::ReplicationOffset;
@@ -16,31 +16,31 @@ use std::thread;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(20);
-/// Number of questions after which the source is asked about its memory again.
+/// Number of polls after which the source's eviction policy is read again.
 const ASK_MEMORY: u32 = 50;
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Number of unanswered questions after which the source counts as silent.
+/// Number of unanswered polls after which the source counts as silent.
 const SILENT: u32 = 10;
 /// Maximum number of answers that are remembered.
 const SAMPLES_MAX: usize = 10_000;
 
-/// Answers of the source. The thread that asks ends when this is dropped.
+/// The latest statistics of the source. The polling thread ends when this is dropped.
 pub struct SourceMonitor(Arc<Mutex<SourceState>>);
 
 struct SourceState {
     /// The replication id of the stream that is followed. Others have other offsets.
     id: String,
-    /// How many bytes of changes the source has produced, by the latest answer.
+    /// The source's replication offset at the latest poll.
     produced: Option<u64>,
-    /// Number of questions in a row that it has not answered.
+    /// Number of polls in a row that the source has not answered.
     unanswered: u32,
-    /// Whether it may delete keys to free memory.
+    /// Whether the source may evict keys.
     evicts: bool,
     samples: OffsetSamples,
 }
 
-/// Times at which the source was asked (Unix ms), each with the length of its stream. Of samples
-/// with the same length only the latest is kept.
+/// Times of polls (Unix ms), each with the replication offset. Of samples with the same offset only
+/// the latest is kept.
 #[derive(Default)]
 struct OffsetSamples(VecDeque<(u64, u64)>);
 
@@ -81,8 +81,8 @@ impl SourceMonitor {
         self.0.lock().evicts
     }
 
-    /// A time (Unix ms) before which the source has not produced what follows `offset`; `None` if
-    /// it does not say.
+    /// Returns a lower bound (Unix ms) for when the source produced what follows `offset`, or
+    /// `None` if there is no sample for it.
     pub fn produced_after(&self, offset: u64) -> Option<u64> {
         self.0.lock().samples.before(offset)
     }
@@ -95,7 +95,7 @@ impl SourceMonitor {
         state.produced = None;
     }
 
-    /// Goes on with the same stream under another id.
+    /// Continues with the same stream under another replication id.
     pub fn rename(&self, id: &str) {
         id.clone_into(&mut self.0.lock().id);
     }
@@ -152,7 +152,7 @@ fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, state: &M
     }
 }
 
-/// A section of INFO; `None` if the connection is broken or the user may not run INFO.
+/// Returns a section of INFO, or `None` if the connection is broken or the user may not run INFO.
 fn section(client: &mut Option<Client>, name: &str) -> Option<String> {
     remote::info(client.as_mut()?, name).inspect_err(|_| *client = None).ok()?
 }

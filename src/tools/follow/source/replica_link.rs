@@ -16,12 +16,12 @@ use std::time::{Duration, Instant};
 
 /// Interval between acknowledgements.
 const ACKNOWLEDGE: Duration = Duration::from_secs(1);
-/// The same interval until the stream begins. The source sends it only once it has heard that its
-/// data has arrived, and does not listen before it has cleaned up.
+/// Interval between acknowledgements until the stream begins. The source starts the stream only
+/// after an acknowledgement, and ignores those that arrive before it has cleaned up.
 const FIRST_ACKNOWLEDGE: Duration = Duration::from_millis(50);
 /// Maximum time that a read waits for changes. Acknowledgements may have to wait as long.
 const READ: Duration = Duration::from_millis(10);
-/// Size of the client's buffer. A read that fills it has probably left something behind.
+/// Size of the client's buffer. After a read that fills it, more input is probably waiting.
 const BUFFER_BYTES: usize = 8 << 10;
 /// Time for the server to prepare its data.
 const SNAPSHOT: Duration = Duration::from_secs(600);
@@ -51,11 +51,11 @@ pub struct ReplicaLink {
     has_begun: bool,
 }
 
-/// How the stream begins.
+/// How the source answers PSYNC.
 pub enum SyncMode {
-    /// With the changes since the position that was asked for. The id may be new.
+    /// The source sends the changes since the requested position. The id may be new.
     Partial(ReplicationOffset),
-    /// With all data, which is that of this position.
+    /// The source sends all its data as of this position, and then the changes since.
     Full(ReplicationOffset),
 }
 

@@ -1,8 +1,8 @@
-//! The folder in which `headcount follow` keeps what it needs after a restart: the source's data as
-//! of some moment, and all changes since, in segments (`NUMBER.stream`).
+//! The spool: the directory in which `headcount follow` keeps what it needs after a restart. It has
+//! a snapshot of the source's data, and all changes since in segments (`NUMBER.stream`).
 //!
-//! The data is in `1.rdb`, as the source has sent it, which is that of the beginning of segment 1.
-//! When the changes outgrow it, it is stored again as of an offset in a segment, in
+//! The first snapshot is `1.rdb`, as the source has sent it, and segment 1 follows it. When the
+//! changes outgrow the snapshot, compaction writes a new one as of an offset in a segment,
 //! `NUMBER-OFFSET.commands`, and earlier changes are removed.
 
 pub mod rebuild;
@@ -20,9 +20,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Below this size, changes are kept whatever the size of the data.
+/// Size of the changes below which the spool is never compacted.
 const CHANGES_MIN_BYTES: u64 = 1 << 30;
-/// How many times as large as the data its changes may become.
+/// How many times as large as the snapshot the changes may become.
 const CHANGES_PER_DATA: u64 = 4;
 
 const ID_FILE: &str = "id";
@@ -30,14 +30,14 @@ const SOURCE_FILE: &str = "source";
 const LEFT_OUT_FILE: &str = "left-out";
 pub const STREAM: &str = "stream";
 
-/// The forms in which data is stored.
+/// The extensions of the two forms of snapshots.
 pub const RDB: &str = "rdb";
 pub const COMMANDS: &str = "commands";
 
 #[derive(Clone)]
 pub struct Spool {
     path: PathBuf,
-    /// Identifies the copy. Headcount keeps it beside the position.
+    /// A random id, by which a checkpoint names this spool.
     pub id: u64,
     /// The present id of the source's stream. It changes when another server takes over.
     source_id: String,
@@ -46,15 +46,12 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// Opens the folder of the copy with this id or, if there is none, the one for this source and
-    /// this selection of its keys.
-    ///
-    /// # Errors
-    /// The folder cannot be used, or another process uses it.
+    /// Opens the spool with the id `copy` or, if there is none, the one for this source and this
+    /// selection of its keys. Fails if another process uses the spool.
     pub fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Spool, FollowError> {
         let path = path_of(options, copy)?;
         let io_error = |error| FollowError::Spool { path: path.clone(), error };
-        // It contains all data of the source.
+        // Only the owner may read the spool, because it contains all data of the source.
         DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(io_error)?;
         let lock = DirectoryLock::take(&path).map_err(io_error)?;
         let lock = lock.ok_or_else(|| FollowError::InUse(path.clone()))?;
@@ -75,7 +72,7 @@ impl Spool {
         &self.path
     }
 
-    /// The file that counts the writes which have not reached Headcount.
+    /// Returns the file that counts the writes which have not reached Headcount.
     pub fn left_out_file(&self) -> PathBuf {
         self.path.join(LEFT_OUT_FILE)
     }
@@ -85,8 +82,8 @@ impl Spool {
         FollowError::Spool { path: self.path.clone(), error }
     }
 
-    /// Opens the segments from the oldest data on, up to the first that is missing. Whatever is
-    /// after a gap belongs to a copy that was not completed.
+    /// Opens the segments from the oldest snapshot on, up to the first that is missing. Whatever is
+    /// after a gap belongs to a full sync that was not completed.
     fn find_segments(&mut self) -> io::Result<()> {
         let Some((first, _)) = self.data()?.into_iter().next() else { return Ok(()) };
         for number in first.segment.. {
@@ -102,7 +99,7 @@ impl Spool {
         Ok(())
     }
 
-    /// The files with this extension, by the place that their names state.
+    /// Returns the files with this extension, each with the offset that its name states.
     fn offsets(&self, extension: &str) -> io::Result<Vec<(SpoolOffset, PathBuf)>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.path)? {
@@ -115,14 +112,14 @@ impl Spool {
         Ok(found)
     }
 
-    /// All data, the oldest first.
+    /// Returns all snapshots, the oldest first.
     fn data(&self) -> io::Result<Vec<(SpoolOffset, PathBuf)>> {
         let mut data = [self.offsets(RDB)?, self.offsets(COMMANDS)?].concat();
         data.sort_unstable();
         Ok(data)
     }
 
-    /// Where data as of a place is stored.
+    /// Returns the file for the snapshot as of an offset.
     pub fn data_file(&self, spool_offset: SpoolOffset) -> PathBuf {
         self.path.join(format!("{}-{}.{COMMANDS}", spool_offset.segment, spool_offset.offset))
     }
@@ -131,10 +128,7 @@ impl Spool {
         self.path.join(format!("{number}.{extension}"))
     }
 
-    /// The file with the latest data that is not after a place, and the place of the data.
-    ///
-    /// # Errors
-    /// The folder cannot be read.
+    /// Returns the latest snapshot that is not after an offset, with its own offset.
     pub fn data_before(
         &self,
         spool_offset: SpoolOffset,
@@ -150,16 +144,13 @@ impl Spool {
         self.segments.last()
     }
 
-    /// The position up to which the source's stream is in the folder.
+    /// Returns the position up to which the source's stream is in the spool.
     pub fn end(&self) -> Option<ReplicationOffset> {
         let end = self.segments.iter().rev().find_map(|segment| segment.end())?;
         Some(ReplicationOffset { id: self.source_id.clone(), ..end })
     }
 
-    /// Notes the id under which the source's stream continues.
-    ///
-    /// # Errors
-    /// The folder cannot be written.
+    /// Records the replication id under which the source's stream continues.
     pub fn rename_source(&mut self, id: &str) -> io::Result<()> {
         if self.source_id != id {
             fs::write(self.path.join(SOURCE_FILE), id)?;
@@ -168,8 +159,8 @@ impl Spool {
         Ok(())
     }
 
-    /// Whether the changes since the latest data take so much more room than the data that it
-    /// should be stored again.
+    /// Whether the changes since the latest snapshot take so much more room than the snapshot that
+    /// the spool should be compacted.
     pub fn is_overgrown(&self) -> bool {
         let Some((spool_offset, data)) = self.data().ok().and_then(|mut data| data.pop()) else {
             return false;
@@ -181,15 +172,11 @@ impl Spool {
         bytes > CHANGES_MIN_BYTES.max(CHANGES_PER_DATA * data_bytes)
     }
 
-    /// Number of the next segment.
     pub fn next_number(&self) -> u64 {
         self.last().map_or(1, |segment| segment.number + 1)
     }
 
-    /// Begins a new copy, of a stream with this id: removes everything.
-    ///
-    /// # Errors
-    /// The folder cannot be written.
+    /// Removes all snapshots and segments, and gives the spool a new id.
     pub fn reset(&mut self, source_id: &str) -> io::Result<()> {
         self.segments.clear();
         for (_, path) in [self.data()?, self.offsets(STREAM)?].concat() {
@@ -205,11 +192,8 @@ impl Spool {
         self.segments.push(segment);
     }
 
-    /// Keeps the latest data and that before it, and removes what is older. The earlier data is
-    /// needed if Headcount is restarted with an older state.
-    ///
-    /// # Errors
-    /// The folder cannot be written.
+    /// Keeps the two latest snapshots, and removes what is older. The earlier snapshot is needed if
+    /// Headcount is restarted with an older checkpoint.
     pub fn remove_old(&mut self) -> io::Result<()> {
         let mut data = self.data()?;
         let latest = data.pop();
@@ -224,7 +208,7 @@ impl Spool {
     }
 }
 
-/// A place in the segments.
+/// A position in the segments of a spool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SpoolOffset {
     pub segment: u64,
@@ -243,7 +227,7 @@ fn id_of(spool: &Path) -> Option<u64> {
     fs::read_to_string(spool.join(ID_FILE)).ok()?.trim().parse().ok()
 }
 
-/// A folder below `--dir` or, without that, below one of the user.
+/// Returns the spool's directory, which is below `--dir` or the user's state directory.
 fn path_of(options: &MigrateOptions, copy: Option<u64>) -> Result<PathBuf, FollowError> {
     let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     let base = options.dir.clone().or_else(|| {

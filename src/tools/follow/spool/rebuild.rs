@@ -1,4 +1,4 @@
-//! Rebuilds the copy of the source's data from the folder, after a restart, or to store it again.
+//! Rebuilds the copy of the source's data from the spool, after a restart or for a compaction.
 
 use super::segment::SpoolSegment;
 use super::{COMMANDS, Spool, SpoolOffset};
@@ -12,11 +12,8 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-/// Rebuilds the copy as of a position that Headcount has stored: loads the latest data before that,
-/// and applies the changes since.
-///
-/// # Errors
-/// The folder does not have them, or cannot be read.
+/// Rebuilds the copy as of a checkpoint: loads the latest snapshot before it, and applies the
+/// changes since. Fails if the spool does not have them.
 pub fn rebuild(
     spool: &Spool,
     checkpoint: &Checkpoint,
@@ -47,10 +44,7 @@ pub fn rebuild(
     Ok(applier)
 }
 
-/// Stores the data as of a place in the segments, by which a later start needs no older changes.
-///
-/// # Errors
-/// The folder cannot be read or written.
+/// Writes a snapshot as of an offset, so that a later start needs no older changes.
 pub fn compact(spool: &Spool, spool_offset: SpoolOffset) -> Result<(), FollowError> {
     let checkpoint = Checkpoint { copy: spool.id, spool_offset, ..Checkpoint::default() };
     let mut applier = rebuild(spool, &checkpoint, None)?;

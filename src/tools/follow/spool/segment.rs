@@ -10,9 +10,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// Begins the first line. The position of the first byte after that line in the source's stream
-/// follows, if it is from there, and the database that the first command concerns, if it is not the
-/// one of the segment before.
+/// The start of a segment's first line. If the segment is a part of the source's stream, the line
+/// goes on with the replication id, the offset and, optionally, the database of the first command.
 const HEAD: &str = "headcount-follow 1";
 
 pub struct SpoolSegment {
@@ -20,7 +19,7 @@ pub struct SpoolSegment {
     pub number: u64,
     /// Where the segment begins in the source's stream.
     pub source: Option<ReplicationOffset>,
-    /// The database that the first command concerns; `None` for that of the segment before.
+    /// The database of the first command, or `None` if the previous segment's stays selected.
     pub db: Option<u64>,
     path: PathBuf,
     file: File,
@@ -38,9 +37,6 @@ struct SegmentState {
 
 impl SpoolSegment {
     /// Creates an empty segment in place of any file of that name.
-    ///
-    /// # Errors
-    /// The file cannot be written.
     pub fn create(
         path: PathBuf,
         number: u64,
@@ -70,10 +66,7 @@ impl SpoolSegment {
         })
     }
 
-    /// Opens a segment of an earlier run. Returns `None` if the file is none.
-    ///
-    /// # Errors
-    /// The file cannot be read.
+    /// Opens an existing segment. Returns `None` if the file is not a segment.
     pub fn open(path: PathBuf, number: u64) -> io::Result<Option<SpoolSegment>> {
         let file = File::options().read(true).write(true).open(&path)?;
         let mut head = String::new();
@@ -96,28 +89,25 @@ impl SpoolSegment {
         &self.path
     }
 
-    /// When something was last appended, in Unix milliseconds.
+    /// Returns when something was last appended, in Unix milliseconds.
     pub fn written_ms(&self) -> Option<u64> {
         let modified = self.file.metadata().ok()?.modified().ok()?;
         let since = modified.duration_since(UNIX_EPOCH).ok()?;
         u64::try_from(since.as_millis()).ok()
     }
 
-    /// Length of the content.
+    /// Returns the length of the content, without the first line.
     pub fn len(&self) -> u64 {
         self.state.lock().bytes
     }
 
-    /// The position after the content in the source's stream.
+    /// Returns the position after the content in the source's stream.
     pub fn end(&self) -> Option<ReplicationOffset> {
         let source = self.source.clone()?;
         Some(ReplicationOffset { offset: source.offset + self.len(), ..source })
     }
 
     /// Appends to the content. If that fails, nothing is appended.
-    ///
-    /// # Errors
-    /// The file cannot be written, for instance because the disk is full.
     pub fn append(&self, bytes: &[u8]) -> io::Result<()> {
         let at = self.len();
         self.file.write_all_at(bytes, self.head_bytes + at).inspect_err(|_| {
@@ -130,9 +120,6 @@ impl SpoolSegment {
     }
 
     /// Frees the disk space of the content before an offset.
-    ///
-    /// # Errors
-    /// The file system cannot do that.
     pub fn free(&self, offset: u64) -> io::Result<()> {
         if offset > 0 {
             let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
@@ -141,7 +128,7 @@ impl SpoolSegment {
         Ok(())
     }
 
-    /// Says whether more may follow.
+    /// Tells readers whether more content may follow.
     pub fn set_open(&self, is_open: bool) {
         self.state.lock().is_open = is_open;
         self.has_grown.notify_all();
@@ -149,9 +136,6 @@ impl SpoolSegment {
 
     /// Appends what follows `at` to `buffer`, at most `max` bytes. If there is nothing, waits for a
     /// while. Returns false if nothing will follow.
-    ///
-    /// # Errors
-    /// The file cannot be read.
     pub fn read(
         &self,
         at: u64,

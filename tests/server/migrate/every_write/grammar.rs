@@ -10,7 +10,7 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
-/// Commands that need other servers. Their replicas get DEL, or what `import::replicated` tests.
+/// Commands that need other servers. Their replicas get DEL, or what `replicated_command` tests.
 const OF_SEVERAL_SERVERS: [&str; 3] = ["migrate", "trimslots", "cluster|flushslot"];
 /// Commands that destroy so much that they are mostly passed over.
 const RARE: [&str; 4] = ["flushall", "flushdb", "swapdb", "xgroup|destroy"];
