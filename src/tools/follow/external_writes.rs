@@ -121,6 +121,11 @@ impl<'m> ExternalWrites<'m> {
         self.batch.push(WriteTag { db, label }, words);
     }
 
+    /// Deletes what the source has written in a key that it no longer has.
+    pub fn delete_own(&mut self, db: u64, name: &[u8]) {
+        self.change(SourceKey { db, name, expires_at_ms: None }, "del", &[]);
+    }
+
     /// Deletes a key of Headcount, no matter who has written it.
     pub fn delete(&mut self, key: SourceKey<'_>) {
         if self.map.takes(key.name) {

@@ -16,7 +16,7 @@ use super::stream_receiver::{ReceiverState, receive};
 use super::transaction_writer::{CommitOutcome, TransactionWriter};
 use super::until_signal::until_stopped;
 use crate::cli::MigrateOptions;
-use crate::import::{Loaded, stream_db};
+use crate::import::{LoadReport, stream_db};
 use crate::remote::{RemoteError, grouped};
 use headcount_node::clock::unix_ms;
 use headcount_store::allocator::purge;
@@ -231,24 +231,21 @@ impl Follower<'_> {
         self.writer.left_out.clear();
         self.count_missing(&loaded);
         let mut applier = StreamApplier::new(copy);
-        while self.write_all_data(&mut applier)? != CommitOutcome::Done {}
+        while !self.write_all_data(&mut applier)? {}
         self.applier = Some(applier);
         purge();
         Ok(())
     }
 
-    fn count_missing(&self, loaded: &Loaded) {
+    fn count_missing(&self, loaded: &LoadReport) {
         for (reason, keys) in &loaded.missing {
             self.writer.left_out.at_least(reason, *keys);
         }
     }
 
-    /// Writes all data to Headcount. The caller has to repeat this if Headcount has lost a part
-    /// meanwhile, or has executed the last transaction of a `headcount follow` that was killed.
-    fn write_all_data(
-        &mut self,
-        applier: &mut StreamApplier,
-    ) -> Result<CommitOutcome, FollowError> {
+    /// Writes all data to Headcount. Returns `false` if that has to be repeated, because Headcount
+    /// has lost a part, or has executed the last transaction of a killed `headcount follow`.
+    fn write_all_data(&mut self, applier: &mut StreamApplier) -> Result<bool, FollowError> {
         let stored = self.writer.stored.clone();
         let existing = match &stored {
             StoredCheckpoint::Nothing if self.external_id > 0 => ExistingKeys::OfSource,
@@ -266,21 +263,15 @@ impl Follower<'_> {
                 ExistingKeys::Replaced
             }
         };
-        let written = write_all_data(
-            &mut self.writer,
-            &mut applier.copy,
-            self.options,
-            self.external_id,
-            existing,
-        )?;
-        if written != CommitOutcome::Done {
-            return Ok(written);
+        let (writer, copy) = (&mut self.writer, &mut applier.copy);
+        if !write_all_data(writer, copy, self.options, self.external_id, existing)? {
+            return Ok(false);
         }
         if let Some(segment) = self.spool.segment(1) {
             applier.begin(segment);
         }
         let checkpoint = self.checkpoint(applier);
-        self.writer.write(&WriteBatch::default(), Some(&checkpoint))
+        Ok(self.writer.write(&WriteBatch::default(), Some(&checkpoint))? == CommitOutcome::Done)
     }
 
     /// Spools the difference between the copy and the data of a repeated full sync, after the copy

@@ -1,14 +1,13 @@
 //! Full synchronisation: loads all data of the source, and either writes it to Headcount or
 //! compares it with the earlier copy.
 
-use super::checkpoint::{Checkpoint, ReplicationOffset, StoredCheckpoint};
+use super::checkpoint::{Checkpoint, StoredCheckpoint};
 use super::error::FollowError;
 use super::external_writes::{ExternalWrites, SourceKey, WriteBatch};
-use super::spool::SpoolOffset;
 use super::spool::segment::SpoolSegment;
 use super::transaction_writer::{CommitOutcome, TransactionWriter};
 use crate::cli::{KeyMap, MigrateOptions};
-use crate::import::{Loaded, load_file};
+use crate::import::{LoadReport, load_file};
 use crate::remote::{self, CommandBatch, KeyPage, Local, Pages, call, grouped, libraries};
 use crate::transfer::is_checkpoint;
 use headcount_client::Reply;
@@ -36,7 +35,7 @@ pub fn load(
     file: &Path,
     selection: &KeyMap,
     memory_max_bytes: Option<u64>,
-) -> Result<(Local, Loaded), FollowError> {
+) -> Result<(Local, LoadReport), FollowError> {
     let max = memory_max_bytes.unwrap_or(u64::MAX);
     let mut copy = Local::scratch().with_memory_max(max);
     match load_file(file, &mut copy, selection) {
@@ -56,96 +55,80 @@ pub enum ExistingKeys {
     OfSource,
 }
 
-/// Writes all data to Headcount, and deletes what an earlier copy has written in other keys.
+/// Writes all data to Headcount, and deletes what an earlier sync has written in other keys.
+/// Returns `false` if Headcount has lost a part meanwhile, so that the sync has to be repeated.
 pub fn write_all_data(
     writer: &mut TransactionWriter<'_>,
     copy: &mut Local,
     options: &MigrateOptions,
     external_id: u32,
     existing: ExistingKeys,
-) -> Result<CommitOutcome, FollowError> {
+) -> Result<bool, FollowError> {
     let existing = if writer.is_empty()? { ExistingKeys::None } else { existing };
     let earlier = match &writer.stored {
         StoredCheckpoint::Current(earlier) => Some(earlier.spool_offset.offset),
         _ => None,
     };
-    // Without a segment, the next start knows that the copy was not completed.
-    let mut checkpoint = Checkpoint {
-        source: ReplicationOffset { id: "?".to_owned(), ..ReplicationOffset::default() },
-        external_id,
-        spool_offset: SpoolOffset { segment: 0, offset: earlier.unwrap_or_default() },
-        ..Checkpoint::default()
+    // Without a segment, the next start knows that the sync was not completed.
+    let mut checkpoint = Checkpoint { external_id, ..Checkpoint::default() };
+    (checkpoint.source.id, checkpoint.spool_offset.offset) = ("?".into(), earlier.unwrap_or(0));
+    // Each part gets its own checkpoint, so that a lost part is noticed.
+    let mut commit = |batch: WriteBatch| -> Result<bool, FollowError> {
+        checkpoint.spool_offset.offset += 1;
+        Ok(writer.write(&batch, Some(&checkpoint))? == CommitOutcome::Done)
     };
+    let writes = || ExternalWrites::new(&options.map, external_id, 0);
     // Writing the checkpoint aborts any transaction that a killed `headcount follow` has sent,
     // because that transaction watches the checkpoint.
-    let mut written = write(writer, &WriteBatch::default(), &mut checkpoint)?;
-    if written == CommitOutcome::Done && earlier.is_some() {
-        written = delete_earlier_copy(writer, options, copy, &mut checkpoint)?;
-    }
-    match written {
-        CommitOutcome::Done => write_keys(writer, copy, &options.map, &mut checkpoint, existing),
-        CommitOutcome::RolledBack => Ok(written),
-    }
+    Ok(commit(WriteBatch::default())?
+        && (earlier.is_none() || delete_gone_keys(options, copy, writes(), &mut commit)?)
+        && write_keys(copy, writes(), existing, &mut commit)?)
 }
 
-/// Writes a part of the copy. Each part gets its own checkpoint, so that a lost part is noticed.
-fn write(
-    writer: &mut TransactionWriter<'_>,
-    batch: &WriteBatch,
-    checkpoint: &mut Checkpoint,
-) -> Result<CommitOutcome, FollowError> {
-    checkpoint.spool_offset.offset += 1;
-    writer.write(batch, Some(checkpoint))
-}
+/// Writes a part of a full sync, and returns whether Headcount still has all earlier parts.
+type Commit<'c> = &'c mut dyn FnMut(WriteBatch) -> Result<bool, FollowError>;
 
-/// Deletes what an earlier copy has written in keys that the source no longer has. `copy` is its
-/// present data.
-fn delete_earlier_copy(
-    writer: &mut TransactionWriter<'_>,
+/// Deletes what an earlier sync has written in keys that are no longer in `copy`.
+fn delete_gone_keys(
     options: &MigrateOptions,
     copy: &Local,
-    checkpoint: &mut Checkpoint,
-) -> Result<CommitOutcome, FollowError> {
-    let map = &options.map;
-    let mut target = remote::connect(&options.target)?;
-    let mut writes = ExternalWrites::new(map, checkpoint.external_id, 0);
+    mut writes: ExternalWrites<'_>,
+    commit: Commit<'_>,
+) -> Result<bool, FollowError> {
+    let (map, mut target) = (&options.map, remote::connect(&options.target)?);
     let mut pages = Pages::of(&mut target)?;
     while let Some(KeyPage { db, names }) = pages.next(&mut target)? {
-        let Some(db) = map.source_database(db) else { continue };
-        let is_gone = |name: &&[u8]| {
-            let key = u16::try_from(db).map(|db| KeyRef::new(db, name));
-            key.is_ok_and(|key| copy.open(key).exists(key) != Ok(true))
+        let Some(db) = map.source_database(db).and_then(|db| u16::try_from(db).ok()) else {
+            continue;
         };
         let names = names.iter().filter(|name| !is_checkpoint(name));
-        let names = names.filter_map(|name| map.source_name(name));
-        for name in names.filter(is_gone) {
-            writes.change(SourceKey { db, name, expires_at_ms: None }, "del", &[]);
+        for name in names.filter_map(|name| map.source_name(name)) {
+            let key = KeyRef::new(db, name);
+            if copy.open(key).exists(key) != Ok(true) {
+                writes.delete_own(db.into(), name);
+            }
         }
-        if !writes.is_empty() && write(writer, &writes.take(), checkpoint)? != CommitOutcome::Done {
-            return Ok(CommitOutcome::RolledBack);
+        if !writes.is_empty() && !commit(writes.take())? {
+            return Ok(false);
         }
     }
-    Ok(CommitOutcome::Done)
+    Ok(true)
 }
 
 fn write_keys(
-    writer: &mut TransactionWriter<'_>,
     copy: &mut Local,
-    map: &KeyMap,
-    checkpoint: &mut Checkpoint,
+    writes: ExternalWrites<'_>,
     existing: ExistingKeys,
-) -> Result<CommitOutcome, FollowError> {
-    let external_id = checkpoint.external_id;
+    commit: Commit<'_>,
+) -> Result<bool, FollowError> {
     thread::scope(|scope| {
         let (batches, waiting) = sync_channel(BATCHES);
         // One thread reads the copy while Headcount takes what it has read before.
-        let reader = scope.spawn(move || {
-            read_all(copy, ExternalWrites::new(map, external_id, 0), existing, &batches)
-        });
+        let reader = scope.spawn(move || read_all(copy, writes, existing, &batches));
         let (mut keys_written, mut reported) = (0, Instant::now());
         for (keys, batch) in waiting {
-            if write(writer, &batch, checkpoint)? != CommitOutcome::Done {
-                return Ok(CommitOutcome::RolledBack);
+            if !commit(batch)? {
+                return Ok(false);
             }
             keys_written += keys;
             if reported.elapsed() >= REPORT {
@@ -153,7 +136,7 @@ fn write_keys(
                 eprintln!("{} keys written to Headcount", grouped(keys_written));
             }
         }
-        reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(|()| CommitOutcome::Done)
+        reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(|()| true)
     })
 }
 

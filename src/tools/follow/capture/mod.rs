@@ -21,6 +21,7 @@ use headcount_command::table::Flags;
 use headcount_command::{Args, find_keys};
 use headcount_store::{KeyRef, Keys, Kind, Value};
 use list_ends::PoppedElements;
+use std::collections::BTreeSet;
 use stream_parts::named_parts;
 
 /// The reason why a replicated script has no effect in Headcount: its writes are unknown.
@@ -61,11 +62,12 @@ pub struct ChangeCapture<'e, 'm> {
     pub has_relative_deadlines: bool,
 }
 
-/// A command with its name in the command table.
+/// A command with its name in the command table and its footprint.
 #[derive(Clone, Copy)]
 struct SourceCommand<'r> {
     name: &'static str,
     args: Args<'r>,
+    footprint: &'r Footprint,
 }
 
 impl ChangeCapture<'_, '_> {
@@ -76,39 +78,44 @@ impl ChangeCapture<'_, '_> {
     pub fn run(&mut self, args: Args<'_>) -> Result<(), String> {
         let entry = registry::named(args).ok_or("unknown command")?;
         let name = entry.command.name;
-        let request = SourceCommand { name, args };
+        let request = SourceCommand { name, args, footprint: &Footprint::Any };
         match name {
-            "flushall" => return self.flush(request, None),
-            "flushdb" => return self.flush(request, Some(self.copy.db())),
-            "swapdb" => return self.swap(request),
-            "eval" | "evalsha" => {
-                return run_on(self.copy, request.args).and(Err(WHOLE_SCRIPT.to_owned()));
+            "flushall" => self.flush(args, None),
+            "flushdb" => self.flush(args, Some(self.copy.db())),
+            "swapdb" => self.swapped_keys(args).and_then(|keys| self.capture(request, &keys)),
+            "eval" | "evalsha" => run_on(self.copy, args).and(Err(WHOLE_SCRIPT.to_owned())),
+            _ if !entry.command.flags.has(Flags::WRITE) => run_on(self.copy, args),
+            _ => {
+                let (footprint, keys) = (&Footprint::of(name, args), self.keys(args, entry));
+                self.capture(SourceCommand { footprint, ..request }, &keys)
             }
-            _ if !entry.command.flags.has(Flags::WRITE) => return run_on(self.copy, request.args),
-            _ => {}
         }
-        let footprint = Footprint::of(name, args);
-        let keys = self.keys(request, entry);
-        let before: Vec<KeyBefore> =
-            keys.iter().map(|(db, key)| self.before(*db, key, &footprint, request)).collect();
+    }
+
+    /// Runs a command, and adds how it has changed these keys, which come with their databases.
+    fn capture(
+        &mut self,
+        request: SourceCommand<'_>,
+        keys: &[(u16, Vec<u8>)],
+    ) -> Result<(), String> {
+        let before: Vec<_> = keys.iter().map(|(db, key)| self.before(*db, key, request)).collect();
         run_on(self.copy, request.args)?;
         for ((db, key), before) in keys.iter().zip(before) {
-            self.effect(*db, key, &before, &footprint, request);
+            self.effect(*db, key, &before, request);
         }
         Ok(())
     }
 
     /// Returns the keys that a command may change, with their databases. MOVE and COPY can write to
     /// another database than the selected one.
-    fn keys(&self, request: SourceCommand<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
-        let SourceCommand { name, args } = request;
+    fn keys(&self, args: Args<'_>, entry: &'static CommandEntry) -> Vec<(u16, Vec<u8>)> {
         let number = |at: usize| u16::try_from(args.get(at).and_then(parse_u64)?).ok();
         let db = self.copy.db();
         let found = find_keys(entry, args);
         let written = found.iter().filter(|key| !key.spec.access.contains(&"RO"));
         let mut keys: Vec<(u16, Vec<u8>)> =
             written.filter_map(|key| Some((db, args.get(key.at)?.to_vec()))).collect();
-        match name {
+        match entry.command.name {
             "move" => keys.extend(number(2).zip(args.get(1).map(<[u8]>::to_vec))),
             "copy" => {
                 if let (Some(to), Some(key)) = (copy_database(args), keys.last_mut()) {
@@ -122,18 +129,12 @@ impl ChangeCapture<'_, '_> {
         keys
     }
 
-    fn before(
-        &mut self,
-        db: u16,
-        name: &[u8],
-        footprint: &Footprint,
-        request: SourceCommand<'_>,
-    ) -> KeyBefore {
+    fn before(&mut self, db: u16, name: &[u8], request: SourceCommand<'_>) -> KeyBefore {
         let key = KeyRef::new(db, name);
         let mut keys = self.copy.open(key);
         let (kind, expires_at_ms) = head(&keys, key);
         let mut before = KeyBefore { kind, expires_at_ms, ..KeyBefore::default() };
-        match footprint {
+        match request.footprint {
             Footprint::Any | Footprint::Count => {
                 before.value = keys.value(key).map(|(value, _)| value)
             }
@@ -173,14 +174,7 @@ impl ChangeCapture<'_, '_> {
         before
     }
 
-    fn effect(
-        &mut self,
-        db: u16,
-        name: &[u8],
-        before: &KeyBefore,
-        footprint: &Footprint,
-        request: SourceCommand<'_>,
-    ) {
+    fn effect(&mut self, db: u16, name: &[u8], before: &KeyBefore, request: SourceCommand<'_>) {
         let key = KeyRef::new(db, name);
         let keys = self.copy.open(key);
         let (kind, expires_at_ms) = head(&keys, key);
@@ -204,51 +198,31 @@ impl ChangeCapture<'_, '_> {
         if before.kind.is_some_and(|before| before != kind) {
             self.writes.change(of, "del", &[]);
         }
-        ChangedKey { keys, key, of, kind }.record(before, footprint, request, self.writes);
+        ChangedKey { keys, key, of, kind }.record(before, request, self.writes);
         if before.expires_at_ms != expires_at_ms {
             self.writes.change(of, "pexpireat", &[&deadline_word(expires_at_ms)]);
         }
     }
 
     /// Runs FLUSHDB or FLUSHALL, which in Headcount delete only what the source has written.
-    fn flush(&mut self, request: SourceCommand<'_>, db: Option<u16>) -> Result<(), String> {
+    fn flush(&mut self, args: Args<'_>, db: Option<u16>) -> Result<(), String> {
         let in_use = databases(self.copy).map_err(text)?;
         for of in in_use.into_iter().filter(|of| db.is_none_or(|db| u64::from(db) == *of)) {
-            for name in key_names(self.copy, of).map_err(text)? {
-                self.writes.change(
-                    SourceKey { db: of, name: &name, expires_at_ms: None },
-                    "del",
-                    &[],
-                );
-            }
+            let names = key_names(self.copy, of).map_err(text)?;
+            names.iter().for_each(|name| self.writes.delete_own(of, name));
         }
-        run_on(self.copy, request.args)
+        run_on(self.copy, args)
     }
 
-    /// Runs SWAPDB, which changes every key of two databases.
-    fn swap(&mut self, request: SourceCommand<'_>) -> Result<(), String> {
-        let number = |at: usize| request.args.get(at).and_then(parse_u64);
-        let both: Vec<u64> = [number(1), number(2)].into_iter().flatten().collect();
-        let mut keys = Vec::new();
-        for db in &both {
-            keys.extend(key_names(self.copy, *db).map_err(text)?);
+    /// Returns the keys that SWAPDB changes: in both databases, each name that either has.
+    fn swapped_keys(&mut self, args: Args<'_>) -> Result<Vec<(u16, Vec<u8>)>, String> {
+        let (both, mut names) =
+            ([1, 2].map(|at| args.get(at).and_then(parse_u64)), BTreeSet::new());
+        for db in both.into_iter().flatten() {
+            names.extend(key_names(self.copy, db).map_err(text)?);
         }
-        keys.sort_unstable();
-        keys.dedup();
-        let keys = both
-            .iter()
-            .filter_map(|db| u16::try_from(*db).ok())
-            .flat_map(|db| keys.iter().map(move |name| (db, name)));
-        let keys: Vec<(u16, &Vec<u8>)> = keys.collect();
-        let before: Vec<KeyBefore> = keys
-            .iter()
-            .map(|(db, name)| self.before(*db, name, &Footprint::Any, request))
-            .collect();
-        run_on(self.copy, request.args)?;
-        for ((db, name), before) in keys.into_iter().zip(before) {
-            self.effect(db, name, &before, &Footprint::Any, request);
-        }
-        Ok(())
+        let both = both.into_iter().filter_map(|db| u16::try_from(db?).ok());
+        Ok(both.flat_map(|db| names.iter().map(move |name| (db, name.clone()))).collect())
     }
 }
 
@@ -273,11 +247,10 @@ impl ChangedKey<'_, '_> {
     fn record(
         &mut self,
         before: &KeyBefore,
-        footprint: &Footprint,
         request: SourceCommand<'_>,
         writes: &mut ExternalWrites<'_>,
     ) {
-        match footprint {
+        match request.footprint {
             Footprint::Deadline => {}
             Footprint::OverlayCells => {
                 let words: Vec<&[u8]> = request.args.from(2).iter().collect();
@@ -293,7 +266,7 @@ impl ChangedKey<'_, '_> {
                 // If only the deadline has changed, others may have written the value meanwhile.
                 // But a member may have expired in Headcount before it was renewed.
                 let is_written = |name: &[u8]| {
-                    matches!(footprint, Footprint::Members(_))
+                    matches!(request.footprint, Footprint::Members(_))
                         || before.expiring.iter().any(|it| it == name)
                 };
                 let names: Vec<&[u8]> = names.collect();

@@ -9,6 +9,7 @@ use crate::follow::checkpoint::ReplicationOffset;
 use crate::remote;
 use headcount_client::Client;
 use headcount_node::clock::unix_ms;
+use headcount_resp::info_text::field;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -135,10 +136,10 @@ fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, state: &M
     }
     let asked_ms = unix_ms();
     let replication = section(client, "replication").unwrap_or_default();
-    let offset = line(&replication, "master_repl_offset:").and_then(|text| text.parse().ok());
+    let offset = field(&replication, "master_repl_offset").parse().ok();
     let memory = if asks_memory { section(client, "memory") } else { None };
     let mut state = state.lock();
-    let is_same = line(&replication, "master_replid:").is_none_or(|id| *id == *state.id);
+    let is_same = ["", &state.id].contains(&field(&replication, "master_replid"));
     let produced = offset.filter(|_| is_same);
     state.produced = produced;
     state.unanswered = if produced.is_some() { 0 } else { state.unanswered.saturating_add(1) };
@@ -146,19 +147,14 @@ fn poll(login: &Login, client: &mut Option<Client>, asks_memory: bool, state: &M
         state.samples.record(asked_ms, produced);
     }
     if let Some(memory) = memory {
-        let has_limit = line(&memory, "maxmemory:").is_none_or(|bytes| bytes != "0");
-        let policy = line(&memory, "maxmemory_policy:");
-        state.evicts = has_limit && policy.is_none_or(|policy| policy != "noeviction");
+        let has_limit = field(&memory, "maxmemory") != "0";
+        state.evicts = has_limit && field(&memory, "maxmemory_policy") != "noeviction";
     }
 }
 
 /// Returns a section of INFO, or `None` if the connection is broken or the user may not run INFO.
 fn section(client: &mut Option<Client>, name: &str) -> Option<String> {
     remote::info(client.as_mut()?, name).inspect_err(|_| *client = None).ok()?
-}
-
-fn line<'t>(info: &'t str, name: &str) -> Option<&'t str> {
-    info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim)
 }
 
 #[cfg(test)]
