@@ -71,7 +71,9 @@ impl ExchangeFailure {
             ExchangeFailure::NotExecuted(why) if is_alone => {
                 format!("{} {why}{NOTHING_DONE}", ErrorCode::ClusterDown)
             }
-            ExchangeFailure::NotExecuted(why) => format!("{} {why}{NOTHING_DONE}", ErrorCode::Unavailable),
+            ExchangeFailure::NotExecuted(why) => {
+                format!("{} {why}{NOTHING_DONE}", ErrorCode::Unavailable)
+            }
             ExchangeFailure::Unknown => UNKNOWN.to_owned(),
         }
     }
