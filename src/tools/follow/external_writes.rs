@@ -229,7 +229,8 @@ impl<'m> ExternalWrites<'m> {
         let known: HashMap<&[u8], &[u8]> =
             before.iter().map(|(name, body, _)| (&name[..], &body[..])).collect();
         // The clock of the copy is stopped, so the copy does not know when a consumer was active.
-        let activity = ConsumerActivity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
+        let activity =
+            ConsumerActivity { seen_ms: self.now_ms, active_ms: Some(self.now_ms) }.to_body();
         let mut by_deadline: BTreeMap<Option<u64>, Vec<&[u8]>> = BTreeMap::new();
         for (name, body, at_ms) in after {
             if known.get(&name[..]) != Some(&&body[..]) {

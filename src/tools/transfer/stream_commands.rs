@@ -72,13 +72,15 @@ pub fn return_command(element: StreamElement<'_>) -> Option<KeyCommand> {
     let StreamElement::Pending { group, consumer, id, delivered_ms, count } = element else {
         return None;
     };
-    PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count }.is_returned().then(|| {
-        let (id, count) = (word(id), word(count));
-        KeyCommand::new(
-            "XNACK",
-            [group, b"FAIL", b"IDS", b"1", &id, b"RETRYCOUNT", &count, b"FORCE"],
-        )
-    })
+    PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count }.is_returned().then(
+        || {
+            let (id, count) = (word(id), word(count));
+            KeyCommand::new(
+                "XNACK",
+                [group, b"FAIL", b"IDS", b"1", &id, b"RETRYCOUNT", &count, b"FORCE"],
+            )
+        },
+    )
 }
 
 /// Returns Headcount's own command for an element that refers to an entry. It also works if that
@@ -89,7 +91,8 @@ pub fn reference_command(
 ) -> Option<KeyCommand> {
     let (name, body, expires_at_ms) = match element {
         StreamElement::Pending { group, consumer, id, delivered_ms, count } => {
-            let pending = PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count };
+            let pending =
+                PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count };
             (PartName::Pending { group, id }, pending.to_body(), word(-1))
         }
         StreamElement::Token { producer, token, id, ends_ms } => {
