@@ -16,7 +16,8 @@ fn on<R>(node: &Node, name: &[u8], ms: u64, act: impl FnOnce(&mut Keys<'_>, KeyR
 }
 
 fn set_bit(node: &Node, name: &[u8], place: u32, bit: bool, ms: u64) {
-    on(node, name, ms, |keys, key| keys.put_bits(key, [(place, bit)].into_iter())).expect("a string");
+    on(node, name, ms, |keys, key| keys.put_bits(key, [(place, bit)].into_iter()))
+        .expect("a string");
 }
 
 fn add(node: &Node, name: &[u8], element: &[u8], ms: u64) {

@@ -74,7 +74,8 @@ fn a_reader_sees_none_of_many_expired_members() {
 fn open_in_steps(keyspace: &Keyspace) -> (usize, usize) {
     let mut before = expired_members(keyspace);
     for steps in 0.. {
-        let keys = keyspace.try_open_once(key(), Mode::Exclusive, EXPIRY_MS).expect("no script runs");
+        let keys =
+            keyspace.try_open_once(key(), Mode::Exclusive, EXPIRY_MS).expect("no script runs");
         if !keys.needs_purge() {
             return (steps, keys.set(key()).expect("a set").map_or(0, |set| set.len()));
         }
